@@ -168,8 +168,8 @@ def test_every_module_has_a_docstring(modules: list[SourceModule]) -> None:
 
 
 def test_no_import_cycles() -> None:
-    """Imports inside functions count; imports for type annotations do not."""
-    graph = grimp.build_graph("coopnode", exclude_type_checking_imports=True, cache_dir=None)
+    """Imports inside functions and imports for type annotations count too."""
+    graph = grimp.build_graph("coopnode", cache_dir=None)
     imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
     graphlib.TopologicalSorter(imports).prepare()  # Raises CycleError, which lists the cycle.
 

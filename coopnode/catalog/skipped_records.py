@@ -13,7 +13,8 @@ import msgspec
 
 from coopnode.common.environment import Environment
 from coopnode.common.i18n import Message
-from coopnode.core.jobs import MAX_SET_ASIDE_PER_MEMBER, JobKind, set_aside
+from coopnode.core.isolation import MAX_SET_ASIDE_PER_MEMBER, set_aside
+from coopnode.core.jobs import JobKind
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY
@@ -95,4 +96,4 @@ class SkippedRecords:
                 tx.meta.set(_COUNTS_KEY, msgspec.msgpack.encode({member_id: 0} | load_valid_counts(tx)))
             for key, error in errors.items():
                 name = f"{member_id.hex()[:16]} {collection} {key.decode(errors='replace')!r}"
-                set_aside(tx, RECORD_JOB, name, error, now_ms, member_id=member_id, origin=collection, payload=key)
+                set_aside(tx, RECORD_JOB.name, name, error, now_ms, member_id=member_id, origin=collection, payload=key)

@@ -18,7 +18,6 @@ from urllib.parse import urlsplit
 
 from coopnode.common.data_dir import DataDirectory, serialize_writes, write_durably
 from coopnode.common.errors import NodeError
-from coopnode.common.https_config import HTTPS_AUTO, HTTPS_OFF, validate_https
 from coopnode.common.i18n import LANGUAGES, Message
 from coopnode.common.logging import LOG_FORMATS, LOG_LEVELS
 from coopnode.common.replica_config import parse_region
@@ -35,6 +34,7 @@ from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_INT, MAX_NAME_BYTES
 
+HTTPS_OFF, HTTPS_AUTO = "off", "auto"
 MAX_PRIVILEGED_PORT = 1023
 ENV_PREFIX = "COOPNODE_"
 MAX_REQUESTS_PER_MINUTE = 1_000_000
@@ -558,7 +558,7 @@ def validate_config(path: Path, config: NodeConfig) -> None:
             setting=_describe_source(path, "public_url"),
             public_url=config.public_url,
         )
-    validate_https(config)
+    _validate_https(config)
 
 
 def _validate_integers(path: Path, config: NodeConfig) -> None:
@@ -802,3 +802,33 @@ def _parse_env_value(name: str, expected_type: type, text: str) -> Any:
         expected=_TYPE_DESCRIPTIONS[expected_type],
         text=text,
     )
+
+
+def get_certificate_host(config: NodeConfig) -> str:
+    """Return the domain name or IP address to certify, in canonical form, or "" if `https` is off."""
+    host = (urlsplit(config.public_url).hostname or "") if config.https == HTTPS_AUTO else ""
+    try:
+        return str(ip_address(host))
+    except ValueError:
+        return host.rstrip(".")
+
+
+def _validate_https(config: NodeConfig) -> None:
+    """Raise NodeError if the HTTPS settings contradict each other. `public_url` must already be a valid URL."""
+    if not config.acme_directory_url.startswith("https://"):
+        raise NodeError("'acme_directory_url' must begin with https://, not {url!r}.", url=config.acme_directory_url)
+    if config.https == HTTPS_OFF:
+        return
+    if not config.public_url.startswith("https://") or not config.public_url.isascii() or config.hosting_url:
+        raise NodeError(
+            "Automatic HTTPS needs a 'public_url' such as https://shop.example, in ASCII and without a path, not "
+            '{url!r}. Correct it, or set https = "off".',
+            url=config.public_url,
+        )
+    if config.tenant_url_pattern:
+        raise NodeError(
+            "Automatic HTTPS cannot obtain the wildcard certificate that 'tenant_url_pattern' needs. Clear that "
+            'setting to serve hosted sellers under /at/, or use a reverse proxy and set https = "off".'
+        )
+    if len({config.port, config.http_port, config.https_port}) < 3:
+        raise NodeError("'port', 'http_port' and 'https_port' must be three different ports. Change 'port' to 8420.")

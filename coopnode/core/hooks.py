@@ -1,7 +1,7 @@
 """Hooks: the points at which the base calls modules without knowing them.
 
-Each hook is declared in the `hooks.py` of the lowest package that knows its types. There are at most 20; a feature that
-needs many of its own belongs in the base.
+Each hook is declared in the `hooks.py` of the lowest package that knows its types, or beside its only caller. There are
+at most 20; a feature that needs many of its own belongs in the base.
 """
 
 from __future__ import annotations

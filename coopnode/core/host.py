@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Concatenate, ParamSpec, Protocol, TypeVar
 
 if TYPE_CHECKING:
     from coopnode.core.context import NodeContext
+    from coopnode.core.supervision import TaskWork
     from coopnode.storage import Transaction
 
 P = ParamSpec("P")
@@ -35,3 +36,6 @@ class NodeHost(Protocol):
 
     async def run_action(self, action: Callable[[Transaction], T]) -> T:
         """Run `action` in a write transaction, then its post-commit work."""
+
+    def start_task(self, name: str, work: TaskWork) -> None:
+        """Run *work* in the background until the node stops."""

@@ -1,24 +1,25 @@
-"""Keeps one failing item from undoing the transaction that it shares with others, and the jobs that result."""
+"""Keeps one failing item from undoing the transaction that it shares with others, and sets it aside as a job."""
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypeVar
+from dataclasses import dataclass, replace
+from typing import TypeVar
 
-from coopnode.common.errors import NodeError
+from coopnode.common.errors import TranslatableError, truncate_input
 from coopnode.common.i18n import Message
-from coopnode.core.jobs import JobKind, in_transaction, set_aside
-from coopnode.protocol.p2p.items import ItemKind
+from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import Transaction
 from coopnode.storage.database import is_storage_failure
-from coopnode.storage.tables.jobs import JobRow
-
-if TYPE_CHECKING:
-    from coopnode.core.context import NodeContext
+from coopnode.storage.tables.jobs import JobRow, JobStatus
 
 T = TypeVar("T")
+log = logging.getLogger(__name__)
+MAX_SET_ASIDE_PER_MEMBER, MAX_SET_ASIDE_PER_ORIGIN = 20, 1_000
+"""Limits on the items of one kind that are recorded for one member, and for any other origin."""
+GOSSIP_JOB, CONSENSUS_JOB, BLOCK_JOB = "gossip", "consensus", "block"
 
 
 @dataclass(slots=True)
@@ -57,24 +58,51 @@ def try_consensus_item(
     return None
 
 
-def _ingest_again(tx: Transaction, context: NodeContext, job: JobRow) -> None:
-    context.ingest_items(tx, [(ItemKind(job.key.partition(" ")[0]), job.payload)])
+def set_aside(
+    tx: Transaction,
+    kind: str,
+    key: str,
+    cause: Exception | Message,
+    now_ms: int,
+    *,
+    member_id: bytes = b"",
+    origin: str = "",
+    payload: bytes = b"",
+) -> bool:
+    """Record and log an item as a failed job, or update the job that has its *key*. See `JobRow` for the arguments.
+
+    Returns False, and stores nothing, if its origin has too many. The job must therefore name the item instead of
+    holding the only copy. Call `tx.jobs.delete(kind=kind, key=key)` if the item later succeeds or disappears.
+    """
+    stored = tx.jobs.get(kind, key)
+    job = stored or JobRow(kind, key, now_ms, member_id=member_id, origin=origin)
+    job = replace(job, payload=payload, status=JobStatus.FAILED, cause=describe_cause(cause), last_attempt_ms=now_ms)
+    job = replace(job, attempts=job.attempts + 1, revision=job.revision + 1)
+    if stored is not None:
+        tx.jobs.save(job)
+        return True
+    limit = MAX_SET_ASIDE_PER_MEMBER if member_id else MAX_SET_ASIDE_PER_ORIGIN
+    if tx.jobs.count(kind=kind, member_id=member_id, **({} if member_id else {"origin": origin})) >= limit:
+        return False
+    log_failure(job, cause)
+    return tx.jobs.add(job)
 
 
-def _restart_consensus(tx: Transaction, context: NodeContext, _: JobRow) -> None:
-    context.consensus.reset_cache()
-    context.process_pending(tx)
+def describe_cause(cause: Exception | Message) -> Message:
+    """Return what to tell the operator. The text of an unexpected error is left out: it may quote personal data."""
+    if isinstance(cause, Message):
+        return cause
+    if isinstance(cause, TranslatableError):
+        return cause.message
+    if isinstance(cause, ProtocolError):
+        return Message("Invalid data: {detail}", detail=truncate_input(cause))
+    if isinstance(cause, TimeoutError):
+        return Message("It took too long and was stopped.")
+    return Message("Internal error ({name}). See the node's log.", name=type(cause).__name__)
 
 
-def _import_again(tx: Transaction, context: NodeContext, job: JobRow) -> None:
-    context.import_blocks(tx, [job.payload], [])
-
-
-def _refuse_discard(*_: object) -> None:
-    raise NodeError("A final block cannot be discarded. Upgrade coopnode, or report the error in the node's log.")
-
-
-GOSSIP_JOB = JobKind("gossip", Message("Store an update from a member"), in_transaction(_ingest_again))
-CONSENSUS_JOB = JobKind("consensus", Message("Agree on the next block"), in_transaction(_restart_consensus))
-BLOCK_JOB = JobKind("block", Message("Apply a final block"), in_transaction(_import_again), discard=_refuse_discard)
-JOB_KINDS = (GOSSIP_JOB, CONSENSUS_JOB, BLOCK_JOB)
+def log_failure(job: JobRow, cause: Exception | Message) -> None:
+    """Log why a job failed, with a traceback if that was unexpected."""
+    error = None if isinstance(cause, Message | TranslatableError | ProtocolError | TimeoutError) else cause
+    origin = job.member_id.hex() or job.origin or "this node"
+    log.warning("%s job %r of %s failed: %s", job.kind, job.key, origin, describe_cause(cause), exc_info=error)

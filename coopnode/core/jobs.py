@@ -1,4 +1,4 @@
-"""Kinds of background jobs, and setting aside an item that a background task cannot process.
+"""Kinds of background jobs, including those for the items that gossip and consensus set aside.
 
 A feature declares a `JobKind`, lists it in a file's `JOB_KINDS` and names that file in its manifest. It
 then queues work with `tx.jobs.add`, or reports a bad item and goes on with the next:
@@ -6,28 +6,22 @@ then queues work with `tx.jobs.add`, or reports a bad item and goes on with the 
     MESSAGE_JOB = JobKind("message", Message("Process a message"), run=in_transaction(process_again))
     JOB_KINDS = (MESSAGE_JOB,)
 
-    set_aside(tx, MESSAGE_JOB, message_id.hex(), error, now_ms, member_id=author)
+    isolation.set_aside(tx, MESSAGE_JOB.name, message_id.hex(), error, now_ms, member_id=author)
 """
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any
+from dataclasses import dataclass
+from typing import Any
 
-from coopnode.common.errors import TranslatableError, truncate_input
+from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.protocol.errors import ProtocolError
+from coopnode.core.context import NodeContext
+from coopnode.core.isolation import BLOCK_JOB, CONSENSUS_JOB, GOSSIP_JOB
+from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
-from coopnode.storage.tables.jobs import JobRow, JobStatus
-
-if TYPE_CHECKING:
-    from coopnode.core.context import NodeContext
-
-log = logging.getLogger(__name__)
-MAX_SET_ASIDE_PER_MEMBER, MAX_SET_ASIDE_PER_ORIGIN = 20, 1_000
-"""Limits on the items of one kind that are recorded for one member, and for any other origin."""
+from coopnode.storage.tables.jobs import JobRow
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,51 +71,25 @@ def in_transaction(action: Callable[[Transaction, NodeContext, JobRow], None]) -
     return lambda host, job: host.run_action(lambda tx: action(tx, host.context, job))
 
 
-def set_aside(
-    tx: Transaction,
-    kind: JobKind,
-    key: str,
-    cause: Exception | Message,
-    now_ms: int,
-    *,
-    member_id: bytes = b"",
-    origin: str = "",
-    payload: bytes = b"",
-) -> bool:
-    """Record and log an item as a failed job, or update the job that has its *key*. See `JobRow` for the arguments.
-
-    Returns False, and stores nothing, if its origin has too many. The job must therefore name the item instead of
-    holding the only copy. Call `tx.jobs.delete(kind=kind.name, key=key)` if the item later succeeds or disappears.
-    """
-    stored = tx.jobs.get(kind.name, key)
-    job = stored or JobRow(kind.name, key, now_ms, member_id=member_id, origin=origin)
-    job = replace(job, payload=payload, status=JobStatus.FAILED, cause=describe_cause(cause), last_attempt_ms=now_ms)
-    job = replace(job, attempts=job.attempts + 1, revision=job.revision + 1)
-    if stored is not None:
-        tx.jobs.save(job)
-        return True
-    limit = MAX_SET_ASIDE_PER_MEMBER if member_id else MAX_SET_ASIDE_PER_ORIGIN
-    if tx.jobs.count(kind=kind.name, member_id=member_id, **({} if member_id else {"origin": origin})) >= limit:
-        return False
-    log_failure(job, cause)
-    return tx.jobs.add(job)
+def _ingest_again(tx: Transaction, context: NodeContext, job: JobRow) -> None:
+    context.ingest_items(tx, [(ItemKind(job.key.partition(" ")[0]), job.payload)])
 
 
-def describe_cause(cause: Exception | Message) -> Message:
-    """Return what to tell the operator. The text of an unexpected error is left out: it may quote personal data."""
-    if isinstance(cause, Message):
-        return cause
-    if isinstance(cause, TranslatableError):
-        return cause.message
-    if isinstance(cause, ProtocolError):
-        return Message("Invalid data: {detail}", detail=truncate_input(cause))
-    if isinstance(cause, TimeoutError):
-        return Message("It took too long and was stopped.")
-    return Message("Internal error ({name}). See the node's log.", name=type(cause).__name__)
+def _restart_consensus(tx: Transaction, context: NodeContext, _: JobRow) -> None:
+    context.consensus.reset_cache()
+    context.process_pending(tx)
 
 
-def log_failure(job: JobRow, cause: Exception | Message) -> None:
-    """Log why a job failed, with a traceback if that was unexpected."""
-    error = None if isinstance(cause, Message | TranslatableError | ProtocolError | TimeoutError) else cause
-    origin = job.member_id.hex() or job.origin or "this node"
-    log.warning("%s job %r of %s failed: %s", job.kind, job.key, origin, describe_cause(cause), exc_info=error)
+def _import_again(tx: Transaction, context: NodeContext, job: JobRow) -> None:
+    context.import_blocks(tx, [job.payload], [])
+
+
+def _refuse_discard(*_: object) -> None:
+    raise NodeError("A final block cannot be discarded. Upgrade coopnode, or report the error in the node's log.")
+
+
+JOB_KINDS = (
+    JobKind(GOSSIP_JOB, Message("Store an update from a member"), in_transaction(_ingest_again)),
+    JobKind(CONSENSUS_JOB, Message("Agree on the next block"), in_transaction(_restart_consensus)),
+    JobKind(BLOCK_JOB, Message("Apply a final block"), in_transaction(_import_again), discard=_refuse_discard),
+)

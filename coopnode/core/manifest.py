@@ -2,4 +2,4 @@
 
 from coopnode.common.features import Manifest
 
-MANIFEST = Manifest("coopnode.core", jobs={"isolation": ["block", "consensus", "gossip"]})
+MANIFEST = Manifest("coopnode.core", jobs={"jobs": ["block", "consensus", "gossip"]})

@@ -13,7 +13,8 @@ import msgspec
 
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
-from coopnode.core.jobs import JobKind, in_transaction, set_aside
+from coopnode.core.isolation import set_aside
+from coopnode.core.jobs import JobKind, in_transaction
 from coopnode.inventory import price_schedules
 from coopnode.inventory.price_schedules import PricePeriod, PriceSchedule, get_price, replace_price
 from coopnode.protocol.catalog.head import StreamId
@@ -113,7 +114,7 @@ def apply_due_prices(tx: Transaction, context: NodeContext) -> None:
                 states |= _load_priced_products(tx, context, [key], now_ms)
             except Exception as error:
                 keys.remove(key)
-                set_aside(tx, PRICE_CHANGE_JOB, key.decode(), error, now_ms, origin=key.decode())
+                set_aside(tx, PRICE_CHANGE_JOB.name, key.decode(), error, now_ms, origin=key.decode())
                 tx.imports.save_schedule(key, _NEVER_MS, schedule)
     tx.imports.delete_schedules(key for key in keys if key not in states)
     save_products(tx, [(key, state, state) for key, state in states.items()], now_ms)

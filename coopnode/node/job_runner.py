@@ -12,7 +12,8 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from coopnode.core.host import NodeHost
-from coopnode.core.jobs import JobKind, JobResult, describe_cause, log_failure
+from coopnode.core.isolation import describe_cause, log_failure
+from coopnode.core.jobs import JobKind, JobResult
 from coopnode.core.supervision import idle
 from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import StorageUnavailableError, Transaction

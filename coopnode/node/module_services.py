@@ -4,26 +4,27 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, ClassVar, TypeVar
+from typing import ClassVar, Generic, TypeVar
 
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.features import Module, Providers, get_modules
+from coopnode.core.host import NodeHost
 from coopnode.storage import StorageError, Transaction
 
-if TYPE_CHECKING:
-    from coopnode.node.runtime import NodeRuntime
+NodeT_co = TypeVar("NodeT_co", bound=NodeHost, covariant=True)
+"""What a service needs of its node: `NodeHost`, or the whole `NodeRuntime`."""
 
 
-class ModuleService:
+class ModuleService(Generic[NodeT_co]):
     """Created once per node, on first use or when its module is active. All methods run on the event loop."""
 
     position: ClassVar[int] = 0
     """Services see a request by ascending position. Those with a positive one come after the response cache."""
 
-    def __init__(self, node: NodeRuntime) -> None:
+    def __init__(self, node: NodeT_co) -> None:
         self.node = node
 
     def start(self) -> None:
@@ -45,22 +46,22 @@ class ModuleService:
         return {}
 
 
-ServiceT = TypeVar("ServiceT", bound=ModuleService)
-SERVICES = Providers[type[ModuleService]]("service")
+ServiceT = TypeVar("ServiceT", bound=ModuleService[NodeHost])
+SERVICES = Providers[type[ModuleService[NodeHost]]]("service")
 """By the name of the module."""
 
 
 class ModuleServices:
     """The services of one node. Iterating yields those that exist, by position."""
 
-    def __init__(self, node: NodeRuntime) -> None:
+    def __init__(self, node: NodeHost) -> None:
         self._node = node
-        self._services: list[ModuleService] = []
+        self._services: list[ModuleService[NodeHost]] = []
         self._unused = [get_modules()[name] for name in SERVICES.list_names()]
         self._checked_version: int | None = None
         self._is_running = False
 
-    def __iter__(self) -> Iterator[ModuleService]:
+    def __iter__(self) -> Iterator[ModuleService[NodeHost]]:
         return iter(self._services)
 
     def get(self, service_type: type[ServiceT]) -> ServiceT:

@@ -22,7 +22,6 @@ from coopnode.governance.views import GovernanceView
 from coopnode.node.connectivity.report import get_stored_report
 from coopnode.node.liveness import report as liveness
 from coopnode.node.rpc_schemas import (
-    BackupSource,
     ForcePublish,
     GetProfile,
     GetStatus,
@@ -32,9 +31,10 @@ from coopnode.node.rpc_schemas import (
     SnapshotDatabase,
     TakeOverPublishing,
 )
+from coopnode.node.scheduled_backups import snapshot_database
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, decode_record
 from coopnode.protocol.governance.state import DORMANT
-from coopnode.storage import Transaction, snapshot
+from coopnode.storage import Transaction
 
 
 def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> NodeStatus:
@@ -133,13 +133,6 @@ def set_profile(tx: Transaction, context: NodeContext, request: SetProfile) -> P
         record["languages"] = list(dict.fromkeys(map(regions.parse_language, request.profile.languages)))
     own_records.publish_records(tx, context, [(PROFILE, PROFILE_KEY, record)])
     return PublishResult(publication_status.get_publication_status(tx, context))
-
-
-def snapshot_database(tx: Transaction, context: NodeContext, request: SnapshotDatabase) -> BackupSource:
-    """Copy the database for a backup. The destination is fixed, so that RPC callers cannot overwrite other files."""
-    snapshot.create_snapshot(tx, context.data_dir.database_copy)
-    coop = "" if context.membership is None else context.membership.roster.name
-    return BackupSource(context.config.name, context.member_id.hex(), coop)
 
 
 OPERATIONS = (

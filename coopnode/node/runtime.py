@@ -50,7 +50,8 @@ from coopnode.p2p.circuits.server import CircuitRelayServer
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.cut_off import CutOffMonitor
 from coopnode.p2p.dialer import PeerDialer, record_dial_results
-from coopnode.p2p.gossip_service import GossipService, IncomingItem
+from coopnode.p2p.gossip_service import GossipService
+from coopnode.p2p.host import IncomingItem, StagedListingChunk, StreamSyncResult
 from coopnode.p2p.join import poll_for_admission
 from coopnode.p2p.messaging import recovery
 from coopnode.p2p.messaging.delivery import MessageDeliveryService
@@ -63,7 +64,6 @@ from coopnode.p2p.remote_catalogs import RemoteCatalogs
 from coopnode.p2p.secure_socket import ChannelListener
 from coopnode.p2p.sync.retention import find_lagging_heads, trim_replicas
 from coopnode.p2p.sync.scheduler import SyncScheduler
-from coopnode.p2p.sync.trie_sync import StagedListingChunk, StreamSyncResult
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead, StreamId
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
@@ -105,11 +105,10 @@ class NodeRuntime:
         self.sync_scheduler = SyncScheduler(self)
         self.throttle = QuotaThrottle(self)
         self.peer_bans = PeerBanList(self)
-        self.gossiper = GossipService(self)
+        self.gossiper = GossipService(self, self.throttle, self.peer_bans, self.sync_scheduler)
         self.channel_listener = ChannelListener(context)
         self.channel_listener.handlers[ChannelService.GOSSIP] = self.gossiper.run_connection
         self.channel_listener.handlers[ChannelService.DIAL_BACK] = self.gossiper.dial_back.answer
-        self.relay_server, self.relay_client = CircuitRelayServer(self), CircuitRelayClient(self)
         self.peer_client = PeerClient(context)
         self.forwarder = QueryForwarder(self, self.peer_client)
         self.remote_catalogs = RemoteCatalogs(context, self.forwarder)
@@ -122,7 +121,9 @@ class NodeRuntime:
         self.domains = ServedDomains(self.services, self.certificates, is_hosted=bool(context.config.hosting_url))
         self.get_worker_count: Callable[[], int] = lambda: 0
         self.delivery_loop = MessageDeliveryService(self, self.peer_client)
-        self.reachability = ReachabilityService(self, self.delivery_loop.announce)
+        self.reachability = ReachabilityService(self, self.gossiper, self.delivery_loop.announce)
+        self.relay_server = CircuitRelayServer(self, self.gossiper, self.reachability, self.peer_bans)
+        self.relay_client = CircuitRelayClient(self, self.gossiper, self.reachability)
         self.settings, self.backups = SettingsService(context), BackupScheduler(context)
         self.url = ""
         self.failed: asyncio.Future[None] | None = None
@@ -167,7 +168,7 @@ class NodeRuntime:
             ("relay client", partial(self.relay_client.run, self._dialer, self.delivery_loop.announce_circuit_relays)),
             ("anti-entropy", anti_entropy.run),
             ("first sync", repeat(AWAITED_VISIT_INTERVAL_S, anti_entropy.visit_awaited_peer)),
-            ("ballot confirmation", partial(run_confirmations, self, self._dialer.visit)),
+            ("ballot confirmation", partial(run_confirmations, self, self.gossiper, self._dialer.visit)),
             ("trustee catch-up", partial(secret_polls.run_trustee_catch_up, self, self.forwarder)),
             ("join", partial(poll_for_admission, self, self.peer_client)),
             ("jobs", self.jobs.run_forever),

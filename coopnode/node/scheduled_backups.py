@@ -12,9 +12,12 @@ from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import idle
-from coopnode.node.rpc_schemas import SnapshotDatabase
+from coopnode.node.rpc_schemas import (
+    BackupSource,
+    SnapshotDatabase,
+)
 from coopnode.protocol.durations import HOUR_MS
-from coopnode.storage import StorageError
+from coopnode.storage import StorageError, Transaction, snapshot
 
 log = logging.getLogger(__name__)
 RETRY_MS = HOUR_MS // 4
@@ -112,7 +115,7 @@ class BackupScheduler:
                 await self.back_up()
 
     def _write_backup(self) -> None:
-        from coopnode.node import backup, operations
+        from coopnode.node import backup
 
         context = self._context
         if not context.config.backup_directory:
@@ -120,7 +123,7 @@ class BackupScheduler:
         elif not self.directory.is_dir():  # creating it would hide a disk that is not mounted
             raise NodeError("The directory {path} does not exist.", path=self.directory)
         with backup.backup_lock(context.data_dir):
-            source = context.database.read(operations.snapshot_database, context, SnapshotDatabase())
+            source = context.database.read(snapshot_database, context, SnapshotDatabase())
             file = backup.write_backup(
                 context.data_dir, source, self.directory, context.env, context.config.backup_passphrase
             )
@@ -135,3 +138,10 @@ class BackupScheduler:
             if excess_bytes > 0 and stored.path != newest:
                 stored.path.unlink(missing_ok=True)
                 excess_bytes -= stored.size_bytes
+
+
+def snapshot_database(tx: Transaction, context: NodeContext, request: SnapshotDatabase) -> BackupSource:
+    """Copy the database for a backup. The destination is fixed, so that RPC callers cannot overwrite other files."""
+    snapshot.create_snapshot(tx, context.data_dir.database_copy)
+    coop = "" if context.membership is None else context.membership.roster.name
+    return BackupSource(context.config.name, context.member_id.hex(), coop)

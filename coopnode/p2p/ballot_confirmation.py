@@ -14,6 +14,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.supervision import idle
 from coopnode.p2p.anti_entropy import VisitCallback
 from coopnode.p2p.connection import NoResponseError, PeerConnection
+from coopnode.p2p.gossip_service import GossipService
 from coopnode.p2p.host import PeerHost
 from coopnode.protocol.p2p.messages import ItemsRequest, ItemsResponse
 from coopnode.protocol.p2p.overlay import is_full_mesh
@@ -39,7 +40,7 @@ async def confirm_ballots(host: PeerHost) -> None:
             unconfirmed = await host.read(_find_unconfirmed, host.context)
             if not unconfirmed:
                 return
-            for teller_id, connection in host.gossiper.get_connections().items():
+            for teller_id, connection in host.get_connections().items():
                 if teller_id in unconfirmed and teller_id not in requests:
                     requests[teller_id] = asyncio.create_task(_request_ballots(connection, unconfirmed[teller_id]))
             await asyncio.sleep(POLL_INTERVAL_S)  # do not await the requests: one teller must not hold up the others
@@ -51,7 +52,7 @@ async def confirm_ballots(host: PeerHost) -> None:
             request.cancel()
 
 
-async def run_confirmations(host: PeerHost, visit: VisitCallback) -> None:
+async def run_confirmations(host: PeerHost, gossiper: GossipService, visit: VisitCallback) -> None:
     """Confirm pending ballots in the background. Runs forever; raises StorageError.
 
     Attempts back off, and start over when the member votes or a teller that has not confirmed connects.
@@ -62,7 +63,7 @@ async def run_confirmations(host: PeerHost, visit: VisitCallback) -> None:
         await idle(CHECK_INTERVAL_S)
         if context.membership is None or not context.membership.roster.polls:
             continue
-        unconfirmed, neighbors = await host.read(_find_unconfirmed, context), host.gossiper.get_neighbors()
+        unconfirmed, neighbors = await host.read(_find_unconfirmed, context), gossiper.get_neighbors()
         current = {
             (teller_id, ballot_id, teller_id in neighbors)
             for teller_id, ballot_ids in unconfirmed.items()
@@ -74,7 +75,7 @@ async def run_confirmations(host: PeerHost, visit: VisitCallback) -> None:
         if not unconfirmed or context.env.monotonic_ms() < due_ms:
             continue
         if not is_full_mesh(len(context.require_membership().roster.current)):  # otherwise they are being dialed
-            for teller_id in unconfirmed.keys() - host.gossiper.get_connections().keys():
+            for teller_id in unconfirmed.keys() - host.get_connections().keys():
                 visit(teller_id)
         await confirm_ballots(host)
         due_ms, backoff_ms = context.env.monotonic_ms() + backoff_ms, min(2 * backoff_ms, MAX_BACKOFF_MS)

@@ -22,7 +22,9 @@ from coopnode.p2p.admission import close_unless_admitted, require_latest_key
 from coopnode.p2p.broadcast import GossipBroadcaster
 from coopnode.p2p.connection import NoResponseError, PeerConnection
 from coopnode.p2p.duplicate_nodes import DuplicateNodeDetector
-from coopnode.p2p.host import PeerHost
+from coopnode.p2p.host import IncomingItem, PeerHost
+from coopnode.p2p.peer_bans import PeerBanList
+from coopnode.p2p.quota_throttle import QuotaThrottle
 from coopnode.p2p.reachability.dial_back import DialBackService
 from coopnode.p2p.rejection_counts import RejectionLog
 from coopnode.p2p.request_handlers import build_status, handle_blocks_request, handle_request, indicates_rollback
@@ -30,6 +32,7 @@ from coopnode.p2p.request_limiter import PeerRequestLimiter, QueueFullError
 from coopnode.p2p.secure_socket import ConnectionOrigin, SecureSocket
 from coopnode.p2p.sync.catchup import catch_up_with_peer
 from coopnode.p2p.sync.retention import find_lagging_heads
+from coopnode.p2p.sync.scheduler import SyncScheduler
 from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.replica_modes import parse_replica_mode
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
@@ -66,14 +69,16 @@ log = logging.getLogger(__name__)
 
 VISIT_IDLE_TIMEOUT_S = 1.0
 """A visit (a connection for a single exchange) ends once the peer has sent no request for this long."""
-IncomingItem = tuple[ItemKind, bytes]
 
 
 class GossipService:
     """Manages all peer connections of one node."""
 
-    def __init__(self, host: PeerHost) -> None:
+    def __init__(
+        self, host: PeerHost, throttle: QuotaThrottle, peer_bans: PeerBanList, sync_scheduler: SyncScheduler
+    ) -> None:
         self._host, self._context = host, host.context
+        self._throttle, self._peer_bans, self._sync_scheduler = throttle, peer_bans, sync_scheduler
         self.request_limiter: PeerRequestLimiter[PeerConnection] = PeerRequestLimiter(host.context.env)
         self.broadcaster = GossipBroadcaster(self._context.env)
         self.duplicate_detector = DuplicateNodeDetector(host)
@@ -120,7 +125,7 @@ class GossipService:
             visit=visit,
             on_event=self._on_event,
             next_message=self.broadcaster.next_message,
-            pace=self._host.throttle.pace_connection,
+            pace=self._throttle.pace_connection,
             origin=origin,
             on_authenticated=on_authenticated,
         )
@@ -218,7 +223,7 @@ class GossipService:
         """Record who the peer is, before any of its further messages is handled."""
         try:
             require_latest_key(self._context.require_membership(), opened.identity)
-            self._host.peer_bans.require_not_banned(opened.identity.member_id)
+            self._peer_bans.require_not_banned(opened.identity.member_id)
         except ProtocolError as rejection:
             connection.close(rejection.reason, rejection.detail)
             return
@@ -340,7 +345,7 @@ class GossipService:
         if self._context.publisher.phase is PublisherPhase.BEHIND:
             lagging_heads.extend(self._context.publisher.recovery_targets.values())
         for signed_head in lagging_heads:
-            self._host.sync_scheduler.schedule(signed_head, connection)
+            self._sync_scheduler.schedule(signed_head, connection)
 
     def _start_request(self, connection: PeerConnection, request: messages.PeerRequest) -> None:
         """Serve a request in its own task. Disconnects a peer that exceeds the in-flight limit."""
@@ -396,7 +401,7 @@ class GossipService:
         self, connection: PeerConnection, received: ReceivedItems, *, pushed: bool = False
     ) -> None:
         """Validate and store new gossip in dependency order: key changes, other signed statements, catalog versions."""
-        received = await self._host.throttle.admit(connection, received, pushed=pushed)
+        received = await self._throttle.admit(connection, received, pushed=pushed)
         incoming: list[IncomingItem] = []
         for kind, batch in (
             (ItemKind.IDENTITY, received.identities),

@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from coopnode.common.features import Module
 from coopnode.core.hooks import Hook
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.storage import Transaction
-
-if TYPE_CHECKING:
-    from coopnode.p2p.messaging.send_receive import MessageBox
 
 
 @Hook

@@ -1,39 +1,52 @@
-"""What the networking components need from each other and from the running node (`node.runtime`)."""
+"""What the networking components need from the running node (`node.runtime`)."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
 
 from coopnode.core.host import NodeHost
+from coopnode.protocol.p2p.items import ItemKind
 
 if TYPE_CHECKING:
     from coopnode.common.replica_config import ReplicaScope
     from coopnode.core.ingest.pipeline import IngestResult
     from coopnode.p2p.connection import PeerConnection
-    from coopnode.p2p.gossip_service import GossipService, IncomingItem
-    from coopnode.p2p.peer_bans import PeerBanList
     from coopnode.p2p.peer_client import PeerClient
-    from coopnode.p2p.quota_throttle import QuotaThrottle
-    from coopnode.p2p.reachability.service import ReachabilityService
     from coopnode.p2p.secure_socket import ChannelListener
-    from coopnode.p2p.sync.scheduler import SyncScheduler
-    from coopnode.p2p.sync.trie_sync import StagedListingChunk, StreamSyncResult
+    from coopnode.protocol.catalog.chunks import RecordChunk
     from coopnode.protocol.catalog.head import SignedHead, StreamId
     from coopnode.storage import Transaction
     from coopnode.storage.post_commit import PostCommit
+    from coopnode.storage.trie.collections import CollectionChanges
+
+
+IncomingItem = tuple[ItemKind, bytes]
+
+
+@dataclass(frozen=True, slots=True)
+class StreamSyncResult:
+    """The changes that a finished sync made to our copy of a catalog."""
+
+    stream: StreamId
+    changed: dict[str, CollectionChanges]
+    change_seq: int
+
+
+@dataclass(frozen=True, slots=True)
+class StagedListingChunk:
+    """A verified batch of downloaded listings that stays invisible until the whole catalog version has arrived."""
+
+    chunk_id: int
+    chunk: RecordChunk
 
 
 class PeerHost(NodeHost, Protocol):
     """A running node as a peer of other members' nodes."""
 
     channel_listener: ChannelListener
-    gossiper: GossipService
-    peer_bans: PeerBanList
     peer_client: PeerClient
-    reachability: ReachabilityService
-    sync_scheduler: SyncScheduler
-    throttle: QuotaThrottle
 
     def get_connections(self) -> Mapping[bytes, PeerConnection]:
         """Return the open connections by member ID."""

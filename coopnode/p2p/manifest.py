@@ -2,6 +2,4 @@
 
 from coopnode.common.features import Manifest
 
-MANIFEST = Manifest(
-    "coopnode.p2p", jobs={"messaging.send_receive": ["inbox", "outbox", "thread"], "sync.scheduler": ["sync"]}
-)
+MANIFEST = Manifest("coopnode.p2p", jobs={"messaging.jobs": ["inbox", "outbox", "thread"], "sync.scheduler": ["sync"]})

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult, IngestStatus
 from coopnode.p2p.connection import NoResponseError, PeerConnection
-from coopnode.p2p.host import PeerHost
+from coopnode.p2p.host import IncomingItem, PeerHost
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import IdentityStatement
@@ -29,7 +29,6 @@ from coopnode.protocol.p2p.messages import BlocksRequest, BlocksResponse
 from coopnode.protocol.p2p.misbehavior import PeerVerdict
 from coopnode.storage import Transaction
 
-IncomingItem = tuple[ItemKind, bytes]
 log = logging.getLogger(__name__)
 INITIAL_BAN_MS = 3_600_000
 MAX_BAN_MS = 24 * INITIAL_BAN_MS

@@ -11,12 +11,12 @@ from dataclasses import dataclass
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.core.context import NodeContext
+from coopnode.core.hooks import Hook
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.discounts import DiscountRule
 from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.models import OrderState
-from coopnode.sales import hooks
 from coopnode.sales.orders import loading
 from coopnode.storage import Transaction
 
@@ -105,9 +105,14 @@ class CustomerAccounts:
         return []
 
 
+@Hook
+def open_customer_accounts(tx: Transaction) -> CustomerAccounts:  # type: ignore[empty-body]
+    """Return the accounts that the module keeps. Disabled modules are asked too, for their accounting records."""
+
+
 def get_accounts(tx: Transaction) -> CustomerAccounts:
     """Return the accounts that this node keeps, which may be none."""
-    return next(iter(hooks.open_customer_accounts.run_with_disabled(tx)), CustomerAccounts())
+    return next(iter(open_customer_accounts.run_with_disabled(tx)), CustomerAccounts())
 
 
 def find_order_terms(mailbox: MessageBox, order: OrderState) -> CustomerTerms | None:

@@ -18,7 +18,6 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderRow
 
 if TYPE_CHECKING:
-    from coopnode.sales.customer_accounts import CustomerAccounts
     from coopnode.sales.orders.quotes import QuoteDraft
 
 
@@ -61,8 +60,3 @@ def check_order_event(tx: Transaction, local: LocalOrder, kind: OrderEventKind) 
 @Hook
 def quote_sale(tx: Transaction, local: LocalOrder) -> QuoteDraft | None:
     """Price a request for something other than listings, or return None. A draft without lines rejects it."""
-
-
-@Hook
-def open_customer_accounts(tx: Transaction) -> CustomerAccounts:
-    """Return the accounts that the module keeps. Disabled modules are asked too, for their accounting records."""

@@ -12,8 +12,7 @@ from functools import partial
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.p2p.messaging.handlers import MessageHandler
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging.messages import (
     THREAD_ID_BYTES,

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 from aiohttp import web
 from aiohttp.typedefs import Middleware
 
+from coopnode.common.config import HTTPS_AUTO
 from coopnode.common.garbage_collector import reduce_collections
-from coopnode.common.https_config import HTTPS_AUTO
 from coopnode.core import high_water_mark
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import idle

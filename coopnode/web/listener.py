@@ -20,9 +20,8 @@ from typing import NamedTuple, Protocol
 
 from aiohttp import web
 
-from coopnode.common.config import NodeConfig
+from coopnode.common.config import HTTPS_AUTO, NodeConfig
 from coopnode.common.errors import NodeError
-from coopnode.common.https_config import HTTPS_AUTO
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.node.https.manager import CertificateManager

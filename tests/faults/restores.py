@@ -23,8 +23,8 @@ from coopnode.governance.members.rpc_schemas import RecoverKeys
 from coopnode.governance.rpc_schemas import GetProposal
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node import backup
-from coopnode.node.operations import snapshot_database
 from coopnode.node.rpc_schemas import SnapshotDatabase, TakeOverPublishing
+from coopnode.node.scheduled_backups import snapshot_database
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING

@@ -38,7 +38,7 @@ def enable(state: CliContext, address: str | None, *, accept_terms: bool) -> Non
     certificate. If none is issued, the previous settings are restored.
     """
     from coopnode.common import config as config_module
-    from coopnode.common.https_config import HTTPS_AUTO
+    from coopnode.common.config import HTTPS_AUTO
 
     state.data_dir.check_exists()
     path = state.data_dir.config
@@ -88,8 +88,7 @@ def disable(state: CliContext) -> None:
 
     A running node is restarted. Other members then reach it through a port mapping or a relay.
     """
-    from coopnode.common.config import update_setting
-    from coopnode.common.https_config import HTTPS_OFF
+    from coopnode.common.config import HTTPS_OFF, update_setting
 
     state.data_dir.check_exists()
     config = state.load_config()

@@ -27,8 +27,14 @@ from coopnode.core.consensus.trustees import TrusteeService, list_waiting_polls
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import IngestPipeline, get_object_id
 from coopnode.core.ingest.statement_rules import ValidationContext
-from coopnode.core.isolation import BLOCK_JOB, CONSENSUS_JOB, isolate, try_consensus_item
-from coopnode.core.jobs import MAX_SET_ASIDE_PER_MEMBER, set_aside
+from coopnode.core.isolation import (
+    BLOCK_JOB,
+    CONSENSUS_JOB,
+    MAX_SET_ASIDE_PER_MEMBER,
+    isolate,
+    set_aside,
+    try_consensus_item,
+)
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.publisher import CatalogPublisher, PublisherPhase
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
@@ -115,12 +121,12 @@ class ConsensusEngine:
             return ConsensusOutput()
         if self._may_have_failed:
             self._may_have_failed = False
-            tx.jobs.delete(kind=CONSENSUS_JOB.name, key=_STEP_JOB_KEY)
+            tx.jobs.delete(kind=CONSENSUS_JOB, key=_STEP_JOB_KEY)
         return output
 
     def has_unapplied_block(self, tx: Transaction) -> bool:
         """Return whether a final block waits because applying it raised an unexpected exception."""
-        return tx.jobs.count(kind=BLOCK_JOB.name) > 0
+        return tx.jobs.count(kind=BLOCK_JOB) > 0
 
     def _report_stall(self, tx: Transaction, error: Exception) -> None:
         """Tell the operator that consensus cannot proceed. The shop keeps running, and each call tries again."""
@@ -135,7 +141,7 @@ class ConsensusEngine:
         if self._block_retry_ms is None or self._env.monotonic_ms() < self._block_retry_ms:
             return
         self._block_retry_ms = None
-        for job in reversed(tx.jobs.list_latest(MAX_SET_ASIDE_PER_MEMBER, kind=BLOCK_JOB.name)):
+        for job in reversed(tx.jobs.list_latest(MAX_SET_ASIDE_PER_MEMBER, kind=BLOCK_JOB)):
             with suppress(ProtocolError):  # It has turned out not to be final.
                 output.finalized_count += self.import_certificate(tx, job.payload)
             tx.jobs.delete(job_id=job.job_id, revision=job.revision)  # unless it has failed again

@@ -12,8 +12,7 @@ from typing import TypeVar
 
 from coopnode.core.ingest.pipeline import get_object_id
 from coopnode.core.ingest.statement_rules import ValidationContext, list_withdrawals
-from coopnode.core.isolation import CONSENSUS_JOB, try_consensus_item
-from coopnode.core.jobs import set_aside
+from coopnode.core.isolation import CONSENSUS_JOB, set_aside, try_consensus_item
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import actions, statements

@@ -20,8 +20,7 @@ from coopnode.core import local_coop_state as core_membership
 from coopnode.core.ingest import statement_rules
 from coopnode.core.ingest.consensus_message_limits import ConsensusVoteLimiter
 from coopnode.core.ingest.stats import IngestStats
-from coopnode.core.isolation import GOSSIP_JOB, isolate
-from coopnode.core.jobs import set_aside
+from coopnode.core.isolation import GOSSIP_JOB, isolate, set_aside
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead

@@ -7,7 +7,7 @@ from coopnode.node.module_services import ModuleService
 from coopnode.node.runtime import NodeRuntime
 
 
-class FeedService(ModuleService):
+class FeedService(ModuleService[NodeRuntime]):
     """Owns the node's feed scheduler."""
 
     def __init__(self, node: NodeRuntime) -> None:

@@ -23,8 +23,7 @@ from coopnode.modules.goal_rooms import (
 from coopnode.modules.goal_rooms.incoming_entry_limits import RoomMembership
 from coopnode.modules.goal_rooms.service import LoadedRoom
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from coopnode.p2p.messaging.handlers import MessageHandler
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol import validation
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import entry, visibility

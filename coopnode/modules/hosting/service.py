@@ -73,7 +73,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         yield route(f"{TENANT_PATH_PREFIX}/{{name}}{ADMIN_API_PATH}{{path:.*}}", handle_tenant_request)
 
 
-class HostingService(ModuleService):
+class HostingService(ModuleService[NodeRuntime]):
     """Runs the nodes of the sellers that this node hosts (its tenants), and is their reverse proxy."""
 
     position = -1  # a tenant's domain takes precedence over the host's storefronts

@@ -12,8 +12,7 @@ from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.modules.rfqs import postings
 from coopnode.modules.rfqs.responses import has_open_room
 from coopnode.modules.rfqs.tables import RfqResponseRow, RfqResponseTable
-from coopnode.p2p.messaging.handlers import MessageHandler
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import rfq_response

@@ -42,7 +42,7 @@ SELECTED_MODE_BUDGET_MS, OTHER_MODE_BUDGET_MS = 250, 60
 """Planning time for the requested mode and for each alternative mode."""
 
 
-class ShoppingService(ModuleService):
+class ShoppingService(ModuleService[NodeRuntime]):
     """Matches shopping lists and plans trips."""
 
     def __init__(self, node: NodeRuntime) -> None:

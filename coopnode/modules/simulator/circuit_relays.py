@@ -99,7 +99,7 @@ class _CircuitDialer(SimulatedDialer):
     """Also maintains the node's reservations, and dials circuits while it has too few connections."""
 
     def __init__(self, node: CircuitNode) -> None:
-        super().__init__(node)
+        super().__init__(node, node.sync)
         self._circuit_node = node
 
     def dial_missing_peers(self) -> None:

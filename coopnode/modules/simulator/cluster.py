@@ -8,8 +8,9 @@ from random import Random
 
 from coopnode.core.ingest.pipeline import get_head_slot
 from coopnode.modules.simulator.coop import SimulatedCoop, SimulatedMember
+from coopnode.modules.simulator.host import SimulationEnvironment
 from coopnode.modules.simulator.network import SimulatedNetwork
-from coopnode.modules.simulator.node import SimulatedNode, SimulationEnvironment
+from coopnode.modules.simulator.node import SimulatedNode
 from coopnode.modules.simulator.parameters import SimulationParameters
 from coopnode.modules.simulator.recorder import NOT_DELIVERED, BroadcastTrace, SimulationRecorder
 from coopnode.modules.simulator.scheduler import MS, SECOND, EventScheduler

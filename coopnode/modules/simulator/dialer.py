@@ -6,9 +6,10 @@ Every member's address is known, except for unreachable nodes, which have none.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from coopnode.modules.simulator.connection import NEVER_US, SimulatedConnection
+from coopnode.modules.simulator.host import SimulatedHost
+from coopnode.modules.simulator.peer_sessions import SimulatedSync
 from coopnode.modules.simulator.scheduler import MS, SECOND
 from coopnode.protocol.limits import ANTI_ENTROPY_INTERVAL_MS
 from coopnode.protocol.p2p.overlay import (
@@ -17,9 +18,6 @@ from coopnode.protocol.p2p.overlay import (
     select_peer_to_rotate,
     select_peers_to_dial,
 )
-
-if TYPE_CHECKING:
-    from coopnode.modules.simulator.node import SimulatedNode
 
 POLL_INTERVAL_US = SECOND
 INITIAL_BACKOFF_US = SECOND // 2
@@ -31,8 +29,8 @@ SAMPLE_SIZE = 16
 class SimulatedDialer:
     """Opens one simulated node's outbound peer connections. Recreated on each restart."""
 
-    def __init__(self, node: SimulatedNode) -> None:
-        self._node = node
+    def __init__(self, node: SimulatedHost, sync: SimulatedSync) -> None:
+        self._node, self._sync = node, sync
         self.next_dial_us = NEVER_US
         self.next_visit_us = NEVER_US
         self._dialing: dict[int, bool] = {}
@@ -124,7 +122,7 @@ class SimulatedDialer:
             and self._dial(number, visit=True)
         )
         if not visited and connections:
-            self._node.sync.catch_up(connections[self._node.env.random.choice(sorted(connections))])
+            self._sync.catch_up(connections[self._node.env.random.choice(sorted(connections))])
         if not is_full_mesh(len(members)):
             stats_by_peer = {
                 peer: self._node.broadcast.get_stats(connection) for peer, connection in connections.items()

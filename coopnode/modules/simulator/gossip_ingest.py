@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from coopnode.core.ingest.pipeline import IngestResult, IngestStatus, get_object_id
 from coopnode.modules.simulator.connection import NEVER_US, SimulatedConnection
+from coopnode.modules.simulator.host import SimulatedHost
 from coopnode.modules.simulator.scheduler import SECOND
+from coopnode.p2p.host import IncomingItem
 from coopnode.protocol.catalog.head import HEAD_DOMAIN, StreamId, StreamVersion
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.limits import MAX_SEEN_ITEMS
@@ -21,11 +22,7 @@ from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from coopnode.protocol.p2p.messages import BlocksRequest, PushMessage
 from coopnode.protocol.p2p.misbehavior import PeerVerdict
 
-if TYPE_CHECKING:
-    from coopnode.modules.simulator.node import SimulatedNode
-
 DEFERRED_RETRY_INTERVAL_US = 5 * SECOND
-IncomingItem = tuple[ItemKind, bytes]
 
 
 @dataclass(slots=True)
@@ -41,7 +38,7 @@ class IngestBatch:
 class SimulatedWriter:
     """Validates, stores and relays the gossip that a node receives or publishes. Recreated on each restart."""
 
-    def __init__(self, node: SimulatedNode) -> None:
+    def __init__(self, node: SimulatedHost) -> None:
         self._node = node
         self._seen: dict[bytes, None] = {}
         self._incoming: list[IngestBatch] = []
@@ -154,7 +151,7 @@ class SimulatedWriter:
             if result.status is IngestStatus.REJECTED and result.reason is not None:
                 self._node.recorder.rejected[result.reason.value] += 1
                 if self._is_forged(kind, data, result.reason):
-                    self._node.sync.ban_peer(connection)
+                    self._node.ban_peer(connection)
             if result.status in (IngestStatus.ACCEPTED, IngestStatus.KNOWN):
                 self._record_result(get_object_id(data), data, result, connection, pushed=batch.pushed)
             if result.newer_head is not None and kind is ItemKind.HEAD:

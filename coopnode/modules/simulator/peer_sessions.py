@@ -6,9 +6,10 @@ The steps mirror those of a real node, and both use the same protocol package fo
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from coopnode.modules.simulator.connection import NEVER_US, SimulatedCatchUp, SimulatedConnection
+from coopnode.modules.simulator.gossip_ingest import SimulatedWriter
+from coopnode.modules.simulator.host import SimulatedHost
 from coopnode.modules.simulator.scheduler import SECOND
 from coopnode.p2p.request_handlers import handle_request
 from coopnode.p2p.sync.catchup import build_put_messages, start_catch_up
@@ -29,33 +30,20 @@ from coopnode.protocol.p2p.messages import (
 from coopnode.protocol.p2p.overlay import can_accept_connection
 from coopnode.protocol.p2p.session import SessionOpened
 
-if TYPE_CHECKING:
-    from coopnode.modules.simulator.node import SimulatedNode
-
 PROBE_TIMEOUT_US = 5 * SECOND
 PROBE_NONCE_BASE = 1 << 50
 """Above all ordinary ping nonces, which are timestamps."""
 VISIT_IDLE_TIMEOUT_US = SECOND
-BAN_DURATION_US = 3_600 * SECOND
 
 
 class SimulatedSync:
     """Handles everything on a node's connections except broadcast."""
 
-    def __init__(self, node: SimulatedNode) -> None:
-        self._node = node
-        self._banned_until_us: dict[bytes, int] = {}
-        """Ban expiry for members that sent forged gossip."""
-
-    def ban_peer(self, connection: SimulatedConnection) -> None:
-        """Close the connection and ban its peer temporarily."""
-        if connection.peer is not None:
-            self._banned_until_us[connection.peer] = self._node.scheduler.now_us + BAN_DURATION_US
-        self._node.recorder.banned_connections += 1
-        self._node.close(connection, RejectionReason.FORGED, "it sent a head with a forged signature")
+    def __init__(self, node: SimulatedHost, writer: SimulatedWriter) -> None:
+        self._node, self._writer = node, writer
 
     def on_opened(self, connection: SimulatedConnection, opened: SessionOpened) -> None:
-        if self._node.scheduler.now_us < self._banned_until_us.get(opened.identity.member_id, 0):
+        if self._node.scheduler.now_us < self._node.banned_until_us.get(opened.identity.member_id, 0):
             self._node.close(
                 connection, RejectionReason.FORGED, "temporarily banned for sending forged items; try again later"
             )
@@ -142,7 +130,7 @@ class SimulatedSync:
         for request in connection.queued_requests:
             self._respond(connection, request)
         connection.queued_requests.clear()
-        self._node.writer.receive_items(
+        self._writer.receive_items(
             connection, [], [], status.your_heads, pushed=False, on_done=lambda: self.catch_up(connection)
         )
 
@@ -209,7 +197,7 @@ class SimulatedSync:
         except ProtocolError as error:
             self._node.close(connection, error.reason, error.detail)
             return
-        self._node.writer.receive_items(
+        self._writer.receive_items(
             connection,
             received.identities,
             received.statements,

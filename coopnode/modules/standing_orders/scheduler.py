@@ -21,7 +21,8 @@ from coopnode.common.i18n import Message
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
-from coopnode.core.jobs import JobKind, in_transaction, set_aside
+from coopnode.core.isolation import set_aside
+from coopnode.core.jobs import JobKind, in_transaction
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.core.supervision import repeat, report_progress
 from coopnode.modules.companies import purchases, users
@@ -44,7 +45,7 @@ _ACCESS_TOKEN_CHARS = 28
 MAX_STANDING_ORDERS_PER_RUN = 100
 
 
-class StandingOrderService(ModuleService):
+class StandingOrderService(ModuleService[NodeHost]):
     """Runs the scheduler."""
 
     def start(self) -> None:
@@ -129,7 +130,7 @@ def pause_standing_order(tx: Transaction, context: NodeContext, standing_id: byt
 
 def _set_aside(tx: Transaction, context: NodeContext, standing_id: bytes, error: Exception) -> None:
     row = tx.table(StandingOrderTable).get(standing_id)
-    if row is not None and set_aside(tx, STANDING_ORDER_JOB, standing_id.hex(), error, context.env.now_ms()):
+    if row is not None and set_aside(tx, STANDING_ORDER_JOB.name, standing_id.hex(), error, context.env.now_ms()):
         tx.table(StandingOrderTable).save(replace(row, wake_at_ms=None))
 
 

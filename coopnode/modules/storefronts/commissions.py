@@ -7,8 +7,7 @@ another node than the storefront's, the seller reports each change to the storef
 from __future__ import annotations
 
 from coopnode.modules.storefronts.tables import CommissionRow, StorefrontTable
-from coopnode.p2p.messaging.handlers import MessageHandler
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id

@@ -34,8 +34,7 @@ from coopnode.modules.storefronts.rpc_schemas import (
     RevokeLicense,
 )
 from coopnode.modules.storefronts.tables import LicenseRequestRow, LicenseRequestStatus, StorefrontTable
-from coopnode.p2p.messaging.handlers import MessageHandler
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.errors import ProtocolError, RejectionReason

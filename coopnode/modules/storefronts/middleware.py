@@ -34,7 +34,7 @@ _ROBOT = re.compile("bot|crawl|spider|preview", re.IGNORECASE)
 _STOREFRONT_PAGE = re.compile("/shop/(?:(?P<member>[0-9a-f]{40})/)?(?P<key>[^/]+)(?P<embed>/embed)?")
 
 
-class StorefrontTraffic(ModuleService):
+class StorefrontTraffic(ModuleService[NodeRuntime]):
     """Serves this member's storefront domains and counts visits by day. Nothing about a visitor is stored."""
 
     def __init__(self, node: NodeRuntime) -> None:

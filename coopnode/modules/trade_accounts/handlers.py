@@ -10,8 +10,7 @@ from coopnode.modules.trade_accounts import accounts, balances, monthly_invoices
 from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_customer, notify_seller
 from coopnode.modules.trade_accounts.price_lists import delivery
 from coopnode.modules.trade_accounts.tables import CreditEntryRow, TradeAccountRow, TradeAccountTable
-from coopnode.p2p.messaging.handlers import MessageHandler
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol import validation
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason

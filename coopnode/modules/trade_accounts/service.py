@@ -14,12 +14,12 @@ from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.trade_accounts import AccountStatus
-from coopnode.sales import hooks
+from coopnode.sales import customer_accounts
 from coopnode.sales.customer_accounts import CustomerAccounts, CustomerContract, CustomerTerms, PrepaidEntry
 from coopnode.storage import Transaction
 
 
-@hooks.open_customer_accounts.implement
+@customer_accounts.open_customer_accounts.implement
 def open_customer_accounts(tx: Transaction) -> CustomerAccounts:
     """Return this node's trade accounts."""
     return _TradeAccounts(tx)

@@ -16,9 +16,8 @@ from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from statistics import median
 from urllib.parse import urlsplit
 
-from coopnode.common.config import NodeConfig
+from coopnode.common.config import HTTPS_AUTO, NodeConfig
 from coopnode.common.environment import Environment
-from coopnode.common.https_config import HTTPS_AUTO
 from coopnode.node.doctor.models import CheckResult, error_result, note_result, ok_result
 
 TIMEOUT_S = 5.0

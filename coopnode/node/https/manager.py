@@ -10,10 +10,9 @@ from collections.abc import Awaitable, Callable, Collection
 from concurrent.futures import Future
 from importlib.util import find_spec
 
-from coopnode.common.config import NodeConfig
+from coopnode.common.config import NodeConfig, get_certificate_host
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
-from coopnode.common.https_config import get_certificate_host
 from coopnode.common.i18n import Message
 from coopnode.core.supervision import TaskSupervisor, contain_errors, idle
 from coopnode.node.https.models import CertificateError, CertificateState, CertificateStatus

@@ -9,7 +9,7 @@ from functools import partial
 from ipaddress import IPv4Address
 from urllib.parse import urlsplit
 
-from coopnode.common.https_config import HTTPS_AUTO
+from coopnode.common.config import HTTPS_AUTO
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import idle

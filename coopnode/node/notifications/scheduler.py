@@ -13,10 +13,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from coopnode.common import i18n
-from coopnode.common.https_config import HTTPS_AUTO
+from coopnode.common.config import HTTPS_AUTO
 from coopnode.common.i18n import Message, _, format_datetime
 from coopnode.core.context import NodeContext
-from coopnode.core.jobs import MAX_SET_ASIDE_PER_ORIGIN, set_aside
+from coopnode.core.isolation import MAX_SET_ASIDE_PER_ORIGIN, set_aside
 from coopnode.core.supervision import contain_errors, idle
 from coopnode.governance.operator_alerts import get_alerts, get_name_warnings, get_term_end_warning
 from coopnode.node.notifications import backups, certificate, security
@@ -243,7 +243,7 @@ async def _queue_due(node: NodeRuntime, channel: DeliveryChannel, source: Notifi
         for key in reported - errors.keys():
             tx.jobs.delete(kind=ALERT_JOB.name, key=key)
         for key, error in errors.items():
-            set_aside(tx, ALERT_JOB, key, error, context.env.now_ms(), origin=origin)
+            set_aside(tx, ALERT_JOB.name, key, error, context.env.now_ms(), origin=origin)
 
     notifications, reported = await node.read(load)
     errors: dict[str, Exception] = {}

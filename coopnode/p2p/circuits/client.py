@@ -26,8 +26,10 @@ from coopnode.p2p.circuits.addresses import list_endpoints
 from coopnode.p2p.circuits.server import MAX_CIRCUITS_PER_RESERVATION
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.dialer import DialBackoff, PeerDialer
+from coopnode.p2p.gossip_service import GossipService
 from coopnode.p2p.host import PeerHost
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
+from coopnode.p2p.reachability.service import ReachabilityService
 from coopnode.p2p.secure_socket import ConnectionOrigin, connect_websocket
 from coopnode.protocol.catalog.quota import TokenBucket
 from coopnode.protocol.governance import statements
@@ -94,8 +96,9 @@ class RelayLink:
 class CircuitRelayClient:
     """Reserves circuit relays while the node is not reachable, and picks up the callers that they announce."""
 
-    def __init__(self, host: PeerHost) -> None:
+    def __init__(self, host: PeerHost, gossiper: GossipService, reachability: ReachabilityService) -> None:
         self._host, self._context = host, host.context
+        self._gossiper, self._reachability = gossiper, reachability
         self._links: dict[bytes, RelayLink] = {}
         self._backoffs: dict[bytes, DialBackoff] = {}
         self._refusals: dict[bytes, ReservationStatus] = {}
@@ -105,8 +108,8 @@ class CircuitRelayClient:
         self._announcements = TokenBucket(ANNOUNCEMENTS_PER_MINUTE, ANNOUNCEMENT_BURST, host.context.env.monotonic_ms())
         self._circuits: set[asyncio.Task[None]] = set()
         self._wake = asyncio.Event()
-        host.gossiper.message_handlers[ReservationMessage] = self._on_reservation
-        host.gossiper.message_handlers[CallerMessage] = self._on_caller
+        gossiper.message_handlers[ReservationMessage] = self._on_reservation
+        gossiper.message_handlers[CallerMessage] = self._on_caller
 
     @property
     def status(self) -> RelayClientStatus:
@@ -134,7 +137,7 @@ class CircuitRelayClient:
     def _is_needed(self) -> bool:
         # Hosted sellers are left out: a host has many, which would use up the reservations of every relay.
         is_hosted = bool(self._context.config.hosting_url)
-        return self._context.is_member and not is_hosted and not self._host.reachability.accepts_connections
+        return self._context.is_member and not is_hosted and not self._reachability.accepts_connections
 
     async def run(self, dialer: PeerDialer, announce: Callable[[tuple[bytes, ...]], Awaitable[None]]) -> None:
         """Maintain the reservations, and call *announce* with the relays whenever they change. Never returns."""
@@ -223,7 +226,7 @@ class CircuitRelayClient:
         """Return the connections that can carry a reservation, by member ID."""
         return {
             peer: connection
-            for peer, connection in self._host.gossiper.get_connections().items()
+            for peer, connection in self._gossiper.get_connections().items()
             if connection.admitted.is_set()
             and not (connection.is_visit or connection.is_circuit or connection.session.is_unresponsive)
         }

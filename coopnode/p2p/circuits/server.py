@@ -24,7 +24,10 @@ from coopnode.p2p.circuits.call_limiter import CallLimiter
 from coopnode.p2p.circuits.splice import splice_sockets
 from coopnode.p2p.circuits.traffic import DailyTraffic, load_traffic, save_traffic
 from coopnode.p2p.connection import PeerConnection
+from coopnode.p2p.gossip_service import GossipService
 from coopnode.p2p.host import PeerHost
+from coopnode.p2p.peer_bans import PeerBanList
+from coopnode.p2p.reachability.service import ReachabilityService
 from coopnode.p2p.secure_socket import WebSocket, receive_frame
 from coopnode.protocol.limits import CIRCUIT_TOKEN_BYTES, CIRCUIT_TOKEN_TTL_MS, HANDSHAKE_TIMEOUT_MS, MIB
 from coopnode.protocol.p2p.circuits import (
@@ -96,8 +99,11 @@ class Reservation:
 class CircuitRelayServer:
     """Relays connections to the members that hold a reservation here."""
 
-    def __init__(self, host: PeerHost) -> None:
+    def __init__(
+        self, host: PeerHost, gossiper: GossipService, reachability: ReachabilityService, peer_bans: PeerBanList
+    ) -> None:
         self._host, self._context = host, host.context
+        self._reachability, self._peer_bans = reachability, peer_bans
         self._reservations: dict[bytes, Reservation] = {}
         self._silent: list[Circuit] = []
         """Callers whose first frame has yet to arrive, oldest first."""
@@ -106,14 +112,14 @@ class CircuitRelayServer:
         self._traffic = self._saved_traffic = self._context.database.read(load_traffic)
         self._member_traffic, self._client_traffic = DailyTraffic[bytes](), DailyTraffic[str]()
         self._saved_ms = self._context.env.monotonic_ms()
-        host.gossiper.message_handlers[ReserveMessage] = self._on_reserve
-        host.gossiper.message_handlers[ReleaseMessage] = self._on_release
+        gossiper.message_handlers[ReserveMessage] = self._on_reserve
+        gossiper.message_handlers[ReleaseMessage] = self._on_release
 
     @property
     def status(self) -> RelayServerStatus:
         """The current state."""
         return RelayServerStatus(
-            self._context.config.circuit_relay and self._host.reachability.accepts_connections,
+            self._context.config.circuit_relay and self._reachability.accepts_connections,
             tuple(sorted(self._reservations)),
             len(self._list_circuits()),
             self._traffic.roll_over(self._context.env.now_ms()).byte_count,
@@ -169,7 +175,7 @@ class CircuitRelayServer:
         if not status.is_enabled:
             return ReservationStatus.DISABLED
         is_in_good_standing = self._context.require_membership().roster.can_sell(member_id)
-        if not is_in_good_standing or member_id in self._host.peer_bans.get_active_bans():
+        if not is_in_good_standing or member_id in self._peer_bans.get_active_bans():
             return ReservationStatus.NOT_ALLOWED
         is_over_quota = status.is_over_quota or self._is_member_over_budget(member_id)
         return ReservationStatus.OVER_QUOTA if is_over_quota else ReservationStatus.ACCEPTED

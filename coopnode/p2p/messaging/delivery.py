@@ -15,16 +15,21 @@ from functools import partial
 from coopnode.common.features import Module, get_index, get_modules
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.jobs import set_aside
+from coopnode.core.isolation import set_aside
 from coopnode.core.supervision import contain_errors, idle, waiting
 from coopnode.p2p.hooks import run_module_maintenance
 from coopnode.p2p.host import PeerHost
 from coopnode.p2p.messaging import outbox, recovery
 from coopnode.p2p.messaging.addresses_and_relays import build_messaging_fields, get_contact, get_member_addresses
-from coopnode.p2p.messaging.handlers import get_message_owner, load_message_handler
 from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH, post_packets
 from coopnode.p2p.messaging.outbox import MAX_BACKOFF_MS, DeliveryBatch
-from coopnode.p2p.messaging.send_receive import INBOX_JOB, DeliveryResult, MessageBox
+from coopnode.p2p.messaging.send_receive import (
+    INBOX_JOB,
+    DeliveryResult,
+    MessageBox,
+    get_message_owner,
+    load_message_handler,
+)
 from coopnode.p2p.peer_client import PeerClient, PeerRequestError
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_FETCH_ACKS

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 
 from coopnode.core.context import NodeContext
-from coopnode.core.jobs import set_aside
+from coopnode.core.isolation import set_aside
 from coopnode.p2p.messaging import receipts
 from coopnode.p2p.messaging.addresses_and_relays import get_contact, get_member_addresses
 from coopnode.p2p.messaging.send_receive import OUTBOX_JOB
@@ -167,7 +167,7 @@ def record_delivery_results(
                 )
             tx.messages.mark_delivered(entry.message_id, entry.member_id, None if entry.receipt is not None else data)
             if entry.attempts:
-                tx.jobs.delete(kind=OUTBOX_JOB.name, key=entry.message_id.hex())
+                tx.jobs.delete(kind=OUTBOX_JOB, key=entry.message_id.hex())
         except ProtocolError as rejection:
             retries.append(apply_backoff(entry, now_ms, rejection.detail))
     _save_retries(tx, retries)

@@ -10,30 +10,26 @@ from __future__ import annotations
 
 import logging
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any
 
 from coopnode.common.errors import NodeError
-from coopnode.common.features import get_modules
-from coopnode.common.i18n import Message
+from coopnode.common.features import Manifest, get_index
 from coopnode.core.context import NodeContext
-from coopnode.core.jobs import JobKind, in_transaction, set_aside
+from coopnode.core.isolation import set_aside
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.publisher import RESTORED_AT_KEY, PublisherPhase
-from coopnode.p2p.hooks import run_module_maintenance
 from coopnode.p2p.messaging import keys, receipts, recovery
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
-from coopnode.p2p.messaging.handlers import get_message_owner, load_message_handler
 from coopnode.p2p.messaging.relay import MessageRelay
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import envelopes, messages
 from coopnode.protocol.messaging.envelopes import ENVELOPE, RECEIPT, RECEIVED, STORED, MessagePacket
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.storage import Transaction
-from coopnode.storage.tables.jobs import JobRow
 from coopnode.storage.tables.messages import MAX_INT64
 
 log = logging.getLogger(__name__)
@@ -44,6 +40,9 @@ MAX_CACHED_MESSAGE_BYTES = 4_096
 THREAD_RETRY_MS = 600_000
 MAX_TIMERS_PER_RUN = 200
 """Keeps the write transaction short. The rest waits for the next run."""
+INBOX_JOB = "inbox"
+"""The message is neither stored nor acknowledged, so its sender keeps it."""
+OUTBOX_JOB, THREAD_JOB = "outbox", "thread"
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +59,42 @@ class MessageThread:
     def has_gaps(self) -> bool:
         """Whether messages are missing, because they are in transit or being recovered after a restore."""
         return any(len(self.by_author[author]) < number for author, number in self.next_numbers.items())
+
+
+@dataclass(frozen=True, slots=True)
+class MessageHandler:
+    """The callbacks for one kind of direct message, which a feature lists in its manifest.
+
+    Handlers are idempotent: each looks at the whole thread (a conversation, such as one order) and does what its
+    current state requires, so an extra call after a crash or a duplicate is harmless.
+    """
+
+    validate: Callable[[DirectMessage, DirectMessage | None], None]
+    """Rejects a message that is invalid in its thread. Also receives the thread's first message, if any."""
+    handle_thread: Callable[[MessageBox, bytes], None]
+    """Acts on a thread in the same transaction. Must not raise because of a message's content."""
+    process_pending: Callable[[MessageBox], None]
+    """Handles threads left pending because the node could not send when their messages arrived."""
+    should_resend: Callable[[DirectMessage], bool]
+    """Whether to resend a message of ours whose number was taken by an older one recovered after a restore.
+
+    False for messages that the handler derives from the thread's state.
+    """
+    admit: Callable[[MessageBox, DirectMessage], None] = lambda _, __: None
+    """Rejects a message that cannot be accepted at present; the sender keeps it and retries."""
+
+
+def get_message_owner(kind: str) -> Manifest:
+    """Return the feature that handles a kind of message. Raises ProtocolError if none is installed."""
+    if kind not in get_index("messages"):
+        raise ProtocolError(RejectionReason.UNKNOWN_KIND, f"unknown message kind '{kind}'")
+    return get_index("messages")[kind][0][0]
+
+
+def load_message_handler(kind: str) -> MessageHandler:
+    """Import and return the handler for a kind of message. Raises ProtocolError if none is installed."""
+    handler: MessageHandler = get_message_owner(kind).import_file(get_index("messages")[kind][0][1]).HANDLERS[kind]
+    return handler
 
 
 class MessageBox:
@@ -185,7 +220,7 @@ class MessageBox:
             yield
         key = f"{kind} {thread_id.hex()} {part}".strip()
         if outcome.error is None:
-            self.tx.jobs.delete(kind=THREAD_JOB.name, key=key)
+            self.tx.jobs.delete(kind=THREAD_JOB, key=key)
             return
         authors = set(map(get_party_member_id, self.load_thread(thread_id).by_author)) - {self.context.member_id}
         set_aside(
@@ -245,7 +280,7 @@ class MessageBox:
         if envelope.kind != ENVELOPE:
             raise ProtocolError(RejectionReason.UNKNOWN_KIND, "relay fetch requests use a different endpoint")
         self._receive_message(envelope, membership)
-        self.tx.jobs.delete(kind=INBOX_JOB.name, key=envelope.fields["message_id"].hex())
+        self.tx.jobs.delete(kind=INBOX_JOB, key=envelope.fields["message_id"].hex())
         receipt = receipts.sign_receipt(
             self.tx, self.context, envelope.fields["message_id"], envelope.member_id, self.context.env.now_ms()
         )
@@ -423,25 +458,3 @@ def require_can_send(context: NodeContext) -> None:
         context.require_member()
     if context.publisher.is_awaiting_key_vote(context.require_membership()):
         raise NodeError("The members have not approved your new key yet. Run `coopnode key show` for the next steps.")
-
-
-def _handle_again(tx: Transaction, context: NodeContext, job: JobRow) -> None:
-    mailbox, (kind, thread, *_) = MessageBox(tx, context), f"{job.key} ".split(" ")
-    if not thread and kind in get_modules():
-        run_module_maintenance(mailbox, get_modules()[kind])
-    elif not thread:
-        load_message_handler(kind).process_pending(mailbox)
-    elif not tx.messages.is_thread_deleted(bytes.fromhex(thread)):
-        mailbox.dispatch(kind, bytes.fromhex(thread))
-
-
-def _send_again(tx: Transaction, _: NodeContext, job: JobRow) -> None:
-    tx.messages.retry_now(job.member_id)
-    tx.post_commit.has_outgoing_messages = True
-
-
-INBOX_JOB = JobKind("inbox", Message("Receive a message (its sender tries again)"))
-"""The message is neither stored nor acknowledged, so its sender keeps it."""
-OUTBOX_JOB = JobKind("outbox", Message("Send a message to a member"), in_transaction(_send_again))
-THREAD_JOB = JobKind("thread", Message("Process stored messages"), in_transaction(_handle_again))
-JOB_KINDS = (INBOX_JOB, OUTBOX_JOB, THREAD_JOB)

@@ -29,6 +29,7 @@ from coopnode.p2p.address_policy import (
     parse_ip,
 )
 from coopnode.p2p.connection import PeerConnection
+from coopnode.p2p.gossip_service import GossipService
 from coopnode.p2p.host import PeerHost
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.reachability.gateway import get_source_address
@@ -83,8 +84,11 @@ class UrlCheck:
 class ReachabilityService:
     """Finds and checks this node's URLs. *announce* publishes them in the contact statement."""
 
-    def __init__(self, host: PeerHost, announce: Callable[[Sequence[str]], Awaitable[None]]) -> None:
+    def __init__(
+        self, host: PeerHost, gossiper: GossipService, announce: Callable[[Sequence[str]], Awaitable[None]]
+    ) -> None:
         self._host, self._context = host, host.context
+        self._gossiper = gossiper
         self._announce = announce
         self._announced_urls: list[str] = []
         self._invitation_urls: Sequence[str] = ()
@@ -164,7 +168,7 @@ class ReachabilityService:
     async def announce_urls(self, invitation_urls: Sequence[str]) -> None:
         """Publish the advertised URLs. *invitation_urls* are those of the invitation that this node joined with."""
         self._invitation_urls = invitation_urls
-        self._host.gossiper.dial_back.policy = get_address_policy(AddressSource.MEMBER, self.own_url, invitation_urls)
+        self._gossiper.dial_back.policy = get_address_policy(AddressSource.MEMBER, self.own_url, invitation_urls)
         urls = self.advertised_urls
         await self._announce(urls)
         self._announced_urls = urls
@@ -208,7 +212,7 @@ class ReachabilityService:
                 continue
             # Members that have dialed this node come first: they can also check a URL that leads through a CDN.
             shuffled = (connections[member_id] for member_id in env.shuffle(sorted(members)))
-            outcomes = await self._host.gossiper.dial_back.check_url(
+            outcomes = await self._gossiper.dial_back.check_url(
                 url, sorted(shuffled, key=lambda connection: connection.url is not None)
             )
             previous = check.verdict.is_reachable
@@ -231,7 +235,7 @@ class ReachabilityService:
         Members do not dial such an address, so only the node itself can tell it from a wrong one.
         """
         is_in_doubt = url in self._configured_urls and DialBackOutcome.OTHER_ADDRESS in outcomes
-        return is_in_doubt and await self._host.gossiper.dial_back.leads_to_self(url)
+        return is_in_doubt and await self._gossiper.dial_back.leads_to_self(url)
 
     # Discovery
 
@@ -263,7 +267,7 @@ class ReachabilityService:
 
     def _reconnect(self) -> None:
         """Close all connections. They broke when the router's address changed, but would take long to time out."""
-        for connection in list(self._host.gossiper.connections):
+        for connection in list(self._gossiper.connections):
             connection.close(None, "this node's public address has changed")
 
     # State
@@ -294,7 +298,7 @@ class ReachabilityService:
     def _get_direct_connections(self) -> dict[bytes, PeerConnection]:
         return {
             member_id: connection
-            for member_id, connection in self._host.gossiper.get_connections().items()
+            for member_id, connection in self._gossiper.get_connections().items()
             if connection.admitted.is_set() and not connection.is_visit and connection.remote_address is not None
         }
 

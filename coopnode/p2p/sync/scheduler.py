@@ -18,15 +18,16 @@ from typing import TypeVar
 
 from coopnode.common.i18n import Message
 from coopnode.common.replica_config import ReplicaScope
-from coopnode.core.jobs import JobKind, set_aside
+from coopnode.core.isolation import set_aside
+from coopnode.core.jobs import JobKind
 from coopnode.p2p.connection import NoResponseError, PeerConnection
-from coopnode.p2p.host import PeerHost
+from coopnode.p2p.host import PeerHost, StreamSyncResult
 from coopnode.p2p.sync import deltas, partial_deltas
 from coopnode.p2p.sync import trie_sync as sync_trie_sync
 from coopnode.p2p.sync.deltas import DeltaSegments, DeltasTooLargeError
 from coopnode.p2p.sync.progress import StreamSyncProgress
 from coopnode.p2p.sync.retention import get_wanted_collections, is_in_sync
-from coopnode.p2p.sync.trie_sync import StreamSyncResult, TrieSyncDriver
+from coopnode.p2p.sync.trie_sync import TrieSyncDriver
 from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.head import SignedHead, StreamId
 from coopnode.protocol.catalog.replica_modes import ReplicaMode, accept_all_collections
@@ -167,7 +168,9 @@ class SyncScheduler:
                 raise
             self._jobs.pop(stream, None)
             now_ms = self._host.context.env.now_ms()
-            await self._host.write(set_aside, SYNC_JOB, _get_job_key(stream), error, now_ms, member_id=stream.member_id)
+            await self._host.write(
+                set_aside, SYNC_JOB.name, _get_job_key(stream), error, now_ms, member_id=stream.member_id
+            )
 
     async def _sync_stream(self, stream: StreamId) -> None:
         """Sync one catalog, retrying over all available peers with exponential backoff between rounds."""

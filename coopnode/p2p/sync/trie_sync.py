@@ -16,10 +16,9 @@ from dataclasses import dataclass, field
 from coopnode.common.environment import Environment
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.p2p.connection import NoResponseError, PeerBusyError, PeerConnection
-from coopnode.p2p.host import PeerHost
+from coopnode.p2p.host import PeerHost, StagedListingChunk, StreamSyncResult
 from coopnode.p2p.sync.progress import StreamSyncProgress, TransferRate
 from coopnode.p2p.sync.retention import get_wanted_collections
-from coopnode.protocol.catalog.chunks import RecordChunk
 from coopnode.protocol.catalog.head import SignedHead, StreamId
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.catalog.trie import SubtreeSummary
@@ -28,7 +27,6 @@ from coopnode.protocol.p2p.catalog_sync import TrieSync
 from coopnode.protocol.p2p.download_scheduler import RequestAssignment, RequestScheduler
 from coopnode.protocol.p2p.messages import TrieRequest, TrieResponse
 from coopnode.storage import Transaction
-from coopnode.storage.trie.collections import CollectionChanges
 
 log = logging.getLogger(__name__)
 MAX_PARALLEL_PEERS = 4
@@ -39,23 +37,6 @@ MAX_BUSY_WAIT_MS = 1_000
 TIME_SLICE_MS = 30_000
 """A slow sync gives way to queued ones after this long, so that a trickling peer cannot block other catalogs."""
 POLL_INTERVAL_S = 5.0
-
-
-@dataclass(frozen=True, slots=True)
-class StreamSyncResult:
-    """The changes that a finished sync made to our copy of a catalog."""
-
-    stream: StreamId
-    changed: dict[str, CollectionChanges]
-    change_seq: int
-
-
-@dataclass(frozen=True, slots=True)
-class StagedListingChunk:
-    """A verified batch of downloaded listings that stays invisible until the whole catalog version has arrived."""
-
-    chunk_id: int
-    chunk: RecordChunk
 
 
 @dataclass(slots=True)

@@ -9,8 +9,7 @@ import logging
 
 from coopnode.common import features
 from coopnode.core.publisher import RESTORED_AT_KEY
-from coopnode.p2p.messaging.handlers import MessageHandler
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id

@@ -9,9 +9,8 @@ from urllib.parse import urlsplit
 
 from aiohttp import hdrs, web
 
-from coopnode.common.config import SETTINGS, NodeConfig, update_setting
+from coopnode.common.config import HTTPS_AUTO, SETTINGS, NodeConfig, update_setting
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.https_config import HTTPS_AUTO
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.common.setting_changes import format_setting, parse_setting

@@ -6,8 +6,7 @@ from collections.abc import Callable
 
 from aiohttp import web
 
-from coopnode.common.config import NodeConfig
-from coopnode.common.https_config import HTTPS_OFF
+from coopnode.common.config import HTTPS_OFF, NodeConfig
 from coopnode.core.supervision import TaskSupervisor
 from coopnode.node.setup.builder import NodeBuilder
 from coopnode.web.listener import PublicListener

@@ -9,7 +9,7 @@ import pytest
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.i18n import Message
-from coopnode.core.jobs import set_aside
+from coopnode.core.isolation import set_aside
 from coopnode.node.registry import get_job_kind
 from coopnode.storage import open_database
 from tests.unit.cli.runner import NodeCli
@@ -20,7 +20,7 @@ def test_failed_job_is_listed_retried_and_discarded(tmp_path: Path) -> None:
     member = NodeCli(tmp_path).init_node()
     with closing(open_database(next(tmp_path.rglob(DataDirectory(tmp_path).database.name)))) as database:
         for key in ("sale 1", "sale 2"):
-            database.write(set_aside, get_job_kind("stock_writeback"), key, Message("Offline."), 1, origin="till")
+            database.write(set_aside, get_job_kind("stock_writeback").name, key, Message("Offline."), 1, origin="till")
     assert "Offline." in member.invoke("job", "list").stdout
     assert member.invoke("job", "retry", "1").stdout == "Queued 1 job.\n"
     assert member.run_json("job", "discard", "2") == {"count": 1}

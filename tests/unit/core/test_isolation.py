@@ -12,13 +12,14 @@ from unittest.mock import patch
 import pytest
 
 from coopnode.common.errors import NodeError
-from coopnode.core import isolation
+from coopnode.core import isolation, jobs
 from coopnode.core.consensus import statement_pruning
 from coopnode.core.consensus.heartbeats import HeartbeatMonitor
 from coopnode.core.consensus.pending_blocks import ConsensusRounds
 from coopnode.core.consensus.tally import BallotCounter
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestPipeline
+from coopnode.node.registry import get_job_kind
 from coopnode.p2p.messaging import outbox
 from coopnode.p2p.sync import deltas
 from coopnode.protocol.governance import actions
@@ -78,9 +79,7 @@ def test_failing_gossip_item_is_undone_alone(net: InMemoryCoop, sql: str) -> Non
         ]
     assert get_failures(anna.context) == {("gossip", net["carl"].member_id)}
     (job,) = anna.context.database.read(lambda tx: tx.jobs.list_failing(9))
-    assert [item.data for item in anna.context.commit(isolation._ingest_again, anna.context, job)[1].items] == [
-        items[1]
-    ]
+    assert [item.data for item in anna.context.commit(jobs._ingest_again, anna.context, job)[1].items] == [items[1]]
 
 
 def test_full_disk_is_not_blamed_on_an_item(net: InMemoryCoop) -> None:
@@ -126,9 +125,10 @@ def test_final_block_is_kept_through_a_restart_and_retried(net: InMemoryCoop, is
         advance_time(net, 1)
     (job,) = context.database.read(lambda tx: tx.jobs.list_failing(9))
     assert (job.kind, net["dora"].slot) == ("block", slot)
-    assert isolation.BLOCK_JOB.discard is not None
+    discard = get_job_kind(isolation.BLOCK_JOB).discard
+    assert discard is not None
     with pytest.raises(NodeError, match="cannot be discarded"):
-        context.write(isolation.BLOCK_JOB.discard, context, job)
+        context.write(discard, context, job)
     advance_time(net, 11)
     assert (net["dora"].slot > slot, get_failures(context)) == (True, set())
     assert_chain_consistent(net)

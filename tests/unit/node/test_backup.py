@@ -16,8 +16,8 @@ from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.node import backup
 from coopnode.node.archives import archive
-from coopnode.node.operations import snapshot_database
 from coopnode.node.rpc_schemas import SnapshotDatabase
+from coopnode.node.scheduled_backups import snapshot_database
 from coopnode.storage import StorageError, snapshot
 from coopnode.storage.image_store import ImageStore, get_image_path
 from tests.support.members import InMemoryCoop, make_environment, seeded_random_bytes

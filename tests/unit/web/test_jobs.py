@@ -12,8 +12,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.features import get_index
-from coopnode.common.i18n import Message
-from coopnode.core.jobs import MAX_SET_ASIDE_PER_MEMBER, JobKind, set_aside
+from coopnode.core.isolation import MAX_SET_ASIDE_PER_MEMBER, set_aside
 from coopnode.node import job_runner
 from coopnode.node.doctor.data_directory_checks import run_checks
 from coopnode.node.registry import get_job_kind
@@ -109,7 +108,7 @@ async def test_operator_sees_retries_and_discards_failed_jobs(shop: RunningNode,
 
     def flood(tx: Transaction) -> None:
         for number in range(100):
-            set_aside(tx, JobKind("x", Message("")), str(number // 2), KeyError("Gil"), 1, member_id=other)
+            set_aside(tx, "x", str(number // 2), KeyError("Gil"), 1, member_id=other)
 
     smtp.replies = ["550 no"]
     await queue(shop, "a@example.org")

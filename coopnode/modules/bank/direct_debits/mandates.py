@@ -22,8 +22,7 @@ from coopnode.modules.bank.direct_debits.rpc_schemas import (
     OwnMandates,
     RevokeMandate,
 )
-from coopnode.p2p.messaging.handlers import MessageHandler
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import THREAD_ID_BYTES, DirectMessage, get_party_member_id
 from coopnode.protocol.treasury import mandates

@@ -99,7 +99,7 @@ class WorkerProcess:
 
 
 @dataclass
-class WorkerPool(ModuleService):
+class WorkerPool(ModuleService[NodeRuntime]):
     """A node's worker processes, which serve read-only requests. All methods run on the event loop."""
 
     position = 1

@@ -11,8 +11,9 @@ from coopnode.modules.simulator.cluster import NodeFactory, SimulatedCluster
 from coopnode.modules.simulator.connection import NEVER_US, SimulatedConnection
 from coopnode.modules.simulator.coop import SimulatedMember
 from coopnode.modules.simulator.gossip_ingest import SimulatedWriter
+from coopnode.modules.simulator.host import SimulationEnvironment
 from coopnode.modules.simulator.metrics import SimulationMetrics, TrafficMeter
-from coopnode.modules.simulator.node import SimulatedNode, SimulationEnvironment
+from coopnode.modules.simulator.node import SimulatedNode
 from coopnode.modules.simulator.parameters import InvalidSimulationError, SimulationParameters
 from coopnode.modules.simulator.peer_sessions import SimulatedSync
 from coopnode.modules.simulator.scenarios.broadcast import CONVERGENCE_TIMEOUT_S, finish_run
@@ -105,11 +106,8 @@ class _WithholdingSync(SimulatedSync):
 class WithholdingNode(ByzantineNode):
     """Announces other members' gossip but never relays it."""
 
-    def _create_ingest_writer(self) -> SimulatedWriter:
-        return _WithholdingIngest(self)
-
-    def _create_sync(self) -> SimulatedSync:
-        return _WithholdingSync(self)
+    writer_type = _WithholdingIngest
+    sync_type = _WithholdingSync
 
     def handle_control_message(
         self, connection: SimulatedConnection, message: HaveMessage | GraftMessage | PruneMessage
@@ -154,11 +152,8 @@ def _get_victim_id(env: SimulationEnvironment) -> bytes:
 class ColludingNode(ByzantineNode):
     """Behaves honestly except for censoring the same member as all other colluders."""
 
-    def _create_ingest_writer(self) -> SimulatedWriter:
-        return _CensoringIngest(self)
-
-    def _create_sync(self) -> SimulatedSync:
-        return _CensoringSync(self)
+    writer_type = _CensoringIngest
+    sync_type = _CensoringSync
 
 
 class ForgingNode(ByzantineNode):
@@ -238,14 +233,13 @@ class _RecordingIngest(SimulatedWriter):
 class ReplayingNode(ByzantineNode):
     """Replays other members' outdated gossip."""
 
+    writer_type = _RecordingIngest
+
     def __init__(
         self, env: SimulationEnvironment, member: SimulatedMember, tx: MemoryTransaction, skew_ms: int
     ) -> None:
         self.recorded: list[bytes] = []
         super().__init__(env, member, tx, skew_ms)
-
-    def _create_ingest_writer(self) -> SimulatedWriter:
-        return _RecordingIngest(self)
 
     def attack(self) -> None:
         """Send the oldest recorded gossip on every connection."""

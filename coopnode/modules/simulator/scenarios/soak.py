@@ -19,9 +19,10 @@ from coopnode.core.local_coop_state import CoopMembership
 from coopnode.modules.simulator import metrics
 from coopnode.modules.simulator.cluster import SimulatedCluster
 from coopnode.modules.simulator.coop import SimulatedCoop, VerificationCache
+from coopnode.modules.simulator.host import SimulationEnvironment
 from coopnode.modules.simulator.metrics import SimulationMetrics, TrafficMeter
 from coopnode.modules.simulator.network import ConnectionEndpoint, SimulatedNetwork
-from coopnode.modules.simulator.node import SimulatedNode, SimulationEnvironment
+from coopnode.modules.simulator.node import SimulatedNode
 from coopnode.modules.simulator.parameters import SimulationParameters
 from coopnode.modules.simulator.recorder import SimulationRecorder
 from coopnode.modules.simulator.scheduler import MS, SECOND, EventScheduler

@@ -11,8 +11,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.p2p.messaging import send_receive
-from coopnode.p2p.messaging.handlers import MessageHandler
-from coopnode.p2p.messaging.send_receive import MessageBox, MessageThread
+from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler, MessageThread
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.messaging import envelopes as messaging_envelopes
 from coopnode.protocol.messaging import messages
