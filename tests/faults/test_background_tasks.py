@@ -14,6 +14,7 @@ import pytest
 from coopnode.catalog.search import indexer
 from coopnode.core import supervision
 from coopnode.modules.feeds.service import get_scheduler
+from coopnode.modules.standing_orders.scheduler import StandingOrderService
 from tests.faults.hostile.honest_node import run_honest_node
 from tests.support.fork_server import run_forked
 from tests.unit.web.admin.test_admin_pages import log_in_admin
@@ -45,6 +46,7 @@ async def test_each_failing_task_is_reported_and_resumes(tmp_path: Path, monkeyp
     async with run_honest_node(tmp_path) as honest:
         context = honest.node.context
         get_scheduler(honest.node).wake()  # starts on first use
+        honest.node.services.get(StandingOrderService)
 
         def list_running() -> set[str]:
             """Return the names of all working tasks on the event loop, supervised or not."""

@@ -97,8 +97,8 @@ def save_connection(tx: Transaction, context: NodeContext, user_id: int, setting
 def revoke_secret(tx: Transaction, context: NodeContext, user: CompanyUserRow) -> None:
     """Pause a connection if a user who is no longer an administrator may know its secret."""
     account_id, now_ms = user.account_id, context.env.now_ms()
-    if user.has_punchout_secret and (connection := tx.table(PunchOutTable).get_connection(account_id)) is not None:
-        tx.table(PunchOutTable).save_connection(replace(connection, secret=b"", outbound_url=""))
+    if user.has_punchout_secret and tx.table(PunchOutTable).get_connection(account_id) is not None:
+        tx.table(PunchOutTable).pause_connection(account_id)
         tx.table(PunchOutTable).delete_sessions(now_ms, account_id=account_id)
         text = Message(
             "A former administrator knew the shared secret. Enter a new one, and your URL for confirmations:"

@@ -62,6 +62,11 @@ class PunchOutTable(ModuleTable):
         """Insert or replace a company's connection."""
         self._execute("INSERT OR REPLACE INTO punchout_connections VALUES (?, ?, ?, ?, ?, ?)", astuple(connection))
 
+    def pause_connection(self, account_id: int) -> None:
+        """Clear a connection's secret and outbound URL. Unlike saving it, this leaves a disabled module disabled."""
+        sql = "UPDATE punchout_connections SET secret = ?, outbound_url = '' WHERE account_id = ?"
+        self._db.execute(sql, (b"", account_id))
+
     def get_connection(self, account_id: int) -> PunchOutConnectionRow | None:
         """Return a company's connection, or None."""
         return self._get(

@@ -11,10 +11,11 @@ import msgspec
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.features import get_modules
 from coopnode.integrations.deliveries import SignedRequest
 from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.modules.companies import registration, transfer
-from coopnode.modules.companies.tables import CompanyTable
+from coopnode.modules.companies import registration, transfer, users
+from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.modules.punchout import carts, connections, cxml_reader, notices, purchase_orders
 from coopnode.modules.punchout.connections import ConnectionSettings
 from coopnode.modules.punchout.models import PunchOutError
@@ -23,7 +24,7 @@ from coopnode.node.job_runner import record_result
 from coopnode.node.registry import get_job_kind
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support import cxml
-from tests.support.companies import get_user
+from tests.support.companies import add_company_user, get_user
 from tests.support.module_hooks import list_obligations
 from tests.support.rpc import rpc
 from tests.unit.modules.companies.company_environment import (
@@ -274,3 +275,13 @@ def test_open_orders_are_obligations_and_are_deleted_with_the_company(env: Compa
     assert list_obligations(context, "punchout") == []
     assert env.call(lambda tx, _: tx.table(PunchOutTable).get_connection(env.company.account_id)) is None
     assert attempt(env, b"") is None
+
+
+def test_secret_is_revoked_without_enabling_the_module(env: CompanyEnvironment) -> None:
+    module = get_modules()["punchout"]
+    env.call(lambda tx, _: tx.modules.disable(module))
+    env.call(add_company_user, env.company, "next@canteen.example", CompanyRole.ADMINISTRATOR)
+    env.call(users.remove_user, env.company.account_id, ADMIN)
+    with pytest.raises(PunchOutError):
+        env.call(connections.authenticate, SETTINGS.identity, SETTINGS.secret)
+    assert not env.call(lambda tx, _: tx.modules.is_enabled(module))
