@@ -18,6 +18,7 @@ from coopnode.modules.punchout.tables import PUNCHOUT_JOB, PunchOutTable
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import ACCOUNT_SAVED
 from coopnode.web.services.container import WebServices
 from coopnode.web.shop.account.session import BuyerAuth
 
@@ -57,7 +58,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Create or change the connection."""
         settings = ConnectionSettings(**{name: form.get(name, "").strip() for name in ConnectionSettings.__slots__})
         await node.write(connections.save_connection, node.context, session.user.user_id, settings)
-        return see_other(page.path, done="saved")
+        return see_other(page.path, done=ACCOUNT_SAVED)
 
     page = CompanyPage(auth, f"{COMPANY_PATH}/punchout", "punchout", build, CompanyRole.ADMINISTRATOR)
     yield page.route

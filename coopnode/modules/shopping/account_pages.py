@@ -18,6 +18,7 @@ from coopnode.modules.shopping.tables import AccountListTable, ShoppingListRow
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import ACCOUNT_SAVED
 from coopnode.web.services.container import WebServices
 from coopnode.web.shop.account.session import ACCOUNT_PATH, BuyerAuth
 
@@ -74,7 +75,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             )
         except InvalidInputError as error:
             return await show_lists(request, session, form, error)
-        return see_other(LISTS_PATH, done="saved")
+        return see_other(LISTS_PATH, done=ACCOUNT_SAVED)
 
     async def delete_list(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Delete a list by name."""

@@ -16,6 +16,7 @@ from coopnode.modules.standing_orders.rpc_schemas import CreateStandingOrder, Li
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import ACCOUNT_SAVED
 from coopnode.web.services.container import WebServices
 from coopnode.web.shop.account.session import ACCOUNT_PATH, BuyerAuth
 from coopnode.web.shop.cart import load_cart
@@ -67,7 +68,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             await node.run_action(save)
         except NodeError as error:
             return await render(request, session, form.get("order", ""), form, error)
-        return see_other(PATH, done="saved")
+        return see_other(PATH, done=ACCOUNT_SAVED)
 
     yield auth.page_route(PATH, show_standing_orders)
     yield auth.form_route(PATH, save_standing_order, page=PATH)

@@ -4,21 +4,25 @@ from __future__ import annotations
 
 from coopnode.common.i18n import translate_message
 
-_TEXTS: dict[str, str] = {}
+_TEXTS: dict[tuple[str, bool], str] = {}
 
 
-def flash(key: str, text: str) -> str:
-    """Define a message and return its key, for the query parameter `done`. *text* is extracted for translation."""
-    _TEXTS[key] = text
+def flash(key: str, text: str, *, for_buyers: bool = False) -> str:
+    """Define a message and return its key, for the query parameter `done`. *text* is extracted for translation.
+
+    Buyers' account pages show only the messages *for_buyers*, and the admin only the others.
+    """
+    _TEXTS[key, for_buyers] = text
     return key
 
 
-def get_flash_message(key: str) -> str:
+def get_flash_message(key: str, *, for_buyers: bool = False) -> str:
     """Return a message in the current locale, or "" for an unknown key. Templates have it as `done`."""
-    return translate_message(_TEXTS.get(key, ""))
+    return translate_message(_TEXTS.get((key, for_buyers), ""))
 
 
 SAVED = flash("saved", "Saved. The change is now visible to buyers.")
+ACCOUNT_SAVED = flash("saved", "Saved.", for_buyers=True)
 REMOVED = flash("gone", "Removed.")
 ORDER_UPDATED = flash("order_updated", "Done. The other party will be notified.")
 PROPOSED = flash("proposed", "Proposal submitted. It is now visible to the other members.")

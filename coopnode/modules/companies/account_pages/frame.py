@@ -10,7 +10,6 @@ from aiohttp import web
 from coopnode.accounts.buyers.sign_in import BuyerSession
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
-from coopnode.common.i18n import Message
 from coopnode.common.money import parse_price_input
 from coopnode.common.schemas import Json
 from coopnode.modules.companies import users
@@ -19,15 +18,9 @@ from coopnode.modules.companies.users import ALL_ROLES, COMPANY_PATH, CompanyAcc
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import ACCOUNT_SAVED
 from coopnode.web.shop.account.session import BuyerAuth
 
-_NOTICES = {
-    "applied": Message("Application sent."),
-    "imported": Message(
-        "The company account has been imported. Close it on the old site once its orders there are finished."
-    ),
-}
-"""Messages by the URL's `done` parameter."""
 CompanyAction = Callable[[Transaction, CompanyAccess, Form], object]
 
 
@@ -57,8 +50,6 @@ class CompanyPage:
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             access = users.require_access(tx, session.user.user_id, self.roles)
             values = get_layout_values(access) | self.build(tx, catalog, access, request)
-            if notice := _NOTICES.get(request.query.get("done", "")):
-                values["notice"] = notice
             return values if form is None else values | {"form": form}
 
         return await self.auth.render(request, session, f"company/{self.template}", build, error=error)
@@ -88,7 +79,7 @@ class CompanyPage:
             await self.auth.node.write(
                 lambda tx: action(tx, users.require_access(tx, session.user.user_id, CompanyRole.ADMINISTRATOR), form)
             )
-            return see_other(self.path, done="saved")
+            return see_other(self.path, done=ACCOUNT_SAVED)
 
         return self.form_route(suffix, handle)
 

@@ -23,6 +23,7 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import ACCOUNT_SAVED, flash
 from coopnode.web.rendering.headers import download_response
 from coopnode.web.request_bodies import (
     MAX_BODY_BYTES,
@@ -51,6 +52,13 @@ async def show_registration(
         }
 
     return await auth.render(request, session, "company/register", build, form=form, error=error)
+
+
+_IMPORTED = flash(
+    "imported",
+    "The company account has been imported. Close it on the old site once its orders there are finished.",
+    for_buyers=True,
+)
 
 
 def create_registration_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
@@ -91,7 +99,7 @@ def create_registration_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             if session.business is not None:
                 raise
             return await show_registration(auth, request, session, {"is_import": "1"}, error)
-        return see_other(COMPANY_PATH, done="imported")
+        return see_other(COMPANY_PATH, done=_IMPORTED)
 
     yield auth.form_route(f"{COMPANY_PATH}/register", register, page=COMPANY_PATH)
     yield web.post(f"{COMPANY_PATH}/import", import_file)
@@ -175,7 +183,7 @@ def create_settings_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     async def replace_key(_request: web.Request, session: BuyerSession, _form: Form) -> web.Response:
         """Revoke all earlier exports."""
         await node.run_action(lambda tx: transfer.replace_key(tx, node.context, session.user.user_id))
-        return see_other(page.path, done="saved")
+        return see_other(page.path, done=ACCOUNT_SAVED)
 
     async def leave(_request: web.Request, session: BuyerSession, _form: Form) -> web.Response:
         """Leave the company."""

@@ -19,9 +19,11 @@ from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import ACCOUNT_SAVED, flash
 from coopnode.web.shop.account.session import BuyerAuth
 
 _ROLES = CompanyRole.APPROVER | CompanyRole.ACCOUNTS_PAYABLE | CompanyRole.ADMINISTRATOR
+_APPLIED = flash("applied", "Application sent.", for_buyers=True)
 
 
 def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
@@ -48,13 +50,13 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         await auth.node.run_action(
             lambda tx: suppliers.confirm_move(tx, context, session.user.user_id, form.get("site", ""))
         )
-        return see_other(SUPPLIERS_PATH, done="saved")
+        return see_other(SUPPLIERS_PATH, done=ACCOUNT_SAVED)
 
     async def apply(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Apply to the selected sellers."""
         arguments = session.user.user_id, form.get("sellers", "").split(), form.get("text", "")
         await auth.node.run_action(lambda tx: suppliers.apply_to_sellers(tx, context, *arguments))
-        return see_other(SUPPLIERS_PATH, done="applied")
+        return see_other(SUPPLIERS_PATH, done=_APPLIED)
 
     page = CompanyPage(auth, SUPPLIERS_PATH, "suppliers", build, _ROLES)
     yield page.route

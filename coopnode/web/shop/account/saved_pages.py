@@ -20,6 +20,7 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form
 from coopnode.web.api.catalog import parse_int_param
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import ACCOUNT_SAVED
 from coopnode.web.shop.account.session import ACCOUNT_PATH, BuyerAuth
 
 ADDRESSES_PATH = f"{ACCOUNT_PATH}/addresses"
@@ -84,7 +85,7 @@ def create_address_routes(
             )
         except InvalidInputError as error:
             return await show_addresses(request, session, form, error)
-        return see_other(path, done="saved")
+        return see_other(path, done=ACCOUNT_SAVED)
 
     async def delete_address(request: web.Request, session: BuyerSession, _form: Form) -> web.Response:
         """Delete the address with the URL's `id`."""

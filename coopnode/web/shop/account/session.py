@@ -17,7 +17,6 @@ from coopnode.accounts.buyers import order_history, sign_in
 from coopnode.accounts.buyers.sign_in import BuyerSession
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.errors import NodeError
-from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart.guest_retention import SESSION_MAX_AGE_MS
@@ -25,6 +24,7 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form, read_form
 from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import flash, get_flash_message
 from coopnode.web.rendering.templates import (
     CART_PATH,
     ContextBuilder,
@@ -40,16 +40,10 @@ SIGN_IN_PURPOSE = "buyer sign-in"
 MAX_BROWSER_CHECKOUTS = 20
 ORDERS_COOKIE_MAX_AGE_S = 180 * 86_400
 _ACCESS_TOKEN = re.compile("[A-Za-z0-9_-]{20,64}")
-_NOTICES = {
-    "saved": Message("Saved."),
-    "signed_out": Message("You have signed out."),
-    "deleted": Message("Your account has been deleted."),
-    "confirm": Message("For your security, sign in again to make this change."),
-}
-"""Messages by the URL's `done` parameter."""
 
 PageHandler = Callable[[web.Request, BuyerSession], Awaitable[web.Response]]
 FormHandler = Callable[[web.Request, BuyerSession, Form], Awaitable[web.Response]]
+_CONFIRM = flash("confirm", "For your security, sign in again to make this change.", for_buyers=True)
 
 
 class BuyerAuth:
@@ -84,7 +78,7 @@ class BuyerAuth:
                 return see_other(SIGN_IN_PATH, next=page)
             csrf.check_csrf_token(session.token, form)
             if fresh and not session.is_fresh:
-                return see_other(SIGN_IN_PATH, next=page, done="confirm")
+                return see_other(SIGN_IN_PATH, next=page, done=_CONFIRM)
             return await handler(request, session, form)
 
         return web.post(path, handle)
@@ -112,7 +106,7 @@ class BuyerAuth:
                 "buyer_form_token": "" if session is None else admin_sessions.get_csrf_token(session.token),
                 "can_send_links": self.can_send_links,
                 "sign_in_challenge": passkeys.create_challenge(self.node.context, SIGN_IN_PURPOSE).hex(),
-                "notice": _NOTICES.get(request.query.get("done", "")),
+                "notice": get_flash_message(request.query.get("done", ""), for_buyers=True),
                 "form": form or {},
                 "errors": {} if error is None else {"": error.message},
                 **build(tx, catalog),

@@ -22,11 +22,13 @@ from coopnode.web.admin.account import describe_user_agent
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import ACCOUNT_SAVED, flash
 from coopnode.web.rendering.headers import download_response
 from coopnode.web.shop.account.session import ACCOUNT_PATH, BuyerAuth
 
 PATH = f"{ACCOUNT_PATH}/settings"
 MAX_NAME_CHARS, MAX_PHONE_CHARS, MAX_PASSKEYS = 100, 40, 10
+_DELETED = flash("deleted", "Your account has been deleted.", for_buyers=True)
 
 
 def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
@@ -58,7 +60,7 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
                 tx.buyer_users.save(replace(user, name=name[:MAX_NAME_CHARS], phone=phone[:MAX_PHONE_CHARS]))
 
         await node.write(save)
-        return see_other(PATH, done="saved")
+        return see_other(PATH, done=ACCOUNT_SAVED)
 
     async def add_passkey(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Add the passkey that the browser has created."""
@@ -83,7 +85,7 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             await node.write(save)
         except InvalidInputError as error:
             return await show_settings(request, session, error)
-        return see_other(PATH, done="saved")
+        return see_other(PATH, done=ACCOUNT_SAVED)
 
     async def remove_passkey(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Remove one of the buyer's passkeys."""
@@ -94,7 +96,7 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
                     tx.buyer_users.delete_passkey(passkey.user_id, passkey.credential_id)
 
         await node.write(remove)
-        return see_other(PATH, done="saved")
+        return see_other(PATH, done=ACCOUNT_SAVED)
 
     async def export_account(_request: web.Request, session: BuyerSession) -> web.Response:
         """Download the buyer's data as JSON."""
@@ -109,7 +111,7 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             open_tokens = await node.run_action(lambda tx: personal_data.delete_account(tx, node.context, user_id))
         except InvalidInputError as error:
             return await show_settings(request, session, error)
-        response = see_other(ACCOUNT_PATH, done="deleted")
+        response = see_other(ACCOUNT_PATH, done=_DELETED)
         auth.save_session_token(request, response, "")
         auth.save_browser_checkouts(request, response, [*open_tokens, *auth.load_browser_checkouts(request)])
         return response

@@ -15,10 +15,12 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import flash
 from coopnode.web.services.guest_quota import GuestQuota
 from coopnode.web.shop.account.session import ACCOUNT_PATH, SIGN_IN_PATH, SIGN_IN_PURPOSE, BuyerAuth
 
 _NO_LINKS = Message("This site cannot send sign-in links. You can still order as a guest.")
+_SIGNED_OUT = flash("signed_out", "You have signed out.", for_buyers=True)
 
 
 def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
@@ -119,7 +121,7 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             await node.write(lambda tx: tx.buyer_users.delete_user_sessions(session.user.user_id))
         else:
             await node.write(sign_in.end_session, session.token)
-        response = see_other(ACCOUNT_PATH, done="signed_out")
+        response = see_other(ACCOUNT_PATH, done=_SIGNED_OUT)
         auth.save_session_token(request, response, "")
         return response
 
