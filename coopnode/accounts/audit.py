@@ -14,8 +14,9 @@ import msgspec
 
 from coopnode.accounts.rpc_schemas import AuditChannel, AuditEntry, AuditOutcome, AuditPage, ListAuditEntries
 from coopnode.common.errors import truncate_input
+from coopnode.common.inputs import parse_date_ms
 from coopnode.core.context import NodeContext
-from coopnode.core.rpc import parse_date_ms, query
+from coopnode.core.rpc import query
 from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import StorageError, Transaction
 from coopnode.storage.tables.audit_log import AuditFilter, AuditRow

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import KW_ONLY, dataclass
+from datetime import UTC, datetime
 from types import NoneType, UnionType
 from typing import Annotated, Any, Literal, Union, get_args, get_origin
 
 from msgspec import NODEFAULT, Struct, structs
+
+from coopnode.common.errors import InvalidInputError, truncate_input
 
 
 @dataclass(frozen=True)
@@ -59,3 +63,25 @@ def iter_input_fields(request_type: type[Struct]) -> Iterator[InputField]:
         parameter = next((note for note in notes if isinstance(note, Argument | Option)), None)
         default = None if field.default is NODEFAULT else field.default
         yield InputField(field.name, value_type, is_repeated, field.required, default, parameter)
+
+
+def parse_date_ms(text: str, field: str = "") -> int:
+    """Parse a date such as "2026-12-31" to midnight UTC in milliseconds. Raises InvalidInputError for *field*."""
+    try:
+        return int(datetime.strptime(text.strip(), "%Y-%m-%d").replace(tzinfo=UTC).timestamp()) * 1_000
+    except ValueError:
+        raise InvalidInputError(
+            "'{text}' is not a valid date. Enter the date in the form 2026-12-31.", text=truncate_input(text)
+        ).for_field(field) from None
+
+
+def parse_percentage(text: str, field: str = "") -> int:
+    """Parse "50", "12.5" or "50 %" into basis points. Raises InvalidInputError for *field*."""
+    match = re.fullmatch(r"([0-9]{1,3})(?:[.,]([0-9]{1,2}))?\s*%?", text.strip())
+    share_bp = -1 if match is None else int(match[1]) * 100 + int((match[2] or "").ljust(2, "0"))
+    if not 0 <= share_bp <= 10_000:
+        raise InvalidInputError(
+            "'{text}' is not a valid percentage: use 0 to 100 with at most two decimals, such as 12.5.",
+            text=truncate_input(text),
+        ).for_field(field)
+    return share_bp

@@ -117,10 +117,13 @@ def _to_price_minor(price: Decimal, currency: str, text: str) -> int:
     return price_minor
 
 
-def parse_price_input(text: str, currency: str) -> int:
-    """Parse a price that a user typed. Unlike `parse_price`, it raises InvalidInputError."""
-    with parsing_input():
-        return parse_price(text, currency)
+def parse_price_input(text: str, currency: str, field: str = "", *, is_signed: bool = False) -> int:
+    """Parse an amount that a user typed into minor units. Raises InvalidInputError for *field*.
+
+    With *is_signed* it may be negative; see `parse_amount`.
+    """
+    with parsing_input(field):
+        return parse_amount(text, currency) if is_signed else parse_price(text, currency)
 
 
 def parse_money(text: str, default_currency: str = "") -> tuple[int, str]:
@@ -231,12 +234,12 @@ def parse_tax_rate(text: str) -> ExactNumber:
     return decode_decimal(rate_bp)
 
 
-def parse_tax_rate_input(text: str) -> int | str:
-    """Parse a percentage that a user typed, such as "8.875", into encoded basis points. Raises InvalidInputError."""
+def parse_tax_rate_input(text: str, field: str = "") -> int | str:
+    """Parse a typed percentage, such as "8.875", into encoded basis points. Raises InvalidInputError for *field*."""
     try:
         return encode_decimal(parse_tax_rate(text))
     except ParseError:
-        raise InvalidInputError("Enter the tax rate as a percentage, such as 19 or 8.875.") from None
+        raise InvalidInputError("Enter the tax rate as a percentage, such as 19 or 8.875.").for_field(field) from None
 
 
 def parse_discount_input(text: str, currency: str) -> tuple[int, int]:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from typing import Any
 
 import msgspec
@@ -101,14 +100,6 @@ def _validate_storable(arguments: object) -> None:
                 value.encode()
             except UnicodeEncodeError:  # a lone surrogate, which terminals produce for undecodable input
                 raise InvalidInputError("Invalid request: a text contains invalid characters.") from None
-
-
-def parse_date_ms(text: str) -> int:
-    """Parse a date such as "2026-12-31" to midnight UTC in milliseconds. Raises InvalidInputError."""
-    try:
-        return int(datetime.strptime(text.strip(), "%Y-%m-%d").replace(tzinfo=UTC).timestamp()) * 1_000
-    except ValueError:
-        raise InvalidInputError("Enter the date in the form 2026-12-31.") from None
 
 
 def parse_member_id(text: str) -> bytes:

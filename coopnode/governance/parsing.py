@@ -14,6 +14,7 @@ from typing import Any
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import parse_percentage
 from coopnode.common.unicode import normalize_unicode
 from coopnode.protocol.durations import DAY_MS, SECOND_MS
 
@@ -43,17 +44,6 @@ def parse_duration(text: str) -> int:
             "'{text}' is not a valid duration: use 20s, 10m, 12h, 7d, 2w or 1y, up to 10 years.", text=text
         )
     return duration_ms
-
-
-def parse_percentage(text: str) -> int:
-    """Parse "50", "12.5" or "50 %" into basis points."""
-    match = re.fullmatch(r"([0-9]{1,3})(?:[.,]([0-9]{1,2}))?\s*%?", text.strip())
-    share_bp = -1 if match is None else int(match[1]) * 100 + int((match[2] or "").ljust(2, "0"))
-    if not 0 <= share_bp <= 10_000:
-        raise InvalidInputError(
-            "'{text}' is not a valid percentage: use 0 to 100 with at most two decimals, such as 12.5.", text=text
-        )
-    return share_bp
 
 
 def parse_share(text: str) -> Fraction:

@@ -9,12 +9,13 @@ from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import PriceSchema
-from coopnode.common.errors import InvalidInputError, NodeError, parsing_input, truncate_input
-from coopnode.common.money import format_minor, parse_price
+from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
+from coopnode.common.inputs import parse_date_ms
+from coopnode.common.money import format_minor, parse_price_input
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, parse_date_ms, parse_member_id, query
+from coopnode.core.rpc import mutation, parse_member_id, query
 from coopnode.governance.operations import find_proposal
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
@@ -184,7 +185,7 @@ def request_proof(tx: Transaction, context: NodeContext, request: RequestProof) 
 def set_node_cost(tx: Transaction, context: NodeContext, request: SetNodeCost) -> PublishResult:
     """Publish or remove what it costs this member per month to run the node."""
     currency = _resolve_currency(context, request.currency)
-    monthly_minor = _parse_amount(request.amount or "0", currency)
+    monthly_minor = parse_price_input(request.amount or "0", currency, "amount")
     record: Json = {"monthly_minor": monthly_minor, "currency": currency}
     if description := request.description.strip():
         record["text"] = description
@@ -243,7 +244,7 @@ def _build_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
     record: Json = {"kind": request.kind, "at_ms": now_ms, "currency": currency}
     if request.amount.strip().startswith("-"):
         raise InvalidInputError("The amount cannot be negative. To correct an entry, reverse it.")
-    record["amount_minor"] = _parse_amount(request.amount, currency)
+    record["amount_minor"] = parse_price_input(request.amount, currency, "amount")
     record |= {name: text.strip() for name, text in texts.items() if text.strip()}
     if member := request.member.strip():
         record["member"] = parse_member_id(member)
@@ -254,11 +255,11 @@ def _build_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
     elif request.kind in PASS_THROUGH_KINDS:
         raise InvalidInputError("Specify the month of the statement, which may differ from the payment date.")
     if request.date.strip():
-        if parse_date_ms(request.date) > now_ms:
+        if (date_ms := parse_date_ms(request.date, "date")) > now_ms:
             raise InvalidInputError("The date cannot be in the future.")
-        record["at_ms"] = min(now_ms, parse_date_ms(request.date) + DAY_MS // 2)
+        record["at_ms"] = min(now_ms, date_ms + DAY_MS // 2)
     if request.until.strip():
-        record["until_ms"] = parse_date_ms(request.until) + DAY_MS - 1
+        record["until_ms"] = parse_date_ms(request.until, "until") + DAY_MS - 1
     if proposal := request.proposal.strip():
         record["poll"] = _find_spending_poll(tx, context, proposal)
     if not record.get("url", "https://").startswith(("https://", "http://")):
@@ -277,11 +278,6 @@ def _build_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
 
 def _resolve_currency(context: NodeContext, text: str) -> str:
     return (text.strip() or context.config.currency).upper()
-
-
-def _parse_amount(text: str, currency: str) -> int:
-    with parsing_input():
-        return parse_price(text, currency)
 
 
 def _find_spending_poll(tx: Transaction, context: NodeContext, prefix: str) -> bytes:

@@ -76,6 +76,7 @@ ERROR_SOURCES = (
     "coopnode/catalog/categories/operations.py",
     "coopnode/catalog/categories/tree.py",
     "coopnode/common/image_processing.py",
+    "coopnode/common/inputs.py",
     "coopnode/common/money.py",
     "coopnode/common/config.py",
     "coopnode/common/setting_changes.py",

@@ -7,14 +7,13 @@ from __future__ import annotations
 
 import re
 import time
-from datetime import UTC, datetime
 from pathlib import Path
 
 import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, json_option, with_examples
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.inputs import parse_date_ms
 from coopnode.governance import parsing as governance_parsing
 from coopnode.governance.rpc_schemas import GetMinutes, VerifyMinutes
 
@@ -76,10 +75,7 @@ def _parse_since(text: str | None) -> tuple[int, int]:
     if re.fullmatch(r"[0-9]{1,15}", text):
         return int(text), 0
     if "-" in text:
-        try:
-            return 0, int(datetime.strptime(text, "%Y-%m-%d").replace(tzinfo=UTC).timestamp()) * 1_000
-        except (ValueError, OverflowError) as error:
-            raise InvalidInputError("'{text}' is not a valid date: use the format 2027-03-01.", text=text) from error
+        return 0, parse_date_ms(text)
     return 0, int(time.time() * 1_000) - governance_parsing.parse_duration(text)
 
 

@@ -17,7 +17,6 @@ from coopnode.cli.commands.order_actions import (
     address_options,
     order,
     parse_address_options,
-    parse_amount_option,
     parse_sku_quantity,
     print_action_result,
     print_order,
@@ -27,6 +26,7 @@ from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
+from coopnode.common.money import parse_price_input
 from coopnode.sales.invoices.rpc_schemas import (
     ExportOrderDocument,
 )
@@ -233,7 +233,7 @@ def buy_items(
     price_limit = None
     if max_total is not None:
         currency = currency or state.load_config().currency
-        price_limit = OrderPriceLimit(parse_amount_option(max_total, currency), currency, shipping_method)
+        price_limit = OrderPriceLimit(parse_price_input(max_total, currency, is_signed=True), currency, shipping_method)
     response = state.execute_and_broadcast(
         BuyItems(
             member,

@@ -13,7 +13,8 @@ from coopnode.cli.context import CliContext, F, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common import regions
-from coopnode.common.errors import InvalidInputError, NodeError, parsing_input
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.money import parse_price_input, parse_tax_rate_input
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.sales.invoices.rpc_schemas import (
     INCOMPLETE_INVOICE,
@@ -249,8 +250,6 @@ def issue_invoice(
 
     If anything that an invoice needs is missing, nothing is issued and you are told how to add it.
     """
-    from coopnode.common.money import parse_tax_rate_input
-
     data: dict[str, object] = {"text": text} if text else {}
     if lines:
         selection = _LineSelection(lines, lambda line: line.uninvoiced)
@@ -430,9 +429,8 @@ def _submit_action(
     if lines is not None and (lines.items or lines.is_required):
         data["lines"] = list(lines.resolve(state.execute(GetOrder(name, side)).lines))
     if amount is not None:
-        data["amount_minor"] = parse_amount_option(
-            amount, str(data.get("currency") or state.execute(GetOrder(name, side)).currency)
-        )
+        currency = str(data.get("currency") or state.execute(GetOrder(name, side)).currency)
+        data["amount_minor"] = parse_price_input(amount, currency, is_signed=True)
     view = state.execute_and_broadcast(SubmitOrderAction(name, action, data, side, keep_price=keep_price))
     print_action_result(view, action)
 
@@ -445,14 +443,6 @@ def parse_sku_quantity(text: str) -> tuple[str, Quantity | None]:
         if sku and re.fullmatch(r"[0-9]{1,12}(\.[0-9]{1,9})?", quantity)
         else (text, None)
     )
-
-
-def parse_amount_option(text: str, currency: str) -> int:
-    """Parse an amount into minor units. Raises InvalidInputError."""
-    from coopnode.common.money import parse_amount
-
-    with parsing_input():
-        return parse_amount(text, currency)
 
 
 def print_action_result(view: OrderView, action: str) -> None:

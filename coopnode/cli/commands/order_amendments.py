@@ -8,13 +8,13 @@ from coopnode.cli import output
 from coopnode.cli.commands.order_actions import (
     BUYER,
     SELLER,
-    parse_amount_option,
     parse_sku_quantity,
     print_action_result,
     print_amendment,
 )
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.money import parse_price_input
 from coopnode.protocol.decimals import Quantity
 from coopnode.sales.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
 from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
@@ -66,7 +66,7 @@ def amend_order(
     changes = OrderChanges(
         quantities=[_parse_line(line) for line in lines],
         keep_prices=keep_prices,
-        shipping_fee_minor=None if fee is None else parse_amount_option(fee, view.currency),
+        shipping_fee_minor=None if fee is None else parse_price_input(fee, view.currency, is_signed=True),
         discount_minor=discount_minor,
         discount_bp=discount_bp,
         discount_sku=options["discount_on"],

@@ -9,10 +9,10 @@ from typing import Any
 import click
 
 from coopnode.cli import output
-from coopnode.cli.commands.order_actions import parse_amount_option
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
+from coopnode.common.money import parse_price_input
 from coopnode.sales.orders.rpc_schemas import GetOrder
 from coopnode.sales.payments.rpc_schemas import (
     AddPaymentMethod,
@@ -74,7 +74,7 @@ def add_payment_method(state: CliContext, /, **settings: Any) -> None:
 def refund_card_payment(state: CliContext, name: str, *, amount: str | None) -> None:
     """Pay a card payment back through Stripe."""
     order = state.execute(GetOrder(name, "seller"))
-    amount_minor = None if amount is None else parse_amount_option(amount, order.currency)
+    amount_minor = None if amount is None else parse_price_input(amount, order.currency, is_signed=True)
     refund = state.execute(RefundCardPayment(order.id, amount_minor, order.version))
     output.exit_if_json(refund)
     output.print_line(f"Refund of {refund.text} queued. The running node sends it to Stripe and records it.")

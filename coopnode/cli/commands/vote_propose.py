@@ -290,8 +290,7 @@ def _iter_effects(options: EffectOptions) -> Iterable[ProposalEffect]:
 
 
 def _build_spend_effect(money: tuple[str, str], recipient: str | None, payee: str | None) -> SpendEffect:
-    from coopnode.common.errors import ParseError
-    from coopnode.common.money import parse_price
+    from coopnode.common.money import parse_price_input
 
     amount, currency = money
     if len(currency) != 3 or not currency.isascii() or not currency.isalpha():
@@ -300,11 +299,7 @@ def _build_spend_effect(money: tuple[str, str], recipient: str | None, payee: st
         )
     if recipient is None:
         raise InvalidInputError("--spend requires a recipient or purpose, such as --to 'Valley Garage'.")
-    try:
-        amount_minor = parse_price(amount, currency.upper())
-    except ParseError as error:
-        raise InvalidInputError("Invalid amount: {reason}.", reason=error) from error
-    return SpendEffect(amount_minor, currency.upper(), recipient, payee)
+    return SpendEffect(parse_price_input(amount, currency.upper()), currency.upper(), recipient, payee)
 
 
 def _parse_rule_changes(options: EffectOptions) -> RuleChanges:

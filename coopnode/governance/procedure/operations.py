@@ -9,9 +9,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, ParseError
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import _
-from coopnode.common.money import parse_price
+from coopnode.common.money import parse_price_input
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import parsing, proposal_builder, proposal_checks, service
@@ -116,10 +116,7 @@ def _amend_effect(effect: Effect, values: Mapping[str, str]) -> Effect:
         if amended["kind"] == "set_parameter":
             amended["value"] = proposal_builder.parse_parameter_value(amended["name"], text)
         elif amended["kind"] == "spend":
-            try:
-                amended["amount_minor"] = parse_price(text, amended["currency"])
-            except ParseError as error:
-                raise InvalidInputError("Invalid amount: {reason}.", reason=error) from error
+            amended["amount_minor"] = parse_price_input(text, amended["currency"], "amount")
         elif amended["kind"] == "elect":
             amended["term_ms"] = parsing.parse_duration(text)
         elif amended["kind"] == "suspend":

@@ -13,7 +13,7 @@ from enum import StrEnum
 from itertools import count
 
 from coopnode.common.errors import NodeError
-from coopnode.core.rpc import parse_date_ms
+from coopnode.common.inputs import parse_date_ms
 from coopnode.modules.bank import duplicates
 from coopnode.modules.bank.models import BankStatement, StatementEntry
 from coopnode.modules.bank.rpc_schemas import TransactionStatus

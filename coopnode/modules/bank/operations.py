@@ -111,7 +111,9 @@ def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBan
     )
     if request.expected_minor not in (None, left_minor):
         raise InvalidInputError("This transaction has changed since you viewed it. Review it and try again.")
-    amount_minor = parse_price_input(request.amount, row.currency) if request.amount.strip() else abs(left_minor)
+    amount_minor = (
+        parse_price_input(request.amount, row.currency, "amount") if request.amount.strip() else abs(left_minor)
+    )
     if not 0 < amount_minor <= abs(left_minor):
         raise InvalidInputError(
             "Enter an amount above zero and up to {limit}.", limit=format_money(abs(left_minor), row.currency)

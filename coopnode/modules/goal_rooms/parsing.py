@@ -12,8 +12,8 @@ from typing import Any
 from coopnode.catalog import member_names
 from coopnode.common.errors import InvalidInputError, NotFoundError, parsing_input, truncate_input
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import parse_date_ms
 from coopnode.common.money import parse_figure
-from coopnode.core.rpc import parse_date_ms
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem
 

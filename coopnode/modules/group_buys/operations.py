@@ -225,7 +225,7 @@ def _build_product(
     if 0 < draft.max_pieces < max(min_pieces - draft.max_extra_pieces, draft.organizer_pieces):
         raise InvalidInputError("The maximum quantity is below the minimum needed to buy.")
     if draft.max_piece_price.strip():
-        price_minor = parse_price_input(draft.max_piece_price, listing["currency"])
+        price_minor = parse_price_input(draft.max_piece_price, listing["currency"], "max_piece_price")
     else:
         request: RequestBody = {"items": [[draft.sku, min_quantity]], **destination}
         buyer = terms.get_discount_buyer(context.member_id)

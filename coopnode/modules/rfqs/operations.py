@@ -147,7 +147,9 @@ def quote_rfq(tx: Transaction, context: NodeContext, request: QuoteRfq) -> RfqVi
         buyer=order.buyer,
         until_ms=terms.now_ms + request.days * DAY_MS,
         currency=currency,
-        shipping_fee_minor=parse_price_input(request.shipping_fee, currency) if request.shipping_fee.strip() else None,
+        shipping_fee_minor=parse_price_input(request.shipping_fee, currency, "shipping_fee")
+        if request.shipping_fee.strip()
+        else None,
         text=request.text.replace("\r\n", "\n"),
         request_thread=row.thread_id,
     )

@@ -13,9 +13,9 @@ from msgspec.structs import asdict
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.inputs import parse_date_ms, parse_percentage
 from coopnode.common.schemas import Json
-from coopnode.core.rpc import parse_date_ms, parse_member_id
-from coopnode.governance import parsing as governance_parsing
+from coopnode.core.rpc import parse_member_id
 from coopnode.modules.storefronts import views
 from coopnode.modules.storefronts.rpc_schemas import (
     AddSectionItem,
@@ -241,9 +241,9 @@ def _parse_license_form(form: Form) -> GrantLicense:
     return GrantLicense(
         name=values["name"],
         members=tuple(member.strip() for member in values["members"].split(",") if member.strip()),
-        commission_bp=governance_parsing.parse_percentage(values["commission"] or "0"),
+        commission_bp=parse_percentage(values["commission"] or "0", "commission"),
         category=values["category"],
         tag=values["tag"],
         countries=tuple(map(regions.parse_country, values["countries"].replace(",", " ").split())),
-        until_ms=parse_date_ms(values["until"]) + DAY_MS - 1 if values["until"] else None,
+        until_ms=parse_date_ms(values["until"], "until") + DAY_MS - 1 if values["until"] else None,
     )

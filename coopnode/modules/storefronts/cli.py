@@ -14,6 +14,7 @@ from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import COUNTRY
 from coopnode.common.data_dir import read_runtime_info
+from coopnode.common.inputs import parse_percentage
 from coopnode.modules.storefronts.rpc_schemas import (
     AddSectionItem,
     CommissionList,
@@ -230,7 +231,7 @@ def grant_license(state: CliContext, *, commission: str, duration: str | None, *
     from coopnode.governance import parsing as governance_parsing
 
     request = GrantLicense(
-        commission_bp=governance_parsing.parse_percentage(commission),
+        commission_bp=parse_percentage(commission),
         until_ms=int(time.time() * 1_000) + governance_parsing.parse_duration(duration) if duration else None,
         **fields,
     )

@@ -120,7 +120,7 @@ def _apply_changes(tx: Transaction, account: TradeAccountRow, request: SetCustom
             changes[name] = " ".join(value.split()) if isinstance(value, str) else int(value)
     if request.credit_limit is not None:
         limit = request.credit_limit.strip() or "0"
-        changes["credit_limit_minor"] = _parse_amount(limit, account.currency, "credit_limit")
+        changes["credit_limit_minor"] = parse_price_input(limit, account.currency, "credit_limit")
     list_name = changes.get("price_list", "")
     if list_name not in ("", account.price_list) and tx.table(PriceListTable).get(account.seller, list_name) is None:
         error = InvalidInputError("There is no price list named '{name}'.", name=truncate_input(list_name))
@@ -149,7 +149,7 @@ def add_credit(tx: Transaction, context: NodeContext, request: AddPrepaidCredit)
         raise InvalidInputError("Approve or decline the application first.")
     if request.expected_count not in (None, len(tx.table(TradeAccountTable).list_credits(account.customer_id))):
         raise InvalidInputError("The prepaid credit has changed since you viewed it. Review it and try again.")
-    amount_minor = _parse_amount(request.amount, account.currency, "amount")
+    amount_minor = parse_price_input(request.amount, account.currency, "amount")
     prepaid_minor = tx.table(TradeAccountTable).get_prepaid_minor(account.customer_id)
     if not amount_minor:
         raise InvalidInputError("Enter an amount above zero.").for_field("amount")
@@ -253,13 +253,6 @@ def _list_members(tx: Transaction, context: NodeContext) -> list[tuple[bytes, st
     return [
         (member_id, catalog.get_member_name(member_id)) for member_id in context.require_membership().roster.current
     ]
-
-
-def _parse_amount(text: str, currency: str, field: str) -> int:
-    try:
-        return parse_price_input(text, currency)
-    except InvalidInputError as error:
-        raise error.for_field(field) from None
 
 
 def _check_text(text: str) -> str:

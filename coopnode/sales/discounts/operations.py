@@ -13,11 +13,12 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common import money
-from coopnode.common.errors import InvalidInputError, NotFoundError, parsing_input, truncate_input
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.inputs import parse_date_ms, parse_percentage
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
-from coopnode.core.rpc import mutation, parse_date_ms, query
+from coopnode.core.rpc import mutation, query
 from coopnode.protocol.catalog import discounts, records
 from coopnode.protocol.catalog.discounts import (
     CRITERION,
@@ -89,12 +90,10 @@ def _parse_amount(request: SetDiscount, default_currency: str) -> DiscountRule:
     if bool(percent) == bool(price):
         raise InvalidInputError("Enter either a percentage or a fixed unit price.")
     currency = request.currency.strip().upper() or default_currency
-    with parsing_input():
-        if price:
-            return {"unit_price_minor": money.parse_price(price, currency), "currency": currency}
-        discount_bp, remainder = divmod(money.parse_quantity(percent), 10)
-    if remainder or not 0 < discount_bp <= discounts.BASIS_POINTS:
-        raise InvalidInputError("Enter a percentage above 0 and up to 100, such as 10 or 7.5.")
+    if price:
+        return {"unit_price_minor": money.parse_price_input(price, currency, "price"), "currency": currency}
+    if not (discount_bp := parse_percentage(percent, "percent")):
+        raise InvalidInputError("Enter a percentage above 0 and up to 100, such as 10 or 7.5.").for_field("percent")
     return {"discount_bp": discount_bp}
 
 
@@ -109,7 +108,7 @@ def _parse_conditions(request: SetDiscount) -> DiscountRule:
         "skus": list(dict.fromkeys(request.skus)),
         "min_quantity": int(min_quantity) if min_quantity else None,
         "applies_to_tiers": request.applies_to_tiers,
-        "until_ms": parse_date_ms(last_day) + DAY_MS - 1 if last_day else None,
+        "until_ms": parse_date_ms(last_day, "until") + DAY_MS - 1 if last_day else None,
     }
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError
-from coopnode.core.rpc import parse_date_ms
+from coopnode.common.inputs import parse_date_ms
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.invoices.bank_details import parse_bic, parse_iban
 from coopnode.sales.orders.operations import load_order

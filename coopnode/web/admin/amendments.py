@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.common import money
-from coopnode.common.errors import parsing_input
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
 from coopnode.sales.orders.rpc_schemas import GetOrder
@@ -45,8 +44,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 def _parse_changes(form: Form) -> OrderChanges:
     """Parse the form, whose items are the fields `sku0` and `quantity0` and so on. Raises InvalidInputError."""
     currency, fee = form.get("currency", ""), form.get("shipping_fee", "").strip()
-    with parsing_input():
-        fee_minor = money.parse_amount(fee, currency) if fee else None
+    fee_minor = money.parse_price_input(fee, currency, "shipping_fee", is_signed=True) if fee else None
     discount_minor, discount_bp = money.parse_discount_input(form.get("discount", ""), currency)
     return OrderChanges(
         quantities=[

@@ -113,6 +113,6 @@ def _parse_taxes(form: Form) -> list[Json]:
     taxes = []
     for suffix in (name.removeprefix("sku") for name in form if name.startswith("sku")):
         rate, reason = (form.get(name + suffix, "").strip() for name in ("rate", "reason"))
-        tax_bp = parse_tax_rate_input(rate) if rate else None
+        tax_bp = parse_tax_rate_input(rate, f"rate{suffix}") if rate else None
         taxes.append({"sku": form[f"sku{suffix}"], "tax_bp": tax_bp, "exemption_reason": reason})
     return taxes

@@ -9,7 +9,8 @@ from __future__ import annotations
 from aiohttp import web
 
 from coopnode.common import money
-from coopnode.common.errors import InvalidInputError, parsing_input
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.money import parse_price_input
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.protocol.decimals import encode_decimal
@@ -43,8 +44,7 @@ def parse_event_data(form: Form) -> Json:
     data: Json = {name: text for name in TEXT_FIELDS if (text := form.get(name, "").replace("\r\n", "\n").strip())}
     data |= {name: _parse_int(form[name]) for name in NUMBER_FIELDS if form.get(name)}
     if form.get("amount", "").strip():
-        with parsing_input():
-            data["amount_minor"] = money.parse_amount(form["amount"], form.get("currency", ""))
+        data["amount_minor"] = parse_price_input(form["amount"], form.get("currency", ""), "amount", is_signed=True)
     if "restock" in form:
         data["restock"] = form["restock"] == "yes"
     if form.get("foreign_currency"):

@@ -8,6 +8,7 @@ from aiohttp import web
 
 from coopnode.common import money, regions
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.money import parse_price_input
 from coopnode.sales.shipping.rpc_schemas import (
     ListShippingMethods,
     RemoveShippingMethod,
@@ -76,10 +77,10 @@ def _parse_form(form: Form) -> SetShippingMethod:
         raise InvalidInputError("Enter the distance in kilometers, such as 8 or 2.5.")
     return SetShippingMethod(
         name=values["name"],
-        fee_minor=money.parse_price(values["fee"], currency),
+        fee_minor=parse_price_input(values["fee"], currency, "fee"),
         currency=currency,
-        free_from_minor=money.parse_price(values["free_from"], currency) if values["free_from"] else None,
-        minimum_minor=money.parse_price(values["minimum"], currency) if values["minimum"] else None,
+        free_from_minor=parse_price_input(values["free_from"], currency, "free_from") if values["free_from"] else None,
+        minimum_minor=parse_price_input(values["minimum"], currency, "minimum") if values["minimum"] else None,
         within_m=within_m,
         countries=tuple(values["countries"].replace(",", " ").split()),
         days=parse_days(form),

@@ -243,7 +243,7 @@ def test_expulsion_and_appeal(net: InMemoryCoop, members: dict[str, NetworkCliRu
         (("--set", "fee=much"), "is not a percentage"),
         (("--median", "admission"), "is not a numeric parameter"),
         (("--spend", "500", "EUR"), "such as --to"),
-        (("--spend", "much", "EUR", "--to", "Garage"), "Invalid amount"),
+        (("--spend", "much", "EUR", "--to", "Garage"), "'much' is not a price"),
         (("--spend", "5", "Euros", "--to", "Garage"), "three-letter currency code"),
         (("--rule", "expulsion"), "--rule requires at least one of"),
         (("--admit", "Zorro"), "coop applications"),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.inputs import parse_percentage
 from coopnode.governance import parsing as governance_parsing
 
 DAY_MS = 86_400_000
@@ -41,13 +42,13 @@ def test_invalid_duration_is_rejected(text: str) -> None:
     ("text", "share_bp"), [("0", 0), ("50", 5_000), ("66.67 %", 6_667), ("12,5", 1_250), ("100%", 10_000), ("0.5", 50)]
 )
 def test_parse_percentage(text: str, share_bp: int) -> None:
-    assert governance_parsing.parse_percentage(text) == share_bp
+    assert parse_percentage(text) == share_bp
 
 
 @pytest.mark.parametrize("text", ["", "101", "-1", "66.666", "half", "100.01", "%"])
 def test_invalid_percentage_is_rejected(text: str) -> None:
     with pytest.raises(InvalidInputError, match="percentage"):
-        governance_parsing.parse_percentage(text)
+        parse_percentage(text)
 
 
 @pytest.mark.parametrize(("text", "share"), [("2/3", "2/3"), (" 4 / 6 ", "2/3"), ("75%", "3/4"), ("67", "67/100")])

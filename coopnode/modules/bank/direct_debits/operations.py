@@ -16,8 +16,9 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import parse_date_ms
 from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, parse_date_ms, parse_member_id, query
+from coopnode.core.rpc import mutation, parse_member_id, query
 from coopnode.modules.bank.direct_debits.mandates import (
     CURRENCY,
     MandateThread,
@@ -123,7 +124,7 @@ def collect_statements(tx: Transaction, context: NodeContext, request: CollectSt
     if not mailbox.can_auto_reply:
         raise NodeError("This node does not have all the data to collect statements. Use a full, up-to-date replica.")
     today_ms = context.env.now_ms() // DAY_MS * DAY_MS
-    due_ms = parse_date_ms(request.date) if request.date.strip() else today_ms + MIN_NOTICE_DAYS * DAY_MS
+    due_ms = parse_date_ms(request.date, "date") if request.date.strip() else today_ms + MIN_NOTICE_DAYS * DAY_MS
     if not MIN_NOTICE_DAYS <= (due_ms - today_ms) // DAY_MS <= MAX_NOTICE_DAYS:
         raise InvalidInputError(
             "Choose a collection date {minimum} to {maximum} days from today, so that members are notified in time.",

@@ -92,4 +92,4 @@ def get_layout_values(access: CompanyAccess) -> Json:
 def parse_limit(form: Form, name: str, access: CompanyAccess) -> int | None:
     """Return an amount in the company's currency, or None if the field is empty. Raises InvalidInputError."""
     text = form.get(name, "").strip()
-    return parse_price_input(text, access.company.currency) if text else None
+    return parse_price_input(text, access.company.currency, name) if text else None

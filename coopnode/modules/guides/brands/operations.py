@@ -17,9 +17,10 @@ from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.inputs import parse_date_ms
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
-from coopnode.core.rpc import mutation, parse_date_ms, query
+from coopnode.core.rpc import mutation, query
 from coopnode.governance import office_records, offices
 from coopnode.governance.guide_markup import get_image_name
 from coopnode.modules.guides.rpc_schemas import (
@@ -185,7 +186,7 @@ def grant_brand_license(tx: Transaction, context: NodeContext, request: GrantBra
         "category": [part.strip() for part in request.category.split(">") if part.strip()],
         "tag": request.tag.strip(),
         "skus": [sku.strip() for sku in request.skus if sku.strip()],
-        "until_ms": parse_date_ms(request.until) + DAY_MS - 1 if request.until else "",
+        "until_ms": parse_date_ms(request.until, "until") + DAY_MS - 1 if request.until else "",
     }
     fields = {field: value for field, value in fields.items() if value not in ("", [])}
     if "until_ms" in fields and fields["until_ms"] < context.env.now_ms():
