@@ -12,7 +12,6 @@ import sqlite3
 import threading
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
@@ -96,47 +95,47 @@ class WrappedStorageError(sqlite3.OperationalError):
         self.storage_error = storage_error
 
 
-@dataclass(frozen=True)
 class Transaction:
     """The table accessors of one connection, passed to the functions run by `Database.read` and `Database.write`."""
 
-    connection: sqlite3.Connection
-    meta: MetaTable
-    modules: ModuleStateTable
-    gossip_items: GossipItemTable
-    catalogs: CatalogTable
-    blocks: BlockTable
-    poll_archive: PollArchiveTable
-    predecessors: PredecessorTable
-    peers: PeerTable
-    places: PlaceTable
-    pending_edits: PendingEditTable
-    inventory: InventoryTable
-    imports: ImportTable
-    users: UserTable
-    sessions: SessionTable
-    buyer_users: BuyerUserTable
-    buyer_accounts: BuyerAccountTable
-    audit_log: AuditLogTable
-    large_carts: LargeCartTable
-    messages: MessageTable
-    relay: RelayTable
-    orders: OrderTable
-    delivery_bookings: DeliveryBookingTable
-    issued_invoices: IssuedInvoiceTable
-    legal_texts: LegalTextTable
-    api_tokens: ApiTokenTable
-    jobs: JobTable
-    webhooks: WebhookTable
-    treasury_sales: TreasurySaleTable
-    treasury_totals: TreasuryTotalsTable
-    notifications: NotificationTable
-    email_subscriptions: EmailSubscriptionTable
-    listing_reports: ListingReportTable
-    offers: OfferTable
-    _module_tables: dict[object, Any] = field(default_factory=dict)
-    _post_commits: list[PostCommit] = field(default_factory=lambda: [PostCommit()])
-    """One for the transaction and one for each open savepoint."""
+    def __init__(self, connection: sqlite3.Connection, chunk_cache: ChunkCache) -> None:
+        self.connection = connection
+        self.meta = MetaTable(connection)
+        self.modules = ModuleStateTable(connection)
+        self.gossip_items = GossipItemTable(connection)
+        self.catalogs = CatalogTable(connection, chunk_cache)
+        self.blocks = BlockTable(connection)
+        self.poll_archive = PollArchiveTable(connection)
+        self.predecessors = PredecessorTable(connection)
+        self.peers = PeerTable(connection)
+        self.places = PlaceTable(connection)
+        self.pending_edits = PendingEditTable(connection)
+        self.inventory = InventoryTable(connection)
+        self.imports = ImportTable(connection)
+        self.users = UserTable(connection)
+        self.sessions = SessionTable(connection)
+        self.buyer_users = BuyerUserTable(connection)
+        self.buyer_accounts = BuyerAccountTable(connection)
+        self.audit_log = AuditLogTable(connection)
+        self.large_carts = LargeCartTable(connection)
+        self.messages = MessageTable(connection)
+        self.relay = RelayTable(connection)
+        self.orders = OrderTable(connection)
+        self.delivery_bookings = DeliveryBookingTable(connection)
+        self.issued_invoices = IssuedInvoiceTable(connection)
+        self.legal_texts = LegalTextTable(connection)
+        self.api_tokens = ApiTokenTable(connection)
+        self.jobs = JobTable(connection)
+        self.webhooks = WebhookTable(connection, self.jobs)
+        self.treasury_sales = TreasurySaleTable(connection)
+        self.treasury_totals = TreasuryTotalsTable(connection)
+        self.notifications = NotificationTable(connection, self.jobs)
+        self.email_subscriptions = EmailSubscriptionTable(connection)
+        self.listing_reports = ListingReportTable(connection)
+        self.offers = OfferTable(connection)
+        self._module_tables: dict[object, Any] = {}
+        self._post_commits = [PostCommit()]
+        """One for the transaction and one for each open savepoint."""
 
     def table(self, table_type: Callable[[Transaction], T]) -> T:
         """Return the accessor of a module's tables, a `ModuleTable`."""
@@ -195,7 +194,7 @@ class Database:
         except BaseException:
             connection.close()
             raise
-        self._writer = bind_tables(connection, self._chunk_cache)
+        self._writer = Transaction(connection, self._chunk_cache)
 
     def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Run *function* in a transaction that is durable when this returns.
@@ -274,7 +273,7 @@ class Database:
                 raise translate_error(error, self.path) from error
             connection.execute("PRAGMA query_only = ON")
             self._readers.append(connection)
-            tx = self._local.tx = bind_tables(connection, self._chunk_cache)
+            tx = self._local.tx = Transaction(connection, self._chunk_cache)
         try:
             tx.connection.execute("BEGIN")
             tx.modules.clear_cache()
@@ -319,7 +318,10 @@ class Database:
         return _connect(self.path, cache_kb)
 
     def _migrate(self, connection: sqlite3.Connection) -> None:
-        _migrate(connection)
+        problem = versions.describe_incompatible_schema(connection)
+        if problem:
+            raise IncompatibleSchemaError(problem)
+        versions.upgrade_schema(connection)
 
 
 def _connect(path: Path, cache_kb: int) -> sqlite3.Connection:
@@ -333,54 +335,6 @@ def _connect(path: Path, cache_kb: int) -> sqlite3.Connection:
     connection.execute("PRAGMA temp_store = FILE")  # Large imports sort on disk rather than in memory.
     connection.execute("PRAGMA journal_size_limit = 67108864")
     return connection
-
-
-def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Transaction:
-    """Return the table accessors for *connection*."""
-    jobs = JobTable(connection)
-    return Transaction(
-        connection,
-        MetaTable(connection),
-        ModuleStateTable(connection),
-        GossipItemTable(connection),
-        CatalogTable(connection, chunk_cache),
-        BlockTable(connection),
-        PollArchiveTable(connection),
-        PredecessorTable(connection),
-        PeerTable(connection),
-        PlaceTable(connection),
-        PendingEditTable(connection),
-        InventoryTable(connection),
-        ImportTable(connection),
-        UserTable(connection),
-        SessionTable(connection),
-        BuyerUserTable(connection),
-        BuyerAccountTable(connection),
-        AuditLogTable(connection),
-        LargeCartTable(connection),
-        MessageTable(connection),
-        RelayTable(connection),
-        OrderTable(connection),
-        DeliveryBookingTable(connection),
-        IssuedInvoiceTable(connection),
-        LegalTextTable(connection),
-        ApiTokenTable(connection),
-        jobs,
-        WebhookTable(connection, jobs),
-        TreasurySaleTable(connection),
-        TreasuryTotalsTable(connection),
-        NotificationTable(connection, jobs),
-        EmailSubscriptionTable(connection),
-        ListingReportTable(connection),
-        OfferTable(connection),
-    )
-
-
-def _migrate(connection: sqlite3.Connection) -> None:
-    problem = versions.describe_incompatible_schema(connection)
-    if problem:
-        raise IncompatibleSchemaError(problem)
-    versions.upgrade_schema(connection)
 
 
 _DISK_ERROR_TEXTS = {

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from coopnode.common.features import Providers
 from coopnode.storage import database
-from coopnode.storage.database import Transaction, bind_tables, translate_error
+from coopnode.storage.database import Transaction, translate_error
 from coopnode.storage.trie.chunk_cache import ChunkCache
 
 
@@ -57,7 +57,7 @@ def open_read_only(path: Path, url: str = "", *, ignore_schema_errors: bool = Fa
         if ignore_schema_errors:
             connection.execute("PRAGMA writable_schema = ON")  # The connection is still read-only.
         connection.execute("SELECT count(*) FROM sqlite_master").fetchone()
-        yield bind_tables(connection, ChunkCache())
+        yield Transaction(connection, ChunkCache())
     except sqlite3.Error as error:
         raise translate_error(error, path) from error
     finally:

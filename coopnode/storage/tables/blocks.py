@@ -6,7 +6,7 @@ epoch) and a snapshot of the co-op state, so that the chain need not be replayed
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import astuple, dataclass
 
 from coopnode.storage.table import Table
 
@@ -54,8 +54,7 @@ class BlockTable(Table):
 
     def save_term(self, term: TellerTermRow) -> None:
         """Insert or replace an elected set of tellers and the proof that it is legitimate."""
-        row = (term.teller_epoch, term.base_epoch, term.proof_size, term.tellers, term.proof_steps)
-        self._execute("INSERT OR REPLACE INTO teller_terms VALUES (?, ?, ?, ?, ?)", row)
+        self._execute("INSERT OR REPLACE INTO teller_terms VALUES (?, ?, ?, ?, ?)", astuple(term))
 
     def get_terms(self) -> dict[int, TellerTermRow]:
         """Return all stored sets of tellers by their number (teller epoch)."""
@@ -73,5 +72,4 @@ class BlockTable(Table):
 
     def get_state_slot(self) -> int:
         """Return the block number of the co-op state snapshot, or 0 if there is none."""
-        row = self._execute("SELECT slot FROM state_snapshot").fetchone()
-        return 0 if row is None else int(row[0])
+        return self._get(int, "SELECT slot FROM state_snapshot") or 0

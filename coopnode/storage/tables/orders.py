@@ -7,8 +7,9 @@ rebuilt.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterable
+from dataclasses import astuple, dataclass, fields, replace
+from operator import attrgetter
 from typing import Any
 
 from coopnode.storage.table import Table
@@ -20,21 +21,6 @@ _FAR_FUTURE_MS = 2**60
 """Later than any reservation expiry."""
 GUEST_SIDE = "guest"
 """The side of an order that this node placed on behalf of a guest."""
-_UPDATABLE_COLUMNS = (
-    *(
-        "member_id",
-        "status",
-        "number",
-        "title",
-        "total_minor",
-        "currency",
-        "next_action",
-        "created_at_ms",
-        "updated_at_ms",
-    ),
-    *("cart_id", "customer", "for_guest", "notified_count"),
-    *("payment_status", "payment_due_ms", "payment_reference", "own_event_count", "search_text"),
-)
 SORT_ORDERS = {
     "priority": "next_action = '', updated_at_ms DESC, thread",
     "date": "created_at_ms, thread",
@@ -79,6 +65,11 @@ class OrderRow:
     payment_reference: str = ""
     own_event_count: int = 0
     """Number of this side's own messages that have been checked for webhooks."""
+
+
+_ORDER_FIELDS = [field.name for field in fields(OrderRow)]
+_UPDATABLE_COLUMNS = (*_ORDER_FIELDS[2:], "search_text")
+"""All but the primary key."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,34 +138,7 @@ class OrderTable(Table):
 
     def save(self, order: OrderRow) -> None:
         """Insert or update an order."""
-        values = (
-            *(
-                order.thread_id,
-                order.side,
-                order.member_id,
-                order.status,
-                order.number,
-                order.title,
-                order.total_minor,
-                order.currency,
-            ),
-            *(
-                order.next_action,
-                order.created_at_ms,
-                order.updated_at_ms,
-                order.cart_id,
-                order.customer,
-                order.for_guest,
-                order.notified_count,
-            ),
-            *(
-                order.payment_status,
-                order.payment_due_ms,
-                order.payment_reference,
-                order.own_event_count,
-                _build_search_text(order),
-            ),
-        )
+        values = (*attrgetter(*_ORDER_FIELDS)(order), _build_search_text(order))
         # Update in place, so that a cart's orders keep their rowid order.
         assignments = ", ".join(f"{column} = excluded.{column}" for column in _UPDATABLE_COLUMNS)
         self._execute(
@@ -185,8 +149,7 @@ class OrderTable(Table):
 
     def get(self, thread_id: bytes, side: str) -> OrderRow | None:
         """Return an order as seen from one side (buyer, seller or guest), or None."""
-        row = self._execute("SELECT * FROM orders WHERE thread = ? AND side = ?", (thread_id, side)).fetchone()
-        return None if row is None else _parse_row(row)
+        return self._get(_parse_row, "SELECT * FROM orders WHERE thread = ? AND side = ?", (thread_id, side))
 
     def search(
         self, order_filter: OrderFilter, limit: int = 100, offset: int = 0, *, sort: str = "priority"
@@ -195,10 +158,11 @@ class OrderTable(Table):
         condition, values = _build_where(order_filter)
         # Selecting only the row IDs first lets the search and the sort work on an index.
         page = f"SELECT rowid FROM orders WHERE {condition} ORDER BY {SORT_ORDERS[sort]} LIMIT ? OFFSET ?"
-        rows = self._execute(
-            f"SELECT * FROM orders WHERE rowid IN ({page}) ORDER BY {SORT_ORDERS[sort]}", (*values, limit, offset)
+        return self._list(
+            _parse_row,
+            f"SELECT * FROM orders WHERE rowid IN ({page}) ORDER BY {SORT_ORDERS[sort]}",
+            (*values, limit, offset),
         )
-        return [_parse_row(row) for row in rows]
 
     def sum_totals(self, order_filter: OrderFilter) -> dict[str, tuple[int, int]]:
         """Return the number of matching orders and the sum of their totals in minor units, by currency."""
@@ -212,17 +176,17 @@ class OrderTable(Table):
     ) -> list[OrderRow]:
         """Return the matching orders that follow a position in the order of last update and ID."""
         condition, values = _build_where(order_filter)
-        rows = self._execute(
+        return self._list(
+            _parse_row,
             f"SELECT * FROM orders WHERE {condition} AND updated_at_ms >= ? AND (updated_at_ms > ? OR thread > ?)"
             " ORDER BY updated_at_ms, thread LIMIT ?",
             (*values, updated_at_ms, updated_at_ms, thread_id, limit),
         )
-        return [_parse_row(row) for row in rows]
 
     def get_sale_by_number(self, number: str) -> OrderRow | None:
         """Return the sale with an order number, or None unless there is exactly one."""
         rows = self._execute("SELECT * FROM orders WHERE number = ? AND side = 'seller' LIMIT 2", (number,)).fetchall()
-        return _parse_row(rows[0]) if len(rows) == 1 else None
+        return _parse_row(*rows[0]) if len(rows) == 1 else None
 
     def count(self, order_filter: OrderFilter) -> int:
         """Return the number of orders that match a filter."""
@@ -250,7 +214,7 @@ class OrderTable(Table):
         """Erase the customer's name from an order, and the record of emails to them."""
         self._execute("DELETE FROM payment_emails WHERE thread = ?", (thread_id,))
         for row in self._execute("SELECT * FROM orders WHERE thread = ?", (thread_id,)).fetchall():
-            self.save(replace(_parse_row(row), customer=""))
+            self.save(replace(_parse_row(*row), customer=""))
 
     def add_payment_email(self, digest: bytes, thread_id: bytes) -> bool:
         """Record that the payment details with this hash are emailed. Returns False if they already were."""
@@ -261,18 +225,21 @@ class OrderTable(Table):
 
     def list_by_cart(self, cart_id: bytes) -> list[OrderRow]:
         """Return the orders created from a cart, oldest first."""
-        rows = self._execute("SELECT * FROM orders WHERE cart_id = ? AND side <> 'seller' ORDER BY rowid", (cart_id,))
-        return [_parse_row(row) for row in rows]
+        return self._list(
+            _parse_row, "SELECT * FROM orders WHERE cart_id = ? AND side <> 'seller' ORDER BY rowid", (cart_id,)
+        )
 
     def list_by_payment_reference(self, reference: str) -> list[OrderRow]:
         """Return this member's sales with a payment reference. There are several only if a buyer forced a collision."""
-        rows = self._execute("SELECT * FROM orders WHERE payment_reference = ? AND side = 'seller'", (reference,))
-        return [_parse_row(row) for row in rows]
+        return self._list(
+            _parse_row, "SELECT * FROM orders WHERE payment_reference = ? AND side = 'seller'", (reference,)
+        )
 
     def list_group_buy_shares(self, cart_id: bytes) -> list[OrderRow]:
         """Return the participants' orders in a group buy that this member organizes, in arrival order."""
-        rows = self._execute("SELECT * FROM orders WHERE cart_id = ? AND side = 'seller' ORDER BY rowid", (cart_id,))
-        return [_parse_row(row) for row in rows]
+        return self._list(
+            _parse_row, "SELECT * FROM orders WHERE cart_id = ? AND side = 'seller' ORDER BY rowid", (cart_id,)
+        )
 
     def defer(self, thread_id: bytes, now_ms: int, *, recovered_seq: int | None = None) -> None:
         """Mark an order's messages as not yet processable, so that they are retried later."""
@@ -302,17 +269,18 @@ class OrderTable(Table):
         first, last = b"", b""
         if _THREAD_PREFIX.fullmatch(text):
             first, last = (bytes.fromhex(text.ljust(_THREAD_HEX_LENGTH, digit)) for digit in "0f")
-        rows = self._execute(
+        return self._list(
+            _parse_row,
             "SELECT * FROM orders WHERE side <> 'guest' AND (number = ? OR thread BETWEEN ? AND ?)"
             " ORDER BY updated_at_ms DESC LIMIT 10",
             (text, first, last),
         )
-        return [_parse_row(row) for row in rows]
 
     def list_guest_orders_by_number(self, number: str) -> list[OrderRow]:
         """Return the orders of this node's guests with an order number. Several sellers may have used it."""
-        rows = self._execute("SELECT * FROM orders WHERE side = 'guest' AND number = ? ORDER BY thread", (number,))
-        return [_parse_row(row) for row in rows]
+        return self._list(
+            _parse_row, "SELECT * FROM orders WHERE side = 'guest' AND number = ? ORDER BY thread", (number,)
+        )
 
     # Stock reservations
 
@@ -392,17 +360,7 @@ class OrderTable(Table):
 
     def save_price_limit(self, price_limit: PriceLimitRow) -> None:
         """Insert or replace a buyer's price limit."""
-        values = (
-            price_limit.thread_id,
-            price_limit.cart_id,
-            price_limit.max_total_minor,
-            price_limit.currency,
-            price_limit.shipping_method,
-            price_limit.private,
-            price_limit.collector_id,
-            price_limit.payment_method,
-        )
-        self._execute("INSERT OR REPLACE INTO price_limits VALUES (?, ?, ?, ?, ?, ?, ?, ?)", values)
+        self._execute("INSERT OR REPLACE INTO price_limits VALUES (?, ?, ?, ?, ?, ?, ?, ?)", astuple(price_limit))
 
     def get_price_limit(self, thread_id: bytes) -> PriceLimitRow | None:
         """Return the price limit that the buyer set for an order, or None."""
@@ -453,7 +411,7 @@ class OrderTable(Table):
         self._execute("DELETE FROM orders WHERE thread = ? AND side = 'guest'", (thread_id,))
 
 
-def _parse_row(row: Sequence[Any]) -> OrderRow:
+def _parse_row(*row: Any) -> OrderRow:
     order = OrderRow(*row[:-1])  # without the search text
     return replace(order, for_guest=bool(order.for_guest))  # SQLite stores booleans as integers.
 

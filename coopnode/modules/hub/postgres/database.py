@@ -21,7 +21,6 @@ from coopnode.storage.database import (
     StorageError,
     Transaction,
     WrappedStorageError,
-    bind_tables,
 )
 from coopnode.storage.engines import StorageEngine
 from coopnode.storage.migrations import MIGRATION_SET, build_migrations
@@ -146,7 +145,7 @@ def open_read_only(url: str) -> Iterator[Transaction]:
     try:
         connection.execute("PRAGMA query_only = ON")
         connection.execute("BEGIN")
-        yield bind_tables(cast(sqlite3.Connection, connection), ChunkCache())
+        yield Transaction(cast(sqlite3.Connection, connection), ChunkCache())
     except WrappedStorageError as error:
         raise error.storage_error from error
     finally:
