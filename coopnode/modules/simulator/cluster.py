@@ -126,6 +126,10 @@ class SimulatedCluster:
         self.run_for(delay_s + 0.1 + 2 * self.params.commit_ms / 1_000)
         return list(self.recorder.traces.values())[before:]
 
+    def publish_randomly(self, count: int, interval_ms: float) -> list[BroadcastTrace]:
+        """Like `publish_all`, for *count* updates by randomly chosen authors."""
+        return self.publish_all([self.random.choice(self.authors) for _ in range(count)], interval_ms)
+
     # Inspection
 
     def get_live_nodes(self) -> list[SimulatedNode]:

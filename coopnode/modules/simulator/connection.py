@@ -29,66 +29,44 @@ class SimulatedCatchUp:
     pending_requests: deque[PeerRequest] = field(default_factory=deque)
 
 
+@dataclass(slots=True, eq=False)
 class SimulatedConnection:
     """One connection of a simulated node."""
 
-    __slots__ = (
-        "answering",
-        "blocked",
-        "deadline_us",
-        "ended",
-        "endpoint",
-        "exchanges",
-        "holds_reservation",
-        "inbox",
-        "instance",
-        "is_admitted",
-        "is_circuit",
-        "is_visit",
-        "last_request_us",
-        "opened_us",
-        "peer",
-        "peer_number",
-        "probe",
-        "probe_nonce",
-        "queued_requests",
-        "session",
-        "store_nonce",
-        "visit_end_us",
-    )
+    endpoint: ConnectionEndpoint
+    session: PeerSession
+    last_request_us: int
+    is_visit: bool
+    is_circuit: bool = field(init=False)
+    peer_number: int = field(init=False)
+    holds_reservation: bool = False
+    """Whether one side is a circuit relay for the other."""
+    peer: bytes | None = None
+    instance: bytes | None = None
+    store_nonce: bytes | None = None
+    opened_us: int = NEVER_US
+    is_admitted: bool = False
+    visit_end_us: int = NEVER_US
+    """When a short-lived anti-entropy connection closes, unless the peer sends another request first."""
+    deadline_us: int = NEVER_US
+    blocked: bool = False
+    """Whether reading is paused while items from this connection are being committed."""
+    ended: bool = False
+    """Whether the connection has closed while buffered messages are still being read."""
+    inbox: deque[bytes] = field(default_factory=deque)
+    queued_requests: list[DataRequest] = field(default_factory=list)
+    exchanges: dict[int, SimulatedCatchUp] = field(default_factory=dict)
+    """Keyed by the ID of the request in flight."""
+    probe: Callable[[bool], None] | None = None
+    """Callback that receives the result of a liveness probe."""
+    probe_nonce: int = 0
+    """Nonce of the probe's ping, since a pong to an older ping may still arrive from a dead peer process."""
 
-    def __init__(self, endpoint: ConnectionEndpoint, session: PeerSession, now_us: int, *, visit: bool) -> None:
-        self.endpoint = endpoint
-        self.session = session
-        self.is_visit = visit
-        self.is_circuit = endpoint.relay is not None
+    def __post_init__(self) -> None:
+        self.peer_number = self.endpoint.remote.host.number
+        self.is_circuit = self.endpoint.relay is not None
         if self.is_circuit:
-            session.timeout_ms = CIRCUIT_SESSION_TIMEOUT_MS
-        self.holds_reservation = False
-        """Whether one side is a circuit relay for the other."""
-        self.peer: bytes | None = None
-        self.peer_number = endpoint.remote.host.number
-        self.instance: bytes | None = None
-        self.store_nonce: bytes | None = None
-        self.opened_us = NEVER_US
-        self.is_admitted = False
-        self.last_request_us = now_us
-        self.visit_end_us = NEVER_US
-        """When a short-lived anti-entropy connection closes, unless the peer sends another request first."""
-        self.deadline_us = NEVER_US
-        self.blocked = False
-        """Whether reading is paused while items from this connection are being committed."""
-        self.ended = False
-        """Whether the connection has closed while buffered messages are still being read."""
-        self.inbox: deque[bytes] = deque()
-        self.queued_requests: list[DataRequest] = []
-        self.answering = 0
-        self.exchanges: dict[int, SimulatedCatchUp] = {}
-        """Keyed by the ID of the request in flight."""
-        self.probe: Callable[[bool], None] | None = None
-        """Callback that receives the result of a liveness probe."""
-        self.probe_nonce = 0
-        """Nonce of the probe's ping, since a pong to an older ping may still arrive from a dead peer process."""
+            self.session.timeout_ms = CIRCUIT_SESSION_TIMEOUT_MS
 
     @property
     def is_outbound(self) -> bool:

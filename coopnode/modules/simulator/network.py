@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import pairwise
 from random import Random
 from struct import pack
@@ -67,46 +67,32 @@ class NetworkHost(Protocol):
         """Handle free space in the send buffer."""
 
 
+@dataclass(slots=True, eq=False)
 class ConnectionEndpoint:
     """One side of a connection."""
 
-    __slots__ = (
-        "arrives_us",
-        "blocked_batches",
-        "closed",
-        "connection",
-        "delay_us",
-        "host",
-        "in_flight_bytes",
-        "incarnation",
-        "is_cut",
-        "is_outbound",
-        "pipe",
-        "relay",
-        "remote",
-        "wants_writable",
-    )
+    host: NetworkHost
+    pipe: ChannelPipe
+    """The direction of the encrypted channel that starts here."""
+    is_outbound: bool
+    delay_us: int
+    incarnation: int = field(init=False)
+    remote: ConnectionEndpoint = field(init=False)
+    relay: int | None = None
+    """The number of the circuit relay that the connection runs through, if any."""
+    is_cut: bool = False
+    """Whether the relay no longer forwards anything."""
+    connection: object = None
+    arrives_us: int = 0
+    """Arrival time of the last message in flight to the other side."""
+    in_flight_bytes: int = 0
+    wants_writable: bool = False
+    closed: bool = False
+    blocked_batches: list[list[bytes] | None] | None = None
+    """Message batches held back by a network partition. A None entry stands for closing the connection."""
 
-    def __init__(self, host: NetworkHost, pipe: ChannelPipe, *, dialed: bool, delay_us: int) -> None:
-        self.host = host
-        self.pipe = pipe
-        """The direction of the encrypted channel that starts here."""
-        self.is_outbound = dialed
-        self.incarnation = host.incarnation
-        self.delay_us = delay_us
-        self.remote: ConnectionEndpoint = self
-        self.relay: int | None = None
-        """The number of the circuit relay that the connection runs through, if any."""
-        self.is_cut = False
-        """Whether the relay no longer forwards anything."""
-        self.connection: object = None
-        self.arrives_us = 0
-        """Arrival time of the last message in flight to the other side."""
-        self.in_flight_bytes = 0
-        self.wants_writable = False
-        self.closed = False
-        self.blocked_batches: list[list[bytes] | None] | None = None
-        """Message batches held back by a network partition. A None entry stands for closing the connection."""
+    def __post_init__(self) -> None:
+        self.incarnation, self.remote = self.host.incarnation, self
 
 
 @dataclass(frozen=True, slots=True)
@@ -227,8 +213,8 @@ class SimulatedNetwork:
         if pipes is None:
             self.scheduler.call_later(delay_us, self._fail_dial, attempt)
             return
-        local = ConnectionEndpoint(dialer, pipes[0], dialed=True, delay_us=delay_us)
-        remote = ConnectionEndpoint(self.hosts[number], pipes[1], dialed=False, delay_us=delay_us)
+        local = ConnectionEndpoint(dialer, pipes[0], is_outbound=True, delay_us=delay_us)
+        remote = ConnectionEndpoint(self.hosts[number], pipes[1], is_outbound=False, delay_us=delay_us)
         local.remote, remote.remote = remote, local
         if attempt.relay is not None:
             local.relay = remote.relay = attempt.relay

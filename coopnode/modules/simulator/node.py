@@ -115,7 +115,7 @@ class SimulatedNode(SimulatedHost):
         role = SessionRole.DIALER if endpoint.is_outbound else SessionRole.LISTENER
         backend = self.env.coop.cache.get_session_functions()
         session = PeerSession(self._local_peer, role, endpoint.pipe.handshake_hash, self.monotonic_ms(), backend)
-        connection = endpoint.connection = SimulatedConnection(endpoint, session, self.scheduler.now_us, visit=visit)
+        connection = endpoint.connection = SimulatedConnection(endpoint, session, self.scheduler.now_us, visit)
         self.connections[connection] = None
         self.dirty[connection] = None
         self.flush()

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, replace
+from typing import Any
 
 MAX_NODES = 100_000
 
@@ -77,18 +78,14 @@ _BOUNDS: dict[str, tuple[float, float]] = {
 
 def validate_parameters(params: SimulationParameters) -> None:
     """Raise InvalidSimulationError if a parameter is out of range."""
-    for field in fields(params):
-        bounds = _BOUNDS.get(field.name)
-        value = getattr(params, field.name)
-        if bounds is not None and not bounds[0] <= value <= bounds[1]:
-            name = field.name.replace("_", " ")
-            raise InvalidSimulationError(f"'{name}' must be between {bounds[0]:,} and {bounds[1]:,}, not {value:,}.")
+    for name, (minimum, maximum) in _BOUNDS.items():
+        if not minimum <= (value := getattr(params, name)) <= maximum:
+            label = name.replace("_", " ")
+            raise InvalidSimulationError(f"'{label}' must be between {minimum:,} and {maximum:,}, not {value:,}.")
 
 
-def apply_overrides(params: SimulationParameters, overrides: Mapping[str, object]) -> SimulationParameters:
+def apply_overrides(params: SimulationParameters, overrides: Mapping[str, Any]) -> SimulationParameters:
     """Return *params* with the non-None *overrides* applied and validated."""
-    values = {field.name: getattr(params, field.name) for field in fields(params)}
-    values |= {name: value for name, value in overrides.items() if value is not None}
-    result = SimulationParameters(**values)
+    result = replace(params, **{name: value for name, value in overrides.items() if value is not None})
     validate_parameters(result)
     return result

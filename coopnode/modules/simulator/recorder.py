@@ -75,9 +75,6 @@ class SimulationRecorder:
         self.duplicate_bytes = 0.0
         self.exchanges = 0
         self.rounds = 0
-        self.differing_exchanges = 0
-        self.anti_entropy_bytes = 0
-        """Bytes of items first delivered by anti-entropy."""
         self.forged_accepted = 0
         self.older_accepted = 0
         self.faults: Counter[str] = Counter()
@@ -85,7 +82,6 @@ class SimulationRecorder:
         self.byzantine_faults: Counter[str] = Counter()
         self.rejected: Counter[str] = Counter()
         self.longest_queue = 0
-        self.max_deferred = 0
         self.own_items_not_pushed = 0
         """Number of gossip items that their author did not queue for push on every connection."""
         self.duplicate_node_reports = 0
@@ -135,7 +131,6 @@ class SimulationRecorder:
             self.payload_bytes += len(data)
         else:
             trace.anti_entropy_deliveries += 1
-            self.anti_entropy_bytes += len(data)
         if trace.hops[receiver] != NOT_DELIVERED:
             return
         sender_hops = NOT_DELIVERED if sender is None else trace.hops[sender]

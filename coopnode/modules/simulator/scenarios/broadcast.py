@@ -82,22 +82,18 @@ def run_single_publisher(params: SimulationParameters) -> tuple[SimulatedCluster
     return _run_broadcast(params, lambda cluster, count: [cluster.authors[0]] * count, params.interval_ms)
 
 
+def _select_in_turn(cluster: SimulatedCluster, count: int) -> list[SimulatedNode]:
+    return [cluster.authors[number % len(cluster.authors)] for number in range(count)]
+
+
 def run_many_publishers(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
     """Let many members publish in turn."""
-
-    def select_publishers(cluster: SimulatedCluster, count: int) -> list[SimulatedNode]:
-        return [cluster.authors[number % len(cluster.authors)] for number in range(count)]
-
-    return _run_broadcast(params, select_publishers, params.interval_ms)
+    return _run_broadcast(params, _select_in_turn, params.interval_ms)
 
 
 def run_burst(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
     """Publish all catalog updates at once."""
-
-    def select_publishers(cluster: SimulatedCluster, count: int) -> list[SimulatedNode]:
-        return [cluster.authors[number % len(cluster.authors)] for number in range(count)]
-
-    return _run_broadcast(params, select_publishers, 0.001)
+    return _run_broadcast(params, _select_in_turn, 0.001)
 
 
 def run_random_publishers(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:

@@ -277,13 +277,9 @@ def run_byzantine(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
 
     cluster = SimulatedCluster(params, get_node_factory)
     cluster.start()
-    cluster.publish_all(
-        [cluster.random.choice(cluster.authors) for _ in range(params.warmup_items)], params.interval_ms
-    )
+    cluster.publish_randomly(params.warmup_items, params.interval_ms)
     meter = TrafficMeter(cluster)
-    traces = cluster.publish_all(
-        [cluster.random.choice(cluster.authors) for _ in range(params.items)], params.interval_ms
-    )
+    traces = cluster.publish_randomly(params.items, params.interval_ms)
     all_delivered = cluster.run_until(lambda: cluster.is_fully_delivered(traces), CONVERGENCE_TIMEOUT_S)
     traffic = meter.read()
     # Stop the attackers, so that the honest nodes' states can be compared.

@@ -168,16 +168,14 @@ def run_chaos(params: SimulationParameters) -> tuple[SimulatedCluster, Simulatio
     cluster = SimulatedCluster(replace(params, skew_ms=NORMAL_SKEW_MS, loss=min(params.loss, 0.001)), get_node_factory)
     cluster.recorder.future_heads_are_forged = False
     cluster.start()
-    cluster.publish_all(
-        [cluster.random.choice(cluster.authors) for _ in range(params.warmup_items)], params.interval_ms
-    )
+    cluster.publish_randomly(params.warmup_items, params.interval_ms)
     cluster.run_until(lambda: cluster.is_fully_delivered(cluster.recorder.traces.values()), CONVERGENCE_TIMEOUT_S)
     meter = TrafficMeter(cluster)
     injector = ChaosInjector(cluster, profile, params.skew_ms)
     injector.start()
     ends_us = cluster.scheduler.now_us + int(params.minutes * 60 * SECOND)
     interval_ms = params.minutes * 60_000 / params.items
-    cluster.publish_all([cluster.random.choice(cluster.authors) for _ in range(params.items)], interval_ms)
+    cluster.publish_randomly(params.items, interval_ms)
     cluster.scheduler.run_until(ends_us)
     views_before_recovery = count_distinct_views(cluster)
     injector.stop()

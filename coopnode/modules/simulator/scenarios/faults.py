@@ -24,9 +24,7 @@ def start_warm_cluster(params: SimulationParameters) -> SimulatedCluster:
     """Return a connected cluster with an established broadcast tree."""
     cluster = SimulatedCluster(params)
     cluster.start()
-    cluster.publish_all(
-        [cluster.random.choice(cluster.authors) for _ in range(params.warmup_items)], params.interval_ms
-    )
+    cluster.publish_randomly(params.warmup_items, params.interval_ms)
     cluster.run_until(lambda: cluster.is_fully_delivered(cluster.recorder.traces.values()), CONVERGENCE_TIMEOUT_S)
     return cluster
 
@@ -90,7 +88,7 @@ def run_partition(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
     cluster.network.partition(halves)
     cluster.run_for(0.2)  # an item in flight would belong to neither side
     interval_ms = max(params.interval_ms, params.minutes * 60_000 / params.items)
-    traces = cluster.publish_all([cluster.random.choice(cluster.authors) for _ in range(params.items)], interval_ms)
+    traces = cluster.publish_randomly(params.items, interval_ms)
     cluster.run_for(max(0.0, params.minutes * 60 - (cluster.scheduler.now_us - traces[0].published_us) / SECOND))
     missing_counts = [
         cluster.count_missing([trace], [node for node in cluster.nodes if cluster.is_missing(node, trace)])
@@ -166,9 +164,7 @@ def run_nat(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationM
     for number in unreachable:
         cluster.network.reachable[number] = False
     cluster.start()
-    cluster.publish_all(
-        [cluster.random.choice(cluster.authors) for _ in range(params.warmup_items)], params.interval_ms
-    )
+    cluster.publish_randomly(params.warmup_items, params.interval_ms)
     cluster.run_until(lambda: cluster.is_fully_delivered(cluster.recorder.traces.values()), CONVERGENCE_TIMEOUT_S)
     nat_authors = [node for node in cluster.authors if node.number in unreachable]
     public_authors = [node for node in cluster.authors if node.number not in unreachable]

@@ -112,9 +112,7 @@ def run_on_path(params: SimulationParameters) -> tuple[SimulatedCluster, Simulat
     cluster.network.open_channel = attacker.open_channel
     cluster.start()
     meter = TrafficMeter(cluster)
-    traces = cluster.publish_all(
-        [cluster.random.choice(cluster.authors) for _ in range(params.items)], params.interval_ms
-    )
+    traces = cluster.publish_randomly(params.items, params.interval_ms)
     # An intercepted handshake fails its signature check, and a dropped frame can leave a session waiting.
     bounds = {"fault bad_signature": 1.0, "fault timed_out": 1.0, "min_connections": 0.0}
     metrics = finish_run(cluster, traces, meter, bounds)

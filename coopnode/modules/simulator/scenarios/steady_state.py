@@ -20,9 +20,7 @@ def run_anti_entropy(params: SimulationParameters) -> tuple[SimulatedCluster, Si
     cluster = SimulatedCluster(params, broadcast=False)
     cluster.start()
     meter = TrafficMeter(cluster)
-    traces = cluster.publish_all(
-        [cluster.random.choice(cluster.authors) for _ in range(params.items)], params.interval_ms
-    )
+    traces = cluster.publish_randomly(params.items, params.interval_ms)
     start_us = cluster.scheduler.now_us
     converged = cluster.run_until(lambda: cluster.count_frontiers() == 1, 40 * ANTI_ENTROPY_INTERVAL_MS / 1_000)
     seconds = (cluster.scheduler.now_us - start_us) / SECOND
@@ -155,7 +153,7 @@ def run_cost(params: SimulationParameters) -> tuple[SimulatedCluster, Simulation
     meter = TrafficMeter(cluster)
     count = max(1, round(per_second * params.minutes * 60))
     start_us = cluster.scheduler.now_us
-    traces = cluster.publish_all([cluster.random.choice(cluster.authors) for _ in range(count)], 1_000 / per_second)
+    traces = cluster.publish_randomly(count, 1_000 / per_second)
     cluster.run_for(max(0.0, params.minutes * 60 - (cluster.scheduler.now_us - start_us) / SECOND))
     daily = meter.read()
     metrics = finish_run(cluster, traces, meter, get_fault_free_bounds(cluster))

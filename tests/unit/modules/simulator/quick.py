@@ -37,7 +37,7 @@ SHORT_SCENARIOS: tuple[tuple[str, dict[str, object]], ...] = (
     ("single", {"nodes": 8, "items": 10, "warmup_items": 10}),
     ("partition", {"nodes": 30, "items": 10, "warmup_items": 20, "minutes": 2.0}),
 )
-NODE_MODULES = frozenset({"node.py", "peer_sessions.py", "gossip_ingest.py", "dialer.py"})
+NODE_MODULES = frozenset({"host.py", "node.py", "peer_sessions.py", "gossip_ingest.py", "dialer.py"})
 """An exception with a frame in one of these modules was raised inside a simulated node."""
 
 
