@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 from msgspec import structs
@@ -16,14 +16,16 @@ from coopnode.cli.commands.run import wait_until_unlocked
 from coopnode.cli.context import CliContext, add_command, get_key_passphrase, with_examples
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.modules.hosting.rpc_schemas import AddTenant, CreateTenantLogin, StartTenant, StopTenant
+from coopnode.modules.hosting.tenants import (
+    DEFAULT_MAX_DISK_MB,
+    DEFAULT_MAX_LISTINGS,
+    HostedTenant,
+    TenantRegistry,
+    TenantStatus,
+)
 from coopnode.node.control_client import SocketRpcClient
 
-if TYPE_CHECKING:
-    from coopnode.modules.hosting.tenants import HostedTenant, TenantRegistry
-
 STARTUP_TIMEOUT_S = 60.0
-DEFAULT_MAX_LISTINGS, DEFAULT_MAX_DISK_MB = 10_000, 1_000
-"""Duplicated from the hosting package, which is too slow to import for `--help`."""
 _FILE_TYPE = click.Path(path_type=Path, dir_okay=False)
 listings_option = click.option(
     "--max-listings", type=click.IntRange(min=1), help=f"Maximum number of listings. Default: {DEFAULT_MAX_LISTINGS}."
@@ -136,8 +138,6 @@ def start_tenant(
 @click.argument("seller")
 def stop_tenant(state: CliContext, seller: str) -> None:
     """Stop a seller's node. Their listings remain visible."""
-    from coopnode.modules.hosting.tenants import TenantStatus
-
     tenants = _load_tenants(state)
     if tenants.get(seller).status is TenantStatus.MOVED:
         raise InvalidInputError("'{seller}' has moved and no longer runs here.", seller=seller)
@@ -158,7 +158,6 @@ def export_tenant(state: CliContext, seller: str, file: Path) -> None:
     The seller imports it with `coopnode init --from FILE`, or another host with `coopnode host import`.
     """
     from coopnode.common.environment import Environment
-    from coopnode.modules.hosting.tenants import TenantStatus
     from coopnode.node.archives import archive
 
     tenants = _load_tenants(state)
@@ -198,13 +197,13 @@ def import_tenant(
 ) -> None:
     """Import a seller from another host under the name SELLER."""
     from coopnode.core import keystore
-    from coopnode.modules.hosting.tenants import HostedTenant
     from coopnode.node.archives import archive
 
     tenants, client = _load_tenants(state), _require_running_node(state)
     tenants.check_name_available(seller)
     data_dir = tenants.get_data_dir(seller)
-    archive.import_node(file, prompt_archive_code(code), data_dir, max_disk_mb or DEFAULT_MAX_DISK_MB)
+    code = code or str(click.prompt("Archive code", err=True))
+    archive.import_node(file, code, data_dir, max_disk_mb or DEFAULT_MAX_DISK_MB)
     try:
         key_passphrase = get_key_passphrase(data_dir)
         member = keystore.load_keys(data_dir.keys, key_passphrase).identity.member_id.hex()
@@ -232,8 +231,6 @@ def import_tenant(
 @click.option("--force", is_flag=True, help="Remove a seller who has not moved. This destroys their keys.")
 def remove_tenant(state: CliContext, seller: str, *, force: bool) -> None:
     """Delete the remaining data of a seller who has moved."""
-    from coopnode.modules.hosting.tenants import TenantStatus
-
     tenants = _load_tenants(state)
     tenant = tenants.get(seller)
     if tenant.status is not TenantStatus.MOVED and not force:
@@ -252,13 +249,7 @@ def remove_tenant(state: CliContext, seller: str, *, force: bool) -> None:
 # Helpers
 
 
-def prompt_archive_code(code: str | None) -> str:
-    """Return the code that decrypts an exported node's archive, prompting for it if necessary."""
-    return code or str(click.prompt("Archive code", err=True))
-
-
 def _load_tenants(state: CliContext) -> TenantRegistry:
-    from coopnode.modules.hosting.tenants import TenantRegistry
 
     state.data_dir.check_exists()
     return TenantRegistry(state.data_dir)

@@ -176,25 +176,9 @@ def _get_memory_bytes(pid: int) -> int | None:
     return None if match is None else int(match[1]) * 1024
 
 
-async def _add_tenant(node: NodeRuntime, request: AddTenant) -> AddedTenant:
-    return await TenantManager(node).add(request)
-
-
-async def _create_tenant_login(node: NodeRuntime, request: CreateTenantLogin) -> LoginLink:
-    return await TenantManager(node).create_login(request)
-
-
-async def _start_tenant(node: NodeRuntime, request: StartTenant) -> Acknowledgment:
-    return await TenantManager(node).start(request)
-
-
-async def _stop_tenant(node: NodeRuntime, request: StopTenant) -> Acknowledgment:
-    return await TenantManager(node).stop(request)
-
-
 OPERATIONS = (
-    node_operation(AddTenant, _add_tenant),
-    node_operation(CreateTenantLogin, _create_tenant_login),
-    node_operation(StartTenant, _start_tenant),
-    node_operation(StopTenant, _stop_tenant),
+    node_operation(AddTenant, lambda node, request: TenantManager(node).add(request)),
+    node_operation(CreateTenantLogin, lambda node, request: TenantManager(node).create_login(request)),
+    node_operation(StartTenant, lambda node, request: TenantManager(node).start(request)),
+    node_operation(StopTenant, lambda node, request: TenantManager(node).stop(request)),
 )

@@ -15,6 +15,8 @@ from typing import Any
 
 from aiohttp import web
 
+from coopnode.catalog.search.indexer import SearchIndexer
+from coopnode.catalog.search.stock_indexer import run_steps
 from coopnode.common import config as config_module
 from coopnode.common import logging as logging_module
 from coopnode.common.data_dir import DataDirectory
@@ -23,9 +25,10 @@ from coopnode.common.garbage_collector import reduce_collections
 from coopnode.core.context import NodeContext
 from coopnode.core.keystore import MemberKeys
 from coopnode.modules.hub.workers import ipc
-from coopnode.modules.hub.workers.read_only_index import IndexWatcher
 from coopnode.node.runtime import NodeRuntime
-from coopnode.storage import open_database
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.storage import Database, open_database
+from coopnode.storage.trie.collections import CollectionChanges
 from coopnode.web.api import catalog, products
 from coopnode.web.middleware import responses
 from coopnode.web.middleware.connection_limits import MAX_LINE_BYTES
@@ -35,6 +38,32 @@ from coopnode.web.services.container import WebServices
 from coopnode.web.shop import catalog as catalog_pages
 
 log = logging.getLogger(__name__)
+
+
+class IndexWatcher(SearchIndexer):
+    """A read-only `SearchIndexer` for worker processes. One thread applies changes, and any thread may search.
+
+    The index and database are shared on disk, but each process holds stock and seller locations in its own memory and
+    must be notified of every change.
+    """
+
+    def __init__(self, path: Path, database: Database) -> None:
+        """Open the writer's index read-only. Raises CorruptIndexError if it does not exist."""
+        super().__init__(path, database, writable=False)
+
+    def load_sellers(self) -> None:
+        """Load every member's in-stock listings and geographic location from the database into memory."""
+        run_steps(self._stock_indexer.load_steps())
+        self._sellers_loaded = True
+
+    def apply_change(self, stream: StreamId, stock: CollectionChanges | None, *, profile_changed: bool) -> None:
+        """Update the set of a member's in-stock listings. If *profile_changed*, also reload the member's location."""
+        self._stock_indexer.apply_change(stream, stock, profile_changed=profile_changed)
+
+    def advance_to(self, seq: int) -> None:
+        """Reload the index after the writing process has committed all changes up to sequence number *seq*."""
+        self.index.refresh()
+        self._searchable_seq = seq
 
 
 def open_read_only_node(init: dict[str, Any]) -> NodeRuntime:
@@ -71,13 +100,8 @@ def create_app(node: NodeRuntime) -> web.Application:
 
     services = WebServices(node)
     app = web.Application(middlewares=[responses.locale_middleware, responses.error_middleware, add_cache_headers])
-    app.router.add_routes(
-        [
-            *catalog.create_routes(services),
-            *products.create_routes(services),
-            *catalog_pages.create_routes(services),
-        ]
-    )
+    for module in (catalog, products, catalog_pages):
+        app.router.add_routes(module.create_routes(services))
     return app
 
 

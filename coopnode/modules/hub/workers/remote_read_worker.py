@@ -162,8 +162,6 @@ def create_app(worker: RemoteWorker) -> web.Application:
         responses.create_rate_limit_middleware(node),
         responses.error_middleware,
         _create_fallback_middleware(worker),
-    ]
-    middlewares += [
         responses.validate_request_middleware,
         responses.negotiation_middleware,
         response_cache.create_cache_middleware(node, response_cache.ResponseCache()),
@@ -173,13 +171,8 @@ def create_app(worker: RemoteWorker) -> web.Application:
     app.on_response_prepare.append(responses.add_security_headers)
     app.on_response_prepare.append(release_slot_on_prepare)
     app.cleanup_ctx.append(worker.proxy.client_context)
-    app.router.add_routes(
-        [
-            *catalog.create_routes(services),
-            *products.create_routes(services),
-            *catalog_pages.create_routes(services),
-        ]
-    )
+    for module in (catalog, products, catalog_pages):
+        app.router.add_routes(module.create_routes(services))
     for path, probe in zip(HEALTH_PATHS, (healthz, readyz), strict=True):
         app.router.add_get(path, probe)
     return app
