@@ -6,7 +6,7 @@ from coopnode.core.rpc import node_operation
 from coopnode.governance.members import founding
 from coopnode.governance.members.rpc_schemas import JoinCoop, JoinResult
 from coopnode.node.https.models import CertificateStatus
-from coopnode.node.https.rpc_schemas import RenewCertificate
+from coopnode.node.rpc_schemas import RenewCertificate
 from coopnode.node.runtime import NodeRuntime
 from coopnode.node.succession import operations as succession
 from coopnode.node.succession.rpc_schemas import JoinSuccessor, PlannedSuccession

@@ -22,6 +22,7 @@ from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import HexHash
 from coopnode.governance.rpc_schemas import OperatorAlert
 from coopnode.node.connectivity.models import ConnectivityReport
+from coopnode.node.https.models import CertificateStatus
 from coopnode.node.liveness.models import LivenessReport
 from coopnode.node.metric_definitions import NodeMetrics
 
@@ -340,7 +341,7 @@ class RestartNode(RpcRequest[Acknowledgment], tag="restart"):
     permission = Permission.SETTINGS_WRITE
 
 
-# Hosting
+# Jobs, features and certificates
 
 
 class FailedJobView(Struct):
@@ -433,3 +434,11 @@ class DisableFeature(RpcRequest[FeatureView], tag="feature.disable"):
 
     permission = Permission.SETTINGS_WRITE
     name: str
+
+
+class RenewCertificate(RpcRequest[CertificateStatus], tag="https.renew"):
+    """Request a certificate now if one is needed, or with `force` in any case, and wait for the outcome."""
+
+    permission = Permission.SECURITY_WRITE
+    is_long_running: ClassVar[bool] = True
+    force: bool = False

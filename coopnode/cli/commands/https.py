@@ -121,7 +121,7 @@ def renew(state: CliContext, *, force: bool) -> None:
 
 
 def _request_certificate(state: CliContext, *, force: bool) -> CertificateStatus:
-    from coopnode.node.https.rpc_schemas import RenewCertificate
+    from coopnode.node.rpc_schemas import RenewCertificate
 
     return state.execute(RenewCertificate(force=force))
 

@@ -7,6 +7,7 @@ from coopnode.common.i18n import Message, _
 from coopnode.core.context import NodeContext
 from coopnode.modules.trade_accounts.notifications import SELLER_SCOPE, TradeEvent, describe_for_customer
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
+from coopnode.node.notifications.builders import describe_sender
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.storage import Transaction
@@ -38,9 +39,7 @@ def build_notification(
         "id": f"{notice.notification_id}.trade_account",
         "kind": "trade_account",
         "text": f"{subject}\n\n{_('View details in your dashboard:')} {url}{path}",
-        "coop": membership.roster.name,
-        "coop_id": membership.coop_id.hex(),
-        "member": context.member_id.hex(),
+        **describe_sender(context),
         "event": event.value,
     }
     return OutgoingNotification(body["id"], body, subject)

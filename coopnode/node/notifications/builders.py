@@ -22,6 +22,12 @@ def get_notification_id(notice: NotificationRow) -> str:
     return f"{notice.notification_id}.{notice.thread_id.hex()}"
 
 
+def describe_sender(context: NodeContext) -> dict[str, str]:
+    """Return the webhook fields that name the co-op and this member."""
+    membership = context.require_membership()
+    return {"coop": membership.roster.name, "coop_id": membership.coop_id.hex(), "member": context.member_id.hex()}
+
+
 def build_link_notification(
     context: NodeContext,
     notice: NotificationRow,
@@ -32,14 +38,11 @@ def build_link_notification(
     link_label: str = "",
 ) -> OutgoingNotification:
     """Build a one-sentence notification that links to a page. *details* are further webhook fields, with `kind`."""
-    membership = context.require_membership()
     body = {
         "id": get_notification_id(notice),
         **details,
         "text": f"{summary}\n\n{link_label or _('View details in your dashboard:')} {page_url}",
-        "coop": membership.roster.name,
-        "coop_id": membership.coop_id.hex(),
-        "member": context.member_id.hex(),
+        **describe_sender(context),
         "event": notice.event_kind,
         "at_ms": notice.at_ms,
     }

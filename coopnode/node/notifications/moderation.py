@@ -12,6 +12,7 @@ from coopnode.core.context import NodeContext
 from coopnode.moderation import decisions, reports
 from coopnode.moderation.rpc_schemas import GetModerationLog, HidingView, HoldView
 from coopnode.node.notifications import guest_email
+from coopnode.node.notifications.builders import describe_sender
 from coopnode.node.notifications.channels import OutgoingNotification, isolate
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel, NotificationRow
@@ -98,14 +99,11 @@ def _quote_reason(view: HidingView) -> str:
 
 
 def _build(context: NodeContext, notification_id: str, event: str, subject: str, details: str) -> OutgoingNotification:
-    membership = context.require_membership()
     body = {
         "id": notification_id,
         "kind": "moderation",
         "text": f"{subject}\n\n{details}",
-        "coop": membership.roster.name,
-        "coop_id": membership.coop_id.hex(),
-        "member": context.member_id.hex(),
+        **describe_sender(context),
         "event": event,
     }
     return OutgoingNotification(notification_id, body, subject)

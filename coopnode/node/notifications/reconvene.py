@@ -8,6 +8,7 @@ from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.statement_rules import ValidationContext
 from coopnode.node.liveness import evidence, findings, report
+from coopnode.node.notifications.builders import describe_sender
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.storage import Transaction
 
@@ -29,8 +30,6 @@ def build_notices(tx: Transaction, context: NodeContext, url: str) -> Iterator[O
         "id": notification_id,
         "kind": kind,
         "text": f"{subject} {finding.text.translate()} {finding.advice.translate()} {url}/admin",
-        "coop": membership.roster.name,
-        "coop_id": membership.coop_id.hex(),
-        "member": context.member_id.hex(),
+        **describe_sender(context),
     }
     yield OutgoingNotification(notification_id, body, subject)

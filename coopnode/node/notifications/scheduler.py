@@ -19,7 +19,8 @@ from coopnode.core.context import NodeContext
 from coopnode.core.isolation import MAX_SET_ASIDE_PER_ORIGIN, set_aside
 from coopnode.core.supervision import contain_errors, idle
 from coopnode.governance.operator_alerts import get_alerts, get_name_warnings, get_term_end_warning
-from coopnode.node.notifications import backups, certificate, security
+from coopnode.node.notifications import daily_warnings, security
+from coopnode.node.notifications.builders import describe_sender
 from coopnode.node.notifications.channels import (
     ALERT_JOB,
     EmailChannel,
@@ -123,10 +124,8 @@ def _iter_alerts(tx: Transaction, context: NodeContext, url: str) -> Iterator[Ou
 def _build_alert(
     context: NodeContext, notification_id: str, kind: str, text: str | Message, url: str = "", proposal: str = ""
 ) -> OutgoingNotification:
-    membership = context.require_membership()
-    subject = f"{membership.roster.name}: {text}"
-    body = {"id": notification_id, "kind": kind, "text": subject, "coop": membership.roster.name}
-    body |= {"coop_id": membership.coop_id.hex(), "member": context.member_id.hex()}
+    subject = f"{context.require_membership().roster.name}: {text}"
+    body = {"id": notification_id, "kind": kind, "text": subject, **describe_sender(context)}
     if proposal:
         body |= {"text": f"{subject} {url}/votes/{proposal}", "proposal": proposal}
     return OutgoingNotification(notification_id, body, subject)
@@ -186,12 +185,12 @@ async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float |
     """Queue due notifications on all configured channels until canceled."""
     sources = [VOTE_SOURCE, MODERATION_SOURCE, SECURITY_SOURCE]
     if node.context.config.backup_passphrase:
-        get_due = partial(backups.get_due_warnings, node.backups)
-        sources.append(NotificationSource("backups", get_due, backups.mark_warning_sent, VOTES_POLL_INTERVAL_S))
+        get_due = partial(daily_warnings.get_backup_warnings, node.backups)
+        sources.append(NotificationSource("backups", get_due, daily_warnings.mark_warning_sent, VOTES_POLL_INTERVAL_S))
     if node.context.config.https == HTTPS_AUTO:
-        get_due = partial(certificate.get_due_warnings, node.certificates)
+        get_due = partial(daily_warnings.get_certificate_warnings, node.certificates)
         sources.append(
-            NotificationSource("certificate", get_due, certificate.mark_warning_sent, CERTIFICATE_POLL_INTERVAL_S)
+            NotificationSource("certificate", get_due, daily_warnings.mark_warning_sent, CERTIFICATE_POLL_INTERVAL_S)
         )
     channels = [DeliveryChannel.WEBHOOK]  # endpoints can be added at any time
     if node.context.config.smtp_server:
