@@ -1,24 +1,35 @@
-"""Delta sync for fully replicated catalogs: apply the changes between versions and store them for other peers.
+"""Delta sync: apply the changes between catalog versions and, in a full replica, store them for other peers.
 
 A head is a signed catalog version, and a segment holds the changes (deltas) of one version. Runs in a write transaction
-and does no networking. `partial_deltas` handles partial replicas. See protocol/spec/catalog.md.
+and does no networking. See protocol/spec/catalog.md and protocol/spec/gossip.md.
+
+Deltas cannot give the new root hash of a collection (the records of one type) that is not stored here. So a partial
+replica first fetches the signed list of collections and their hashes, the "state body", and the result of applying the
+deltas must match it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Container
 
+from coopnode.common.replica_config import ReplicaScope
+from coopnode.p2p.sync.retention import get_wanted_collections
 from coopnode.protocol.catalog import chunks
 from coopnode.protocol.catalog.chunks import DeltaSummary
 from coopnode.protocol.catalog.head import SignedHead, StreamId
+from coopnode.protocol.catalog.trie import EMPTY_SUMMARY
 from coopnode.protocol.encoding import decode, encode, inflate
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_DELTA_BYTES, MIB
+from coopnode.protocol.p2p.catalog_sync import TrieSync
+from coopnode.protocol.p2p.messages import TrieRequest
 from coopnode.storage import Transaction
 from coopnode.storage.trie.collections import CollectionChanges
 
 MAX_INFLATED_DELTA_BYTES = 16 * MIB
 """Limit on the decompressed size of one delta response. Bounds memory; beyond it, trie sync is cheaper."""
+MAX_INFLATED_PARTIAL_BYTES = 8 * MIB
+"""The same limit for a partially replicated catalog."""
 DeltaSegments = list[tuple[int, list[list[object]]]]
 """Compressed changes per catalog revision: [(revision, [[collection, deflated body], ...]), ...]."""
 DeltaResult = tuple[dict[str, CollectionChanges], int]
@@ -102,3 +113,41 @@ def matches_signed_deltas(head: SignedHead, current: SignedHead, segments: Delta
 def build_wire_segment(rev: int, bodies: bytes) -> list[object]:
     """Convert the stored changes of one catalog version to the form in which they are sent to peers."""
     return [rev, decode(bodies, 2 * MAX_DELTA_BYTES)]
+
+
+def start_partial_sync(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> tuple[TrieSync, TrieRequest]:
+    """Return a state machine for syncing a partial copy of a catalog, and its request for the list of record types."""
+    walk = TrieSync(head, {}, lambda _collection, _prefix: EMPTY_SUMMARY, get_wanted_collections(tx, scope, head))
+    (request,) = walk.next_requests()
+    return walk, request
+
+
+def apply_partial_deltas(tx: Transaction, walk: TrieSync, current: SignedHead, segments: DeltaSegments) -> DeltaResult:
+    """Apply changes (deltas) to a partial copy of a catalog, bringing it from version *current* to `walk.head`.
+
+    Both versions must have the same epoch (major version), and *walk* must already have fetched the catalog's list of
+    record types. Raises ProtocolError: root_mismatch means that the caller should compare Merkle tries instead; any
+    other reason means that the peer sent invalid deltas.
+    """
+    stream_state = tx.catalogs.get_or_create_stream(walk.head.stream)
+    if (
+        stream_state.head != current.signed.to_bytes()
+        or walk.skipped_collections.keys() != stream_state.remote_summaries.keys()
+    ):
+        raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the local state changed during the sync")
+    changed: dict[str, CollectionChanges] = {}
+    inflated_bytes = 0
+    for _, compressed in segments:
+        bodies = inflate_segment(compressed, exclude=walk.skipped_collections)
+        inflated_bytes += sum(map(len, bodies.values()))
+        if inflated_bytes > MAX_INFLATED_PARTIAL_BYTES:
+            raise ProtocolError(RejectionReason.ROOT_MISMATCH, "too many deltas; trie sync is faster")
+        stream_state, segment_changes = tx.catalogs.apply_deltas(stream_state, chunks.decode_delta(bodies))
+        for name, change in segment_changes.items():
+            changed.setdefault(name, CollectionChanges()).merge(change)
+    stream_state, _ = tx.catalogs.mark_remote(stream_state, walk.skipped_collections)
+    if stream_state.root != walk.head.state_root:
+        raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the deltas do not produce the signed root")
+    tx.catalogs.discard_staged(stream_state)
+    tx.catalogs.delete_deltas(stream_state)  # the stored deltas no longer reach the current head
+    return changed, tx.catalogs.set_head(stream_state, walk.head.signed.to_bytes())

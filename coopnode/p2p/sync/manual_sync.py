@@ -12,8 +12,7 @@ from coopnode.core.publisher import PublisherPhase
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.gossip_service import GossipService
 from coopnode.p2p.host import PeerHost
-from coopnode.p2p.sync import progress
-from coopnode.p2p.sync.progress import StreamSyncProgress, SyncProgressTotals
+from coopnode.p2p.sync.progress import StreamSyncProgress
 from coopnode.p2p.sync.retention import find_lagging_heads
 from coopnode.p2p.sync.scheduler import SyncScheduler
 from coopnode.protocol.catalog.head import SignedHead
@@ -30,11 +29,6 @@ class SyncStatus:
     bytes_in: int
     streams: list[StreamSyncProgress]
     missing_heads: list[SignedHead]
-
-    @property
-    def totals(self) -> SyncProgressTotals:
-        """Progress summed over all catalogs being synced."""
-        return progress.sum_progress(self.streams)
 
     @property
     def is_catch_up_finished(self) -> bool:

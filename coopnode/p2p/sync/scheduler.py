@@ -14,6 +14,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
+from functools import partial
 from typing import TypeVar
 
 from coopnode.common.i18n import Message
@@ -22,12 +23,11 @@ from coopnode.core.isolation import set_aside
 from coopnode.core.jobs import JobKind
 from coopnode.p2p.connection import NoResponseError, PeerConnection
 from coopnode.p2p.host import PeerHost, StreamSyncResult
-from coopnode.p2p.sync import deltas, partial_deltas
-from coopnode.p2p.sync import trie_sync as sync_trie_sync
+from coopnode.p2p.sync import deltas
 from coopnode.p2p.sync.deltas import DeltaSegments, DeltasTooLargeError
 from coopnode.p2p.sync.progress import StreamSyncProgress
 from coopnode.p2p.sync.retention import get_wanted_collections, is_in_sync
-from coopnode.p2p.sync.trie_sync import TrieSyncDriver
+from coopnode.p2p.sync.trie_sync import TrieSyncDriver, commit_trie_sync, start_trie_sync
 from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.head import SignedHead, StreamId
 from coopnode.protocol.catalog.replica_modes import ReplicaMode, accept_all_collections
@@ -278,10 +278,7 @@ class SyncScheduler:
         self, head: SignedHead, current: SignedHead, connections: Sequence[PeerConnection]
     ) -> tuple[DeltaSyncOutcome, list[PeerConnection]]:
         """Update our full copy of a catalog from version *current* to *head* by fetching only the changes (deltas)."""
-
-        async def handle_deltas(connection: PeerConnection, response: DeltaResponse) -> DeltaSyncOutcome:
-            return await self._apply_delta_response(head, current, connection, response)
-
+        handle_deltas = partial(self._apply_delta_response, head, current)
         return await self._send_hedged_request(
             connections, catalog_sync.make_delta_request(head, current.version.rev), DeltaResponse, handle_deltas
         )
@@ -290,7 +287,7 @@ class SyncScheduler:
         self, head: SignedHead, current: SignedHead, connections: Sequence[PeerConnection]
     ) -> tuple[DeltaSyncOutcome, list[PeerConnection]]:
         """Update a partial copy of a catalog to version *head*, fetching changes only if they affect that copy."""
-        walk, request = await self._host.write(partial_deltas.start_partial_sync, head, self._host.scope)
+        walk, request = await self._host.write(deltas.start_partial_sync, head, self._host.scope)
 
         async def handle_state(connection: PeerConnection, response: TrieResponse) -> DeltaSyncOutcome:
             if response.state:
@@ -322,7 +319,7 @@ class SyncScheduler:
     ) -> DeltaSyncOutcome:
         """Apply catalog changes to the record types that we replicate. For the others, store only hashes and sizes."""
         try:
-            changed, change_seq = await self._host.write(partial_deltas.apply_partial_deltas, walk, current, segments)
+            changed, change_seq = await self._host.write(deltas.apply_partial_deltas, walk, current, segments)
         except ProtocolError as rejection:
             if rejection.reason is not RejectionReason.ROOT_MISMATCH:
                 raise
@@ -396,14 +393,10 @@ class SyncScheduler:
         """
         if not connections:
             return False, 0, False
-        trie_sync = await sync_trie_sync.start_trie_sync(
-            self._host, self._host.context.env, head, lambda: self._queued > 0
-        )
+        trie_sync = await start_trie_sync(self._host, self._host.context.env, head, lambda: self._queued > 0)
         self.trie_syncs[head.stream] = trie_sync
         try:
-            is_synced = await trie_sync.run(connections) and await sync_trie_sync.commit_trie_sync(
-                self._host, trie_sync
-            )
+            is_synced = await trie_sync.run(connections) and await commit_trie_sync(self._host, trie_sync)
         finally:
             del self.trie_syncs[head.stream]
             self.records_in += trie_sync.records_in
