@@ -45,9 +45,7 @@ from coopnode.protocol.crypto import identity
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import blocks, invitation, statements
-from coopnode.protocol.governance.effect_types import (
-    get_parameter_name,
-)
+from coopnode.protocol.governance.effect_types import get_parameter_name
 from coopnode.protocol.governance.invitation import InvitationCode
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import MAX_DELTA_OPS

@@ -6,15 +6,8 @@ from typing import Annotated, ClassVar
 
 from msgspec import Struct
 
+from coopnode.catalog import schemas
 from coopnode.catalog.rpc_schemas import AuthorFault, PublishResult, ReplicationStatus
-from coopnode.catalog.schemas import (
-    BannedPeerSchema,
-    CoordinatesSchema,
-    CoverageSchema,
-    MemberSchema,
-    ProfileSchema,
-    ThrottledMemberSchema,
-)
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import Argument
 from coopnode.common.permissions import Permission
@@ -106,8 +99,8 @@ class GetSyncReport(RpcRequest[SyncReport], tag="sync.show"):
 class PeerRestrictions(Struct):
     """The members that this node currently throttles or bans."""
 
-    throttled: list[ThrottledMemberSchema]
-    banned: list[BannedPeerSchema]
+    throttled: list[schemas.ThrottledMemberSchema]
+    banned: list[schemas.BannedPeerSchema]
 
 
 class ConnectedPeer(Struct):
@@ -185,8 +178,8 @@ class NodeStatus(PublishResult):
     block: int | None
     """Number (consensus slot) of the latest finalized governance block."""
     polls_awaiting_ballot: int
-    members: list[MemberSchema]
-    coverage: CoverageSchema | None
+    members: list[schemas.MemberSchema]
+    coverage: schemas.CoverageSchema | None
     replication: ReplicationStatus
     published_version: PublishedVersion | None
     frontier: str
@@ -240,10 +233,10 @@ class ProfileInput(Struct, forbid_unknown_fields=True, omit_defaults=True):
     opening_hours: str | None = None
     logo: HexHash | None = None
     """The SHA-256 of an image in this node's image store."""
-    place: CoordinatesSchema | None = None
+    place: schemas.CoordinatesSchema | None = None
 
 
-class GetProfile(RpcRequest[ProfileSchema], tag="profile.show"):
+class GetProfile(RpcRequest[schemas.ProfileSchema], tag="profile.show"):
     """Show your public profile."""
 
     permission = Permission.SETTINGS_READ

@@ -12,10 +12,7 @@ from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import idle
-from coopnode.node.rpc_schemas import (
-    BackupSource,
-    SnapshotDatabase,
-)
+from coopnode.node.rpc_schemas import BackupSource, SnapshotDatabase
 from coopnode.protocol.durations import HOUR_MS
 from coopnode.storage import StorageError, Transaction, snapshot
 

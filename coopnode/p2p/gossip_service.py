@@ -37,7 +37,7 @@ from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.replica_modes import parse_replica_mode
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_REQUESTS_IN_FLIGHT, REQUEST_TIMEOUT_MS
-from coopnode.protocol.p2p import messages
+from coopnode.protocol.p2p import messages, session
 from coopnode.protocol.p2p.catchup import ReceivedItems
 from coopnode.protocol.p2p.dial_back import DialBackRequest
 from coopnode.protocol.p2p.items import ItemKind
@@ -54,15 +54,6 @@ from coopnode.protocol.p2p.messages import (
     StatusMessage,
 )
 from coopnode.protocol.p2p.overlay import OverlayConnection, can_accept_connection
-from coopnode.protocol.p2p.session import (
-    LocalPeer,
-    MessageReceived,
-    PeerSession,
-    PeerUnresponsive,
-    SessionClosed,
-    SessionOpened,
-    SessionRole,
-)
 from coopnode.storage import StorageUnavailableError
 
 log = logging.getLogger(__name__)
@@ -108,18 +99,18 @@ class GossipService:
 
         With *visit*, it closes as soon as both sides have caught up.
         """
-        role = SessionRole.LISTENER if url is None else SessionRole.DIALER
+        role = session.SessionRole.LISTENER if url is None else session.SessionRole.DIALER
         membership = self._context.require_membership()
         keys, get_recorded_id = (
             self._context.keys,
             lambda member_id: get_recorded_identity_id(self._context.require_membership().roster, member_id),
         )
-        local_peer = LocalPeer(
+        local_peer = session.LocalPeer(
             membership.coop_id, keys.identity, keys.signing_seed, self._context.publisher.instance, get_recorded_id
         )
         connection = PeerConnection(
             socket,
-            PeerSession(local_peer, role, socket.handshake_hash, self._context.env.monotonic_ms()),
+            session.PeerSession(local_peer, role, socket.handshake_hash, self._context.env.monotonic_ms()),
             self._context.env,
             url=url,
             visit=visit,
@@ -198,16 +189,18 @@ class GossipService:
     # Connection events
 
     async def _on_event(
-        self, connection: PeerConnection, event: SessionOpened | MessageReceived | PeerUnresponsive | SessionClosed
+        self,
+        connection: PeerConnection,
+        event: session.SessionOpened | session.MessageReceived | session.PeerUnresponsive | session.SessionClosed,
     ) -> None:
         match event:
-            case SessionOpened():
+            case session.SessionOpened():
                 self._on_opened(connection, event)
-            case MessageReceived():
+            case session.MessageReceived():
                 await self._on_message(connection, event.message)
-            case PeerUnresponsive():
+            case session.PeerUnresponsive():
                 self._on_peer_silent(connection)
-            case SessionClosed():
+            case session.SessionClosed():
                 if event.reason is not None:
                     log.info("%r closed: %s", connection, event.detail)
                     recording = self._rejection_log.record(event.reason, event.detail, self._context.env.now_ms())
@@ -219,7 +212,7 @@ class GossipService:
         for other in self.connections - {connection}:
             other.probe()
 
-    def _on_opened(self, connection: PeerConnection, opened: SessionOpened) -> None:
+    def _on_opened(self, connection: PeerConnection, opened: session.SessionOpened) -> None:
         """Record who the peer is, before any of its further messages is handled."""
         try:
             require_latest_key(self._context.require_membership(), opened.identity)

@@ -20,9 +20,7 @@ from coopnode.common.i18n import Message
 from coopnode.core import local_coop_state
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import contain_errors, idle
-from coopnode.p2p.address_policy import (
-    open_client,
-)
+from coopnode.p2p.address_policy import open_client
 from coopnode.p2p.host import PeerHost
 from coopnode.p2p.peer_client import (
     BLOCKS_PATH,

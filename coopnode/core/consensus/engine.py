@@ -17,7 +17,7 @@ from itertools import chain
 from typing import Any
 
 from coopnode.common.environment import Environment
-from coopnode.core import local_coop_state
+from coopnode.core import isolation, local_coop_state
 from coopnode.core.consensus import mempool, own_ballots, resubmit_after_key_change, state_proofs, statement_pruning
 from coopnode.core.consensus.heartbeats import HeartbeatMonitor
 from coopnode.core.consensus.pending_blocks import ConsensusRounds
@@ -27,14 +27,6 @@ from coopnode.core.consensus.trustees import TrusteeService, list_waiting_polls
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import IngestPipeline, get_object_id
 from coopnode.core.ingest.statement_rules import ValidationContext
-from coopnode.core.isolation import (
-    BLOCK_JOB,
-    CONSENSUS_JOB,
-    MAX_SET_ASIDE_PER_MEMBER,
-    isolate,
-    set_aside,
-    try_consensus_item,
-)
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.publisher import CatalogPublisher, PublisherPhase
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
@@ -107,7 +99,7 @@ class ConsensusEngine:
         """Propose, vote and finalize as far as possible. Call after gossip arrives and at `next_deadline_ms`."""
         output = ConsensusOutput()
         membership = self._ingest.membership
-        with isolate(tx) as outcome:
+        with isolation.isolate(tx) as outcome:
             self._retry_blocks(tx, output)
             try:
                 while self._step(tx, output):
@@ -121,17 +113,17 @@ class ConsensusEngine:
             return ConsensusOutput()
         if self._may_have_failed:
             self._may_have_failed = False
-            tx.jobs.delete(kind=CONSENSUS_JOB, key=_STEP_JOB_KEY)
+            tx.jobs.delete(kind=isolation.CONSENSUS_JOB, key=_STEP_JOB_KEY)
         return output
 
     def has_unapplied_block(self, tx: Transaction) -> bool:
         """Return whether a final block waits because applying it raised an unexpected exception."""
-        return tx.jobs.count(kind=BLOCK_JOB) > 0
+        return tx.jobs.count(kind=isolation.BLOCK_JOB) > 0
 
     def _report_stall(self, tx: Transaction, error: Exception) -> None:
         """Tell the operator that consensus cannot proceed. The shop keeps running, and each call tries again."""
         self._may_have_failed = True
-        set_aside(tx, CONSENSUS_JOB, _STEP_JOB_KEY, error, self._env.now_ms())
+        isolation.set_aside(tx, isolation.CONSENSUS_JOB, _STEP_JOB_KEY, error, self._env.now_ms())
 
     def _restore(self, membership: CoopMembership | None) -> None:
         self._ingest.restore((membership, self._ingest.snapshot()[1]))
@@ -141,7 +133,7 @@ class ConsensusEngine:
         if self._block_retry_ms is None or self._env.monotonic_ms() < self._block_retry_ms:
             return
         self._block_retry_ms = None
-        for job in reversed(tx.jobs.list_latest(MAX_SET_ASIDE_PER_MEMBER, kind=BLOCK_JOB)):
+        for job in reversed(tx.jobs.list_latest(isolation.MAX_SET_ASIDE_PER_MEMBER, kind=isolation.BLOCK_JOB)):
             with suppress(ProtocolError):  # It has turned out not to be final.
                 output.finalized_count += self.import_certificate(tx, job.payload)
             tx.jobs.delete(job_id=job.job_id, revision=job.revision)  # unless it has failed again
@@ -149,7 +141,7 @@ class ConsensusEngine:
     def _apply_or_keep(self, tx: Transaction, data: bytes) -> bool:
         """Apply a certificate, or keep it for retries and return False. Raises ProtocolError if it is invalid."""
         membership = self._get_membership()
-        with isolate(tx) as outcome:
+        with isolation.isolate(tx) as outcome:
             self._finalize(tx, data)
         if outcome.error is None:
             return True
@@ -160,7 +152,9 @@ class ConsensusEngine:
         block = blocks.decode_certificate(data).blocks[0]
         key, leader = f"{block.slot} {block.block_id.hex()}", block.leader
         leader = leader if leader in membership.roster.members else self._member_id
-        set_aside(tx, BLOCK_JOB, key, outcome.error, self._env.now_ms(), member_id=leader, payload=data)
+        isolation.set_aside(
+            tx, isolation.BLOCK_JOB, key, outcome.error, self._env.now_ms(), member_id=leader, payload=data
+        )
         self._block_retry_ms = self._env.monotonic_ms() + BLOCK_RETRY_INTERVAL_MS
         return False
 
@@ -472,7 +466,7 @@ class ConsensusEngine:
         """Return whether a valid block proposal also agrees with this node's clock, ballots, heartbeats and keys."""
         block = rounds.get_block(block_id)
         check = partial(self._agrees_with, ctx, rounds, block)
-        return bool(try_consensus_item(ctx.tx, block_id, block.leader, ctx.now_ms, check))
+        return bool(isolation.try_consensus_item(ctx.tx, block_id, block.leader, ctx.now_ms, check))
 
     def _agrees_with(self, ctx: ValidationContext, rounds: ConsensusRounds, block: blocks.Block) -> bool:
         try:

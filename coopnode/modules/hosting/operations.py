@@ -13,15 +13,7 @@ from coopnode.core import keystore
 from coopnode.core.context import open_context
 from coopnode.core.rpc import node_operation
 from coopnode.governance.members.rpc_schemas import CreateInvitation, JoinCoop, JoinResult
-from coopnode.modules.hosting import MODULE
-from coopnode.modules.hosting.rpc_schemas import (
-    AddedTenant,
-    AddTenant,
-    CreateTenantLogin,
-    StartTenant,
-    StopTenant,
-    TenantSummary,
-)
+from coopnode.modules.hosting import MODULE, rpc_schemas
 from coopnode.modules.hosting.service import HostingService
 from coopnode.modules.hosting.tenants import HostedTenant, TenantStatus
 from coopnode.node.control_client import SocketRpcClient
@@ -40,7 +32,7 @@ class TenantManager:
         self._supervisor = node.services.get(HostingService).supervisor
         self._tenants = self._supervisor.tenants
 
-    async def add(self, request: AddTenant) -> AddedTenant:
+    async def add(self, request: rpc_schemas.AddTenant) -> rpc_schemas.AddedTenant:
         """Create a node, apply for its membership and start it. Nothing is kept if it cannot apply."""
         from coopnode.node.setup import new_node
 
@@ -66,7 +58,7 @@ class TenantManager:
                 raise
             await node.write(lambda tx: tx.modules.enable(MODULE))
             await self._supervisor.start_tenant(name, request.passphrase)
-        return AddedTenant(
+        return rpc_schemas.AddedTenant(
             name, str(data_dir.path), created.member, created.recovery_key, result.state, result.admission
         )
 
@@ -81,7 +73,7 @@ class TenantManager:
             context.database.close()
             lock.release()
 
-    async def start(self, request: StartTenant) -> Acknowledgment:
+    async def start(self, request: rpc_schemas.StartTenant) -> Acknowledgment:
         """Start a tenant's node, or restart it if its limits change."""
         async with self._supervisor.lock:
             before = self._tenants.get_unless_moved(request.name)
@@ -105,7 +97,7 @@ class TenantManager:
                 )
         return tuple(sorted(domains))
 
-    async def stop(self, request: StopTenant) -> Acknowledgment:
+    async def stop(self, request: rpc_schemas.StopTenant) -> Acknowledgment:
         """Stop a tenant's node until it is started again. One that has moved stays marked as such."""
         async with self._supervisor.lock:
             if self._tenants.get(request.name).status is TenantStatus.ACTIVE:
@@ -120,7 +112,7 @@ class TenantManager:
                 raise InvalidInputError("'{seller}' has not moved, so their keys exist only here.", seller=name)
             await asyncio.to_thread(self._tenants.delete, name)
 
-    async def create_login(self, request: CreateTenantLogin) -> LoginLink:
+    async def create_login(self, request: rpc_schemas.CreateTenantLogin) -> LoginLink:
         """Return a one-time link to a tenant's admin pages, waiting for its node to start."""
         tenant = self._tenants.get_unless_moved(request.name)
         if tenant.status is not TenantStatus.ACTIVE or self._supervisor.is_locked(tenant.name):
@@ -136,7 +128,7 @@ class TenantManager:
         raise NodeError("The node of '{name}' is not responding. Check {path}.", name=tenant.name, path=path)
 
 
-def summarize_tenant(tenant: HostedTenant) -> TenantSummary:
+def summarize_tenant(tenant: HostedTenant) -> rpc_schemas.TenantSummary:
     """Return a tenant's state and resource use. Blocks while it asks the tenant's node."""
     client, node = SocketRpcClient.find(tenant.data_dir), None
     with suppress(NodeError):  # it has just stopped
@@ -144,7 +136,7 @@ def summarize_tenant(tenant: HostedTenant) -> TenantSummary:
     label = tenant.status.value
     if node is None and tenant.status is TenantStatus.ACTIVE:
         label = "waiting for passphrase" if keystore.is_encrypted(tenant.data_dir.keys) else "not running"
-    return TenantSummary(
+    return rpc_schemas.TenantSummary(
         seller=tenant.name,
         member=tenant.member,
         name=None if node is None else node.name,
@@ -159,7 +151,7 @@ def summarize_tenant(tenant: HostedTenant) -> TenantSummary:
     )
 
 
-def _set_limits(tenant: HostedTenant, request: AddTenant | StartTenant) -> HostedTenant:
+def _set_limits(tenant: HostedTenant, request: rpc_schemas.AddTenant | rpc_schemas.StartTenant) -> HostedTenant:
     return replace(
         tenant,
         max_listings=request.max_listings or tenant.max_listings,
@@ -177,8 +169,8 @@ def _get_memory_bytes(pid: int) -> int | None:
 
 
 OPERATIONS = (
-    node_operation(AddTenant, lambda node, request: TenantManager(node).add(request)),
-    node_operation(CreateTenantLogin, lambda node, request: TenantManager(node).create_login(request)),
-    node_operation(StartTenant, lambda node, request: TenantManager(node).start(request)),
-    node_operation(StopTenant, lambda node, request: TenantManager(node).stop(request)),
+    node_operation(rpc_schemas.AddTenant, lambda node, request: TenantManager(node).add(request)),
+    node_operation(rpc_schemas.CreateTenantLogin, lambda node, request: TenantManager(node).create_login(request)),
+    node_operation(rpc_schemas.StartTenant, lambda node, request: TenantManager(node).start(request)),
+    node_operation(rpc_schemas.StopTenant, lambda node, request: TenantManager(node).stop(request)),
 )

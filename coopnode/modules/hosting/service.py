@@ -43,9 +43,7 @@ from coopnode.web.middleware.reverse_proxy import (
     stream_upstream_response,
 )
 from coopnode.web.rendering.headers import LANGUAGE_COOKIE
-from coopnode.web.request_bodies import (
-    read_posted_form,
-)
+from coopnode.web.request_bodies import read_posted_form
 from coopnode.web.services.container import WebServices
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]

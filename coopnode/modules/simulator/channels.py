@@ -12,16 +12,9 @@ from random import Random
 
 from coopnode.protocol.crypto.noise import KEY_BYTES, TAG_BYTES
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.p2p.channel import (
-    LENGTH_BYTES,
-    MAX_FRAME_PAYLOAD_BYTES,
-    ChannelInitiator,
-    ChannelService,
-    SecureChannel,
-    accept_channel,
-)
+from coopnode.protocol.p2p import channel
 
-KEY_AGREEMENT_BYTES = (KEY_BYTES + len(ChannelService.GOSSIP), KEY_BYTES + TAG_BYTES)
+KEY_AGREEMENT_BYTES = (KEY_BYTES + len(channel.ChannelService.GOSSIP), KEY_BYTES + TAG_BYTES)
 """Sizes of the dialer's and the listener's first frame."""
 FrameFilter = Callable[[bytes], Iterable[bytes]]
 """Returns the frames that arrive when one is sent."""
@@ -29,12 +22,12 @@ FrameFilter = Callable[[bytes], Iterable[bytes]]
 
 def count_frames(message_bytes: int) -> int:
     """Return the number of frames that carry a message."""
-    return -(-(LENGTH_BYTES + message_bytes) // MAX_FRAME_PAYLOAD_BYTES)
+    return -(-(channel.LENGTH_BYTES + message_bytes) // channel.MAX_FRAME_PAYLOAD_BYTES)
 
 
 def get_channel_overhead(messages: int, frames: int) -> int:
     """Return the bytes that the channel adds to messages that take *frames* frames in total."""
-    return LENGTH_BYTES * messages + TAG_BYTES * frames
+    return channel.LENGTH_BYTES * messages + TAG_BYTES * frames
 
 
 @dataclass(slots=True)
@@ -58,7 +51,7 @@ ChannelPipes = tuple[ChannelPipe, ChannelPipe]
 class EncryptedPipe(ChannelPipe):
     """Encrypts messages, passes the frames through *path* and decrypts what arrives."""
 
-    def __init__(self, sender: SecureChannel, receiver: SecureChannel, path: FrameFilter) -> None:
+    def __init__(self, sender: channel.SecureChannel, receiver: channel.SecureChannel, path: FrameFilter) -> None:
         super().__init__(sender.handshake_hash)
         self._sender = sender
         self._receiver = receiver
@@ -87,9 +80,9 @@ def open_encrypted_pipes(
     coop_id: bytes, random: Random, from_dialer: FrameFilter, from_listener: FrameFilter
 ) -> ChannelPipes | None:
     """Run the key agreement over the two paths and return the channel, or None if it fails."""
-    initiator = ChannelInitiator(coop_id, ChannelService.GOSSIP, random.randbytes(KEY_BYTES))
+    initiator = channel.ChannelInitiator(coop_id, channel.ChannelService.GOSSIP, random.randbytes(KEY_BYTES))
     try:
-        listener, response = accept_channel(
+        listener, response = channel.accept_channel(
             coop_id, b"".join(from_dialer(initiator.request)), random.randbytes(KEY_BYTES)
         )
         dialer = initiator.finish(b"".join(from_listener(response)))

@@ -16,16 +16,10 @@ from coopnode.modules.simulator.scheduler import MS, SECOND, EventScheduler
 from coopnode.modules.simulator.storage import MemoryTransaction
 from coopnode.protocol.catalog.head import StreamVersion
 from coopnode.protocol.errors import RejectionReason
-from coopnode.protocol.p2p.messages import (
-    WireMessage,
-)
+from coopnode.protocol.p2p.messages import WireMessage
 from coopnode.protocol.p2p.overlay import OverlayConnection
 from coopnode.protocol.p2p.plumtree import PlumtreeBroadcast
-from coopnode.protocol.p2p.session import (
-    LocalPeer,
-    SessionEvent,
-    SessionState,
-)
+from coopnode.protocol.p2p.session import LocalPeer, SessionEvent, SessionState
 
 BAN_DURATION_US = 3_600 * SECOND
 

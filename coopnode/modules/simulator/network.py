@@ -14,14 +14,7 @@ from random import Random
 from struct import pack
 from typing import Protocol
 
-from coopnode.modules.simulator.channels import (
-    KEY_AGREEMENT_BYTES,
-    ChannelPipe,
-    ChannelPipes,
-    count_frames,
-    get_channel_overhead,
-    open_modeled_pipes,
-)
+from coopnode.modules.simulator import channels
 from coopnode.modules.simulator.scheduler import MS, SECOND, EventScheduler
 from coopnode.protocol.p2p.messages import MESSAGE_TYPES, GraftMessage, HaveMessage, PruneMessage, PushMessage
 
@@ -72,7 +65,7 @@ class ConnectionEndpoint:
     """One side of a connection."""
 
     host: NetworkHost
-    pipe: ChannelPipe
+    pipe: channels.ChannelPipe
     """The direction of the encrypted channel that starts here."""
     is_outbound: bool
     delay_us: int
@@ -168,7 +161,7 @@ class SimulatedNetwork:
         self._last_partition_sides: list[int] | None = None
         self._trace = hashlib.sha256()
         self.on_send: Callable[[int, bytes], None] = lambda _number, _data: None
-        self.open_channel: Callable[[], ChannelPipes | None] = lambda: open_modeled_pipes(random)
+        self.open_channel: Callable[[], channels.ChannelPipes | None] = lambda: channels.open_modeled_pipes(random)
         """Returns the channel for a new connection, or None if the key agreement fails."""
 
     @property
@@ -207,7 +200,7 @@ class SimulatedNetwork:
 
     def _connect(self, attempt: _DialAttempt) -> None:
         dialer, number, delay_us = attempt.dialer, attempt.number, attempt.delay_us
-        for sender, size in zip((dialer.number, number), KEY_AGREEMENT_BYTES, strict=True):
+        for sender, size in zip((dialer.number, number), channels.KEY_AGREEMENT_BYTES, strict=True):
             self._count_traffic(sender, 0, size, frames=1)
         pipes = self.open_channel()
         if pipes is None:
@@ -244,10 +237,12 @@ class SimulatedNetwork:
         number = endpoint.host.number
         for data in batch:
             size += len(data)
-            frames += count_frames(len(data))
+            frames += channels.count_frames(len(data))
             self.on_send(number, data)
         self.traffic.messages += len(batch)
-        wire_bytes, packets = self._count_traffic(number, size, get_channel_overhead(len(batch), frames), frames=frames)
+        wire_bytes, packets = self._count_traffic(
+            number, size, channels.get_channel_overhead(len(batch), frames), frames=frames
+        )
         if (
             self._last_partition_sides is not None
             and self._last_partition_sides[number] != self._last_partition_sides[endpoint.remote.host.number]

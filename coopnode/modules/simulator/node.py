@@ -20,18 +20,8 @@ from coopnode.modules.simulator.scheduler import MS, SECOND
 from coopnode.protocol.catalog.head import next_version
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
+from coopnode.protocol.p2p import messages
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.protocol.p2p.messages import (
-    DataRequest,
-    DuplicateNodeMessage,
-    GraftMessage,
-    HaveMessage,
-    PongMessage,
-    PruneMessage,
-    PushMessage,
-    StatusMessage,
-    WireMessage,
-)
 from coopnode.protocol.p2p.session import (
     MessageReceived,
     PeerSession,
@@ -164,26 +154,28 @@ class SimulatedNode(SimulatedHost):
                 case SessionClosed():
                     self._on_closed(connection, event)
 
-    def _on_message(self, connection: SimulatedConnection, message: WireMessage) -> None:
+    def _on_message(self, connection: SimulatedConnection, message: messages.WireMessage) -> None:
         match message:
-            case PushMessage():
+            case messages.PushMessage():
                 self.writer.receive_items(
                     connection, message.identities, message.statements, message.heads, pushed=True
                 )
-            case HaveMessage() | GraftMessage() | PruneMessage():
+            case messages.HaveMessage() | messages.GraftMessage() | messages.PruneMessage():
                 self.handle_control_message(connection, message)
-            case StatusMessage():
+            case messages.StatusMessage():
                 self.sync.on_status(connection, message)
-            case PongMessage():
+            case messages.PongMessage():
                 if connection.probe is not None and message.nonce == connection.probe_nonce:
                     connection.probe(True)
-            case DuplicateNodeMessage():
+            case messages.DuplicateNodeMessage():
                 self.recorder.duplicate_node_reports += 1
-            case _ if isinstance(message, DataRequest):
+            case _ if isinstance(message, messages.DataRequest):
                 self.sync.on_request(connection, message)
 
     def handle_control_message(
-        self, connection: SimulatedConnection, message: HaveMessage | GraftMessage | PruneMessage
+        self,
+        connection: SimulatedConnection,
+        message: messages.HaveMessage | messages.GraftMessage | messages.PruneMessage,
     ) -> None:
         """Handle a Plumtree IHAVE, GRAFT or PRUNE message."""
         if self.env.lazy_push:
@@ -240,7 +232,7 @@ class SimulatedNode(SimulatedHost):
             else:
                 now_ms = self.monotonic_ms()
                 while (message := self.broadcast.pop_message(connection, now_ms)) is not None:
-                    if self.env.lazy_push or isinstance(message, PushMessage | PruneMessage):
+                    if self.env.lazy_push or isinstance(message, messages.PushMessage | messages.PruneMessage):
                         session.send(message)
                         batch.extend(session.data_to_send())
         if batch and not endpoint.closed:

@@ -30,16 +30,8 @@ from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.head import StreamVersion
 from coopnode.protocol.governance import blocks
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.storage import StorageError, Transaction, instance_ids, open_database
+from coopnode.storage import StorageError, Transaction, instance_ids, open_database, salvage
 from coopnode.storage.integrity import iter_corrupt_streams, iter_intact_records
-from coopnode.storage.salvage import (
-    delete_orphans,
-    delete_signed_rows,
-    delete_stream,
-    pad_truncated_file,
-    salvage_database,
-    schedule_reprocessing,
-)
 
 QUARANTINE_DIR = "quarantine"
 DATABASE_SUFFIXES = ("", "-wal", "-shm")
@@ -103,9 +95,9 @@ def _rebuild_database(data_dir: DataDirectory, own_id: bytes, env: Environment) 
     new_path = data_dir.database.with_name("node.db.repairing")
     for leftover in _database_files(new_path):
         leftover.unlink()
-    pad_truncated_file(data_dir.database)
+    salvage.pad_truncated_file(data_dir.database)
     try:
-        salvaged = salvage_database(data_dir.database, new_path)
+        salvaged = salvage.salvage_database(data_dir.database, new_path)
         summary = f"Salvaged {salvaged.total():,} database rows. The rest will be recovered from other members' nodes."
     except StorageError:
         if new_path.exists() and data_dir.get_free_bytes() < 1_000_000:
@@ -158,7 +150,7 @@ def _swap_database(data_dir: DataDirectory, new_path: Path, env: Environment) ->
 
 def _clean_salvaged_data(tx: Transaction, own_id: bytes, env: Environment) -> None:
     """Remove invalid data from the new database and mark it as restored."""
-    delete_orphans(tx)
+    salvage.delete_orphans(tx)
     bundle = tx.blocks.get_genesis()
     if bundle is not None and tx.meta.get("coop_id") is None:
         tx.meta.set("coop_id", blocks.compute_coop_id(bundle))
@@ -169,9 +161,9 @@ def _clean_salvaged_data(tx: Transaction, own_id: bytes, env: Environment) -> No
     for table, row in signature_checks.iter_corrupt_rows(tx, membership, _never_timed_out):
         corrupt_rowids.setdefault(table, []).append(row.rowid)
     for table, rowids in corrupt_rowids.items():
-        delete_signed_rows(tx, table, rowids)
+        salvage.delete_signed_rows(tx, table, rowids)
     _reset_corrupt_catalogs(tx, own_id)
-    schedule_reprocessing(tx, env.now_ms())
+    salvage.schedule_reprocessing(tx, env.now_ms())
     nonce = tx.meta.get("store_nonce") or b""
     instance_ids.record_id(tx.meta, instance_ids.STORE_NONCES_KEY, nonce)
     tx.meta.set("store_nonce", None)
@@ -186,7 +178,7 @@ def _reset_corrupt_catalogs(tx: Transaction, own_id: bytes) -> None:
     tx.meta.set_int("own_epoch", max([tx.meta.get_int("own_epoch"), *epochs]))
     for own_head in own_heads:
         if tx.catalogs.get_stream(own_head.stream) is None:
-            delete_stream(tx, own_head.stream)
+            salvage.delete_stream(tx, own_head.stream)
     for stream_state in list(iter_corrupt_streams(tx, _never_timed_out, own_id)):
         if stream_state.stream.member_id != own_id:
             tx.catalogs.delete_stream_data(stream_state)
@@ -195,7 +187,7 @@ def _reset_corrupt_catalogs(tx: Transaction, own_id: bytes) -> None:
             row for row in iter_intact_records(tx, stream_state) if not tx.pending_edits.get(row[0], row[1])[0]
         ]
         tx.pending_edits.add(valid_rows)
-        delete_stream(tx, stream_state.stream)
+        salvage.delete_stream(tx, stream_state.stream)
     own_records.rebuild_inventory_index(tx, own_id)
 
 

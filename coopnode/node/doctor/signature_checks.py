@@ -16,30 +16,22 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import blocks, statements
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.storage import Transaction
-from coopnode.storage.integrity import (
-    CORRUPTION_ERRORS,
-    MODULE_SIGNED_TABLES,
-    SIGNED_TABLES,
-    DeadlineCheck,
-    SignedRow,
-    iter_signed_rows,
-)
+from coopnode.storage import Transaction, integrity
 
 
 def iter_corrupt_rows(
-    tx: Transaction, membership_state: CoopMembership | None, is_timed_out: DeadlineCheck
-) -> Iterator[tuple[str, SignedRow]]:
+    tx: Transaction, membership_state: CoopMembership | None, is_timed_out: integrity.DeadlineCheck
+) -> Iterator[tuple[str, integrity.SignedRow]]:
     """Yield (table, row) for each signed row that fails verification, until the time is up."""
-    for table in (*SIGNED_TABLES, *MODULE_SIGNED_TABLES.list_names()):
-        for row in iter_signed_rows(tx, table):
+    for table in (*integrity.SIGNED_TABLES, *integrity.MODULE_SIGNED_TABLES.list_names()):
+        for row in integrity.iter_signed_rows(tx, table):
             if is_timed_out():
                 return
             if not row.has_valid_id or not _is_authentic(row, membership_state):
                 yield table, row
 
 
-def _is_authentic(row: SignedRow, membership_state: CoopMembership | None) -> bool:
+def _is_authentic(row: integrity.SignedRow, membership_state: CoopMembership | None) -> bool:
     """Return whether a stored signed object has a valid signature by its author, or True if that cannot be checked."""
     try:
         if row.kind == ItemKind.IDENTITY.value:
@@ -54,14 +46,14 @@ def _is_authentic(row: SignedRow, membership_state: CoopMembership | None) -> bo
         if row.kind == ItemKind.STATEMENT.value:
             statement = statements.decode_statement(row.data)
             return _is_signed_by_member(statement.signed, statement.kind, statement.member_id, membership_state)
-        if module_table := MODULE_SIGNED_TABLES.find(row.kind):
+        if module_table := integrity.MODULE_SIGNED_TABLES.find(row.kind):
             return module_table.is_intact(row)
         if row.kind == "messages":
             message = messages.decode_direct_message(row.data)
             if row.private is not None:
                 messages.decode_private_part(message, row.private)
             return _is_signed_by_member(message.signed, messages.MESSAGE_DOMAIN, row.member_id, membership_state)
-    except CORRUPTION_ERRORS:
+    except integrity.CORRUPTION_ERRORS:
         return False
     return True
 
@@ -89,7 +81,7 @@ def verify_chain(tx: Transaction) -> tuple[CoopMembership | None, int | None]:
     """
     try:
         return local_coop_state.load_membership(tx), None
-    except (*CORRUPTION_ERRORS, AssertionError):
+    except (*integrity.CORRUPTION_ERRORS, AssertionError):
         pass
     try:
         bundle, coop_id = tx.blocks.get_genesis(), tx.meta.get("coop_id")
@@ -98,11 +90,11 @@ def verify_chain(tx: Transaction) -> tuple[CoopMembership | None, int | None]:
         membership_state = local_coop_state.membership_from_genesis(blocks.verify_genesis(bundle, coop_id))
         identities: Mapping[bytes, MemberIdentity] = local_coop_state.load_identities(tx, membership_state)
         membership_state = membership_state.with_identities({**membership_state.identities, **identities})
-    except CORRUPTION_ERRORS:
+    except integrity.CORRUPTION_ERRORS:
         return None, -1
     try:
         for data in tx.blocks.list_after(0, 1_000_000):
             membership_state = membership_state.apply_certificate(blocks.decode_certificate(data))
-    except CORRUPTION_ERRORS:
+    except integrity.CORRUPTION_ERRORS:
         pass
     return membership_state, membership_state.roster.slot

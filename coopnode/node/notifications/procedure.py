@@ -10,9 +10,7 @@ from coopnode.governance.ballot_status import get_ballot_status
 from coopnode.governance.procedure.schedule import format_moment
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.governance.effect_types import (
-    list_candidates,
-)
+from coopnode.protocol.governance.effect_types import list_candidates
 from coopnode.protocol.governance.revisions import NOMINATED
 from coopnode.protocol.governance.state import CoopState
 from coopnode.storage import Transaction

@@ -19,17 +19,10 @@ from coopnode.core.isolation import set_aside
 from coopnode.core.supervision import contain_errors, idle, waiting
 from coopnode.p2p.hooks import run_module_maintenance
 from coopnode.p2p.host import PeerHost
-from coopnode.p2p.messaging import outbox, recovery
+from coopnode.p2p.messaging import outbox, recovery, send_receive
 from coopnode.p2p.messaging.addresses_and_relays import build_messaging_fields, get_contact, get_member_addresses
 from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH, post_packets
 from coopnode.p2p.messaging.outbox import MAX_BACKOFF_MS, DeliveryBatch
-from coopnode.p2p.messaging.send_receive import (
-    INBOX_JOB,
-    DeliveryResult,
-    MessageBox,
-    get_message_owner,
-    load_message_handler,
-)
 from coopnode.p2p.peer_client import PeerClient, PeerRequestError
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_FETCH_ACKS
@@ -270,7 +263,7 @@ class MessageDeliveryService:
             log.exception("Fetching messages from a relay failed")
         return False
 
-    async def receive(self, envelopes: list[bytes], *, from_relay: bool = False) -> list[DeliveryResult]:
+    async def receive(self, envelopes: list[bytes], *, from_relay: bool = False) -> list[send_receive.DeliveryResult]:
         """Durably store incoming messages and return a result for each. On a database error, nothing is stored."""
         try:
             return await self._receive_batch(envelopes, from_relay=from_relay)
@@ -279,16 +272,16 @@ class MessageDeliveryService:
                 raise
         return [await self._receive_single(envelope, from_relay=from_relay) for envelope in envelopes]
 
-    async def _receive_batch(self, envelopes: list[bytes], *, from_relay: bool) -> list[DeliveryResult]:
+    async def _receive_batch(self, envelopes: list[bytes], *, from_relay: bool) -> list[send_receive.DeliveryResult]:
         context = self._host.context
 
-        def receive_in_transaction(tx: Transaction) -> list[DeliveryResult]:
-            mailbox = MessageBox(tx, context)
+        def receive_in_transaction(tx: Transaction) -> list[send_receive.DeliveryResult]:
+            mailbox = send_receive.MessageBox(tx, context)
             return mailbox.receive(envelopes, from_relay=from_relay)
 
         return await self._host.run_action(receive_in_transaction)
 
-    async def _receive_single(self, envelope: bytes, *, from_relay: bool) -> DeliveryResult:
+    async def _receive_single(self, envelope: bytes, *, from_relay: bool) -> send_receive.DeliveryResult:
         try:
             return (await self._receive_batch([envelope], from_relay=from_relay))[0]
         except Exception as error:
@@ -303,7 +296,7 @@ def _set_envelope_aside(context: NodeContext, data: bytes, error: Exception, tx:
     with suppress(Exception):  # decoding may be what failed
         packet = messaging_envelopes.decode_packet(data)
         key, sender = packet.fields["message_id"].hex(), packet.member_id
-    set_aside(tx, INBOX_JOB, key, error, context.env.now_ms(), member_id=sender)
+    set_aside(tx, send_receive.INBOX_JOB, key, error, context.env.now_ms(), member_id=sender)
 
 
 def run_message_maintenance(tx: Transaction, context: NodeContext, *, check_recovery_requests: bool = False) -> None:
@@ -311,14 +304,14 @@ def run_message_maintenance(tx: Transaction, context: NodeContext, *, check_reco
     if context.membership is None:
         return
     recovery.advance_cursor_for_messages(tx)
-    mailbox = MessageBox(tx, context)
+    mailbox = send_receive.MessageBox(tx, context)
     if check_recovery_requests:
         recovery.serve_recovery_requests(tx, context, recovery.load_recovery_requests(tx))
     for kind in get_index("messages"):
-        owner = get_message_owner(kind)
+        owner = send_receive.get_message_owner(kind)
         if tx.modules.was_used(owner) or (not isinstance(owner, Module) and tx.meta.has_sales_data()):
             with mailbox.isolate(kind):
-                load_message_handler(kind).process_pending(mailbox)
+                send_receive.load_message_handler(kind).process_pending(mailbox)
     for name, module in get_modules().items():
         if tx.modules.is_used_only_by_others(module) and any(
             own_records.get_own_records(tx, context, collection) for collection in module.collections

@@ -15,13 +15,7 @@ from coopnode import __version__
 from coopnode.modules.hub.postgres.dialect import GAPLESS_SEQ_TABLE, PRELUDE_SQL
 from coopnode.storage import versions
 from coopnode.storage._sqlite_utils import Database as UtilsDatabase
-from coopnode.storage.database import (
-    Database,
-    IncompatibleSchemaError,
-    StorageError,
-    Transaction,
-    WrappedStorageError,
-)
+from coopnode.storage.database import Database, IncompatibleSchemaError, StorageError, Transaction, WrappedStorageError
 from coopnode.storage.engines import StorageEngine
 from coopnode.storage.migrations import MIGRATION_SET, build_migrations
 from coopnode.storage.table_layouts import ROWID, get_table_layouts

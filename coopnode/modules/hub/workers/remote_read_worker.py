@@ -37,13 +37,8 @@ from coopnode.protocol.encoding import unpack
 from coopnode.storage import StorageError, StorageUnavailableError, Transaction
 from coopnode.web.api import catalog, products
 from coopnode.web.listener import PublicListener
-from coopnode.web.middleware import response_cache, responses
+from coopnode.web.middleware import fair_queue, response_cache, responses
 from coopnode.web.middleware.connection_limits import create_limited_runner
-from coopnode.web.middleware.fair_queue import (
-    create_fair_queue_middleware,
-    create_search_limit_middleware,
-    release_slot_on_prepare,
-)
 from coopnode.web.middleware.responses import Handler
 from coopnode.web.services.container import WebServices
 from coopnode.web.shop import catalog as catalog_pages
@@ -157,7 +152,7 @@ def create_app(worker: RemoteWorker) -> web.Application:
         )
 
     middlewares: list[Middleware] = [
-        create_fair_queue_middleware(),
+        fair_queue.create_fair_queue_middleware(),
         responses.locale_middleware,
         responses.create_rate_limit_middleware(node),
         responses.error_middleware,
@@ -165,11 +160,11 @@ def create_app(worker: RemoteWorker) -> web.Application:
         responses.validate_request_middleware,
         responses.negotiation_middleware,
         response_cache.create_cache_middleware(node, response_cache.ResponseCache()),
-        create_search_limit_middleware(node),
+        fair_queue.create_search_limit_middleware(node),
     ]
     app = web.Application(middlewares=middlewares)
     app.on_response_prepare.append(responses.add_security_headers)
-    app.on_response_prepare.append(release_slot_on_prepare)
+    app.on_response_prepare.append(fair_queue.release_slot_on_prepare)
     app.cleanup_ctx.append(worker.proxy.client_context)
     for module in (catalog, products, catalog_pages):
         app.router.add_routes(module.create_routes(services))

@@ -21,18 +21,8 @@ from coopnode.modules.simulator.scheduler import SECOND
 from coopnode.modules.simulator.storage import MemoryTransaction
 from coopnode.p2p.request_handlers import handle_request
 from coopnode.protocol.limits import SHORT_ID_BYTES
+from coopnode.protocol.p2p import messages
 from coopnode.protocol.p2p.items import GossipItem
-from coopnode.protocol.p2p.messages import (
-    ChangesRequest,
-    ChangesResponse,
-    DataRequest,
-    GraftMessage,
-    HaveMessage,
-    ItemsRequest,
-    ItemsResponse,
-    PruneMessage,
-    PushMessage,
-)
 
 ATTACK_INTERVAL_US = 2 * SECOND
 """Interval between attacks."""
@@ -86,19 +76,19 @@ class _WithholdingIngest(SimulatedWriter):
         self._mark_seen(item.item_id)
         for connection in node.connections:
             if connection is not source and connection.is_open and connection.is_admitted:
-                node.send(connection, HaveMessage(item.item_id[:SHORT_ID_BYTES]))
+                node.send(connection, messages.HaveMessage(item.item_id[:SHORT_ID_BYTES]))
 
 
 class _WithholdingSync(SimulatedSync):
     """Answers catch-up requests as if it had no new gossip."""
 
-    def _respond(self, connection: SimulatedConnection, request: DataRequest) -> None:
+    def _respond(self, connection: SimulatedConnection, request: messages.DataRequest) -> None:
         nonce = self._node.tx.meta.get("store_nonce") or bytes(8)
-        if isinstance(request, ChangesRequest):
+        if isinstance(request, messages.ChangesRequest):
             seq = self._node.tx.gossip_items.get_last_seq()
-            self._node.send(connection, ChangesResponse(request.request, nonce, seq, True, False, [], [], []))
-        elif isinstance(request, ItemsRequest):
-            self._node.send(connection, ItemsResponse(request.request, [], [], []))
+            self._node.send(connection, messages.ChangesResponse(request.request, nonce, seq, True, False, [], [], []))
+        elif isinstance(request, messages.ItemsRequest):
+            self._node.send(connection, messages.ItemsResponse(request.request, [], [], []))
         else:
             super()._respond(connection, request)
 
@@ -110,10 +100,12 @@ class WithholdingNode(ByzantineNode):
     sync_type = _WithholdingSync
 
     def handle_control_message(
-        self, connection: SimulatedConnection, message: HaveMessage | GraftMessage | PruneMessage
+        self,
+        connection: SimulatedConnection,
+        message: messages.HaveMessage | messages.GraftMessage | messages.PruneMessage,
     ) -> None:
         """Ignore Plumtree GRAFT messages, with which peers request announced gossip."""
-        if not isinstance(message, GraftMessage):
+        if not isinstance(message, messages.GraftMessage):
             super().handle_control_message(connection, message)
 
 
@@ -132,9 +124,9 @@ class _CensoringIngest(_WithholdingIngest):
 class _CensoringSync(SimulatedSync):
     """Answers catch-up requests correctly, except that it omits one censored member's catalog updates."""
 
-    def _respond(self, connection: SimulatedConnection, request: DataRequest) -> None:
+    def _respond(self, connection: SimulatedConnection, request: messages.DataRequest) -> None:
         response = handle_request(self._node.tx.as_transaction(), request)
-        if isinstance(response, ChangesResponse | ItemsResponse):
+        if isinstance(response, messages.ChangesResponse | messages.ItemsResponse):
             env = self._node.env
             response.heads[:] = [
                 data
@@ -180,7 +172,7 @@ class ForgingNode(ByzantineNode):
             data for data in forged if data is not ahead or self.recorder.future_heads_are_forged
         )
         for connection in self.get_open_connections():
-            self.send(connection, PushMessage(forged, [], []))
+            self.send(connection, messages.PushMessage(forged, [], []))
 
 
 class EquivocatingNode(ByzantineNode):
@@ -201,7 +193,7 @@ class EquivocatingNode(ByzantineNode):
         pair = [coop.sign_head(self.member, rev, random.randbytes(8)) for _ in range(2)]
         self.recorder.equivocations[self.member.member_id] = (pair[0], pair[1])
         for number, connection in enumerate(connections):
-            self.send(connection, PushMessage([pair[number % 2]], [], []))
+            self.send(connection, messages.PushMessage([pair[number % 2]], [], []))
 
 
 class FloodingNode(ByzantineNode):
@@ -213,10 +205,10 @@ class FloodingNode(ByzantineNode):
             rev = self.get_current_rev() + self.env.random.randrange(1_000_000)
             data = self.env.coop.sign_head(self.member, rev, self.env.random.randbytes(8))
             for connection in self.get_open_connections():
-                self.send(connection, PushMessage([data], [], []))
+                self.send(connection, messages.PushMessage([data], [], []))
         stored = [item.data for item in self.tx.gossip_items.list_after(len(self.env.coop.members), 200)]
         for connection in self.get_open_connections():
-            self.send(connection, PushMessage(stored, [], []))
+            self.send(connection, messages.PushMessage(stored, [], []))
 
 
 class _RecordingIngest(SimulatedWriter):
@@ -245,7 +237,7 @@ class ReplayingNode(ByzantineNode):
         """Send the oldest recorded gossip on every connection."""
         oldest = self.recorded[:50]
         for connection in self.get_open_connections() if oldest else ():
-            self.send(connection, PushMessage(oldest, [], []))
+            self.send(connection, messages.PushMessage(oldest, [], []))
 
 
 BYZANTINE_KINDS: dict[str, type[ByzantineNode]] = {
