@@ -29,7 +29,7 @@ def build_notification(
     account = tx.table(TradeAccountTable).get(notice.thread_id[:MEMBER_ID_BYTES], notice.thread_id[MEMBER_ID_BYTES:])
     if account is None:
         return None
-    event, membership = TradeEvent(notice.event_kind), context.require_membership()
+    event = TradeEvent(notice.event_kind)
     if notice.side == SELLER_SCOPE:
         subject, path = _SELLER_SUBJECTS[event].translate(), f"/admin/customers/{account.customer_id.hex()}"
     else:
