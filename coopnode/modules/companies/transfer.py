@@ -272,6 +272,10 @@ def import_company(tx: Transaction, context: NodeContext, user_id: int, archive:
     """
     if archive.coop_id != context.require_membership().origin_id:
         raise InvalidInputError("This company account belongs to another co-op.")
+    if archive.standing_orders and not _STANDING_ORDERS.list_names():
+        raise InvalidInputError(
+            "This site does not offer standing orders. End yours and export again, or choose another site."
+        )
     mailbox, company = MessageBox(tx, context), tx.table(CompanyTable).find(keys.derive_public_key(archive.seed))
     if company is None:
         company = _create_company(tx, context, user_id, archive)
