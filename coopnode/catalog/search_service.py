@@ -11,7 +11,7 @@ read-only and thread-safe.
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import TypeVar, assert_never
@@ -84,7 +84,9 @@ class SearchService:
             products = remote.products[:MAX_PAGE_SIZE]
             offers = self._check_offers(tx, [product.offer for product in products], query)
             products = tuple(structs.replace(hit, offer=offers[hit.offer]) for hit in products if hit.offer in offers)
-            return _drop_unknown_sellers(replace(remote, products=products), self._context)
+            members = {member_id.hex() for member_id in self._context.require_membership().roster.current}
+            results = _filter_facet(replace(remote, products=products), "seller", lambda value: value in members)
+            return _drop_unknown_categories(results, get_category_tree(self._context))
         results = self._indexer.index.search_products(query, self._build_ranking_context(tx, query))
         if results.facets:
             results = _drop_unknown_categories(results, get_category_tree(self._context))
@@ -285,25 +287,18 @@ def get_seniority(context: NodeContext, member_id: bytes) -> int:
 
 def _drop_unknown_categories(results: SearchResults, tree: CategoryTree) -> SearchResults:
     """Remove facet values for categories that the members have removed, or that a seller has made up."""
+    return _filter_facet(results, "category", lambda value: tree.get(tuple(value.split("/"))) is not None)
+
+
+def _filter_facet(results: SearchResults, name: str, is_known: Callable[[str], bool]) -> SearchResults:
+    """Remove the unknown values of one facet, such as sellers in another node's answer who are not members."""
     facets = (
-        replace(facet, counts=tuple(entry for entry in facet.counts if tree.get(tuple(entry.value.split("/")))))
-        if facet.name == "category"
+        replace(facet, counts=tuple(entry for entry in facet.counts if is_known(entry.value)))
+        if facet.name == name
         else facet
         for facet in results.facets
     )
     return replace(results, facets=tuple(facets))
-
-
-def _drop_unknown_sellers(results: SearchResults, context: NodeContext) -> SearchResults:
-    """Remove values of another node's seller facet that are not members' IDs."""
-    members = {member_id.hex() for member_id in context.require_membership().roster.current}
-    facets = (
-        replace(facet, counts=tuple(entry for entry in facet.counts if entry.value in members))
-        if facet.name == "seller"
-        else facet
-        for facet in results.facets
-    )
-    return _drop_unknown_categories(replace(results, facets=tuple(facets)), get_category_tree(context))
 
 
 def _get_identity(tx: Transaction, offer: OfferHit) -> ListingRecord | None:

@@ -27,7 +27,7 @@ from coopnode.catalog.models import ListingHits
 from coopnode.catalog.search.documents import hash_listing
 from coopnode.catalog.search.index import CorruptIndexError, SearchIndex
 from coopnode.catalog.search.ranking_context import RankingContext
-from coopnode.catalog.search.stock_indexer import StockIndexer, WorkSteps, run_steps
+from coopnode.catalog.search.stock_indexer import StockIndexer, WorkSteps, get_chunk_records, run_steps
 from coopnode.core.supervision import TaskSupervisor, idle, report_failure, report_progress
 from coopnode.protocol.catalog.chunks import RecordChunk
 from coopnode.protocol.catalog.head import StreamId
@@ -258,7 +258,7 @@ class SearchIndexer:
         self._reset_if_rolled_back()
         # First, because it is quick and searches can use the old index meanwhile.
         yield from self._stock_indexer.load_steps()
-        for stream, seq in self._database.read(_list_changed_streams, self.index.checkpoint):
+        for stream, seq in self._database.read(lambda tx: tx.catalogs.list_changed_since(self.index.checkpoint)):
             yield from self._reindex_steps(stream)
             self._seq, self._complete_seq = max(self._seq, seq), seq
         self._complete_seq = None
@@ -276,7 +276,7 @@ class SearchIndexer:
 
         Old documents stay searchable until replaced.
         """
-        if self.index.checkpoint > self._database.read(_get_last_change_seq):
+        if self.index.checkpoint > self._database.read(lambda tx: tx.catalogs.get_last_change_seq()):
             self.index.commit(0)
             self._seq = self._searchable_seq = self._complete_seq = 0
 
@@ -310,7 +310,7 @@ class SearchIndexer:
         start: str | None = ""
         while start is not None:
             rows, start = self._database.read(_scan_listings, stream, start)
-            self._reindexed_seq[stream] = self._database.read(_get_last_change_seq)
+            self._reindexed_seq[stream] = self._database.read(lambda tx: tx.catalogs.get_last_change_seq())
             self._index_rows(stream, rows.items(), is_new=self._change_counts[stream] == change_count)
             yield
 
@@ -330,7 +330,7 @@ class SearchIndexer:
         for collection in changed.keys() - {LISTING, STOCK, PROFILE} if stream.number == STREAM_PUBLIC else ():
             self._check_rows(stream, collection, changed[collection].put)
             for chunk_id in islice(chain(changed[collection].new_chunks, changed[collection].replaced_chunks), 1):
-                rows = self._database.read(_get_chunk_records, chunk_id)
+                rows = self._database.read(get_chunk_records, chunk_id)
                 self._check_rows(stream, collection, rows or {})
         if not self._dirty.is_set():  # otherwise the commit does it
             self._skipped.save()
@@ -398,7 +398,7 @@ class SearchIndexer:
     def _index_chunks(self, stream: StreamId, chunk_ids: Iterable[int], *, is_new: bool) -> bool:
         """Index the listings in the given storage chunks of a catalog. Return False if a chunk no longer exists."""
         for chunk_id in chunk_ids:
-            rows = self._database.read(_get_chunk_records, chunk_id)
+            rows = self._database.read(get_chunk_records, chunk_id)
             if rows is None:
                 return False
             self._index_rows(stream, rows.items(), is_new=is_new)
@@ -414,7 +414,7 @@ class SearchIndexer:
             # `retain_listings` sees only committed documents, and recently added ones may have been deleted again.
             self._commit()
         for prefix in self._database.read(_list_chunk_prefixes, stream, LISTING) if pending else ():
-            rows = self._database.read(_get_records_by_prefix, stream, LISTING, prefix)
+            rows = self._database.read(lambda tx, at: tx.catalogs.get_records_by_prefix(stream, LISTING, at), prefix)
             if not rows:
                 return False
             if prefix in pending:
@@ -459,26 +459,8 @@ def _scan_listings(tx: Transaction, stream: StreamId, start: str) -> ScanBatch:
     return tx.catalogs.scan(stream, LISTING, start, REINDEX_BATCH_SIZE)
 
 
-def _list_changed_streams(tx: Transaction, seq: int) -> list[tuple[StreamId, int]]:
-    return tx.catalogs.list_changed_since(seq)
-
-
-def _get_last_change_seq(tx: Transaction) -> int:
-    return tx.catalogs.get_last_change_seq()
-
-
 def _list_chunk_prefixes(tx: Transaction, stream: StreamId, collection: str) -> list[str]:
     stream_state = tx.catalogs.get_stream(stream)
     return (
         [] if stream_state is None or stream_state.head is None else tx.catalogs.list_chunk_prefixes(stream, collection)
     )
-
-
-def _get_records_by_prefix(
-    tx: Transaction, stream: StreamId, collection: str, prefix: str
-) -> list[tuple[bytes, bytes]]:
-    return tx.catalogs.get_records_by_prefix(stream, collection, prefix)
-
-
-def _get_chunk_records(tx: Transaction, chunk_id: int) -> dict[bytes, bytes] | None:
-    return tx.catalogs.get_chunk_records(chunk_id)

@@ -67,7 +67,7 @@ class StockIndexer:
     def load_steps(self) -> WorkSteps:
         """Load every member's in-stock listings and location, yielding between steps so that other jobs can run."""
         self._is_consistent = False
-        self._seq = dict(self._database.read(_list_stream_seqs))
+        self._seq = dict(self._database.read(lambda tx: tx.catalogs.list_changed_since(0)))
         for stream in [candidate for candidate in self._seq if candidate.number == STREAM_PUBLIC]:
             self._update_location(stream)
             if not self._database.read(self._load_snapshot, stream):
@@ -122,8 +122,7 @@ class StockIndexer:
 
     def _apply_stock_change(self, stream: StreamId, stock: CollectionChanges) -> None:
         chunks = [
-            self._database.read(_get_chunk_records, chunk_id)
-            for chunk_id in (*stock.new_chunks, *stock.replaced_chunks)
+            self._database.read(get_chunk_records, chunk_id) for chunk_id in (*stock.new_chunks, *stock.replaced_chunks)
         ]
         if stock.is_reset or None in chunks:
             run_steps(self._rescan_steps(stream))
@@ -157,10 +156,8 @@ class StockIndexer:
 
         Returns False if the snapshot or those changes are unavailable.
         """
-        stream_state, snapshot = (
-            tx.catalogs.get_stream(stream),
-            _read_snapshot_file(self._directory / stream.member_id.hex()),
-        )
+        stream_state = tx.catalogs.get_stream(stream)
+        snapshot = _read_snapshot_file(self._directory / stream.member_id.hex())
         if (
             snapshot is None
             or stream_state is None
@@ -226,15 +223,12 @@ def _compute_checksum(path: Path, payload: bytes) -> bytes:
     return sha256(f"{INDEX_FORMAT} {sys.byteorder} {path.name} ".encode() + payload).digest()
 
 
-def _list_stream_seqs(tx: Transaction) -> list[tuple[StreamId, int]]:
-    return tx.catalogs.list_changed_since(0)
-
-
 def _scan_stock(tx: Transaction, stream: StreamId, start: str) -> ScanBatch:
     return tx.catalogs.scan(stream, STOCK, start, SCAN_BATCH_SIZE)
 
 
-def _get_chunk_records(tx: Transaction, chunk_id: int) -> dict[bytes, bytes] | None:
+def get_chunk_records(tx: Transaction, chunk_id: int) -> dict[bytes, bytes] | None:
+    """Return the records of a storage chunk, or None if it no longer exists."""
     return tx.catalogs.get_chunk_records(chunk_id)
 
 

@@ -65,11 +65,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         get_scheduler(node).wake(name, FeedTrigger.MANUAL)
         return see_other(f"{FEEDS_PATH}/{name}", done=_FEED_STARTED)
 
-    async def show_feed(request: web.Request) -> web.StreamResponse:
+    async def show_feed(request: web.Request, preview: FeedRunResult | None = None) -> web.StreamResponse:
         """Show an inventory feed and the log of its runs."""
-        return await render_feed(request)
-
-    async def render_feed(request: web.Request, preview: FeedRunResult | None = None) -> web.StreamResponse:
         feed = await admin.execute(request, GetFeedLog(request.match_info["name"], RUNS_SHOWN))
         webhook = await admin.execute(request, GetFeedWebhook(feed.name))
         values = {"feed": feed, "preview": preview, "webhook": webhook}
@@ -86,7 +83,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         name, action = request.match_info["name"], form.get("action", "")
         if action == "preview":
             preview = await admin.execute(request, RunFeed(name, dry_run=True))
-            return await render_feed(request, preview)
+            return await show_feed(request, preview)
         if action in ("run", "accept"):
             await admin.execute(request, AcceptFeedChanges(name) if action == "accept" else RunFeed(name), start_run)
             return see_other(f"{FEEDS_PATH}/{name}", done=_FEED_STARTED)

@@ -19,6 +19,7 @@ from coopnode.modules.feeds.rpc_schemas import (
     AcceptFeedChanges,
     AddFeed,
     FeedList,
+    FeedLog,
     FeedView,
     FeedWebhook,
     GetFeedLog,
@@ -148,24 +149,13 @@ def pause_feed(state: CliContext, name: str, *, resume: bool) -> None:
     output.print_line(f"{'Resumed' if resume else 'Paused'} the feed {name}.")
 
 
-@add_command(feed, "remove", "till")
-@click.argument("name")
-def remove_feed(state: CliContext, name: str) -> None:
-    """Remove a feed and its credentials, keeping its products."""
-    result = state.execute(RemoveFeed(name))
-    output.exit_if_json(result)
+def _print_removed_feed(result: FeedView) -> None:
     output.print_line(
-        f"Removed feed {name}. Its {output.pluralize(result.listing_count, 'product')} remain in your inventory."
+        f"Removed feed {result.name}. Its {output.pluralize(result.listing_count, 'product')} remain in your inventory."
     )
 
 
-@add_command(feed, "log", "till")
-@click.argument("name")
-@click.option("--limit", default=20, show_default=True, type=click.IntRange(1, 200), help="Number of runs to show.")
-def show_feed_log(state: CliContext, name: str, *, limit: int) -> None:
-    """Show recent runs, errors and sales reported to the shop."""
-    result = state.execute(GetFeedLog(name, limit))
-    output.exit_if_json(result)
+def _print_log(result: FeedLog) -> None:
     rows = [
         (
             output.format_time(run.started_at_ms),
@@ -180,7 +170,7 @@ def show_feed_log(state: CliContext, name: str, *, limit: int) -> None:
     ]
     if rows:
         output.print_table(("time", "read", "result", ">new", ">changed", ">removed", ">invalid rows"), rows)
-        _print_problems(name, result.runs[0])
+        _print_problems(result.name, result.runs[0])
     sale_rows = [
         (
             output.format_time(sale.sold_at_ms),
@@ -283,3 +273,5 @@ def _format_status(view: FeedView) -> str:
 
 add_operation(feed, ListFeeds, _print_feeds)
 add_operation(feed, GetFeedWebhook, _print_webhook, "shop")
+add_operation(feed, GetFeedLog, _print_log, "till")
+add_operation(feed, RemoveFeed, _print_removed_feed, "till")

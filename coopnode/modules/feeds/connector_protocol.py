@@ -18,7 +18,7 @@ from typing import Any, TypeAlias
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.text import load_json
-from coopnode.inventory.importers.reader import RowResult
+from coopnode.inventory.importers.models import RowResult
 
 log = logging.getLogger(__name__)
 MAX_ATTEMPTS = 6

@@ -1,6 +1,6 @@
 """Fetch a feed's source into a local file, without touching the catalog.
 
-Local files are used in place, URLs are downloaded and a shop's products are saved as draft records. The
+Local files are used in place, URLs are downloaded and a shop's products are saved as draft records.
 import starts afterward, so a slow shop blocks nothing else.
 """
 

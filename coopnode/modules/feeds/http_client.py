@@ -85,7 +85,7 @@ class FeedHttpClient:
 
     async def send_request(self, request: FeedRequest, *, allow_private: bool = True) -> FeedResponse:
         """Send a request and follow redirects."""
-        url, method, body = request.url, request.method, request.body
+        url, method = request.url, request.method
         redirect_kinds = (
             frozenset({AddressKind.PUBLIC, classify_url(_base_url(url))})
             if allow_private
@@ -103,9 +103,7 @@ class FeedHttpClient:
                         method, url, request.signs_with, self._env.now_ms() // 1_000, self._env.random_bytes(16).hex()
                     )
                 full_url = _with_query(url, query) if is_same_origin else url
-                response = await _send_once(
-                    session, request, full_url, method, body, headers, self._max_file_bytes or MAX_FILE_BYTES
-                )
+                response = await _send_once(session, request, full_url, headers, self._max_file_bytes or MAX_FILE_BYTES)
             except AddressNotAllowedError as error:
                 raise FeedSourceError(
                     "This URL points to your node's private network. Add the feed on the node's machine instead."
@@ -148,19 +146,13 @@ def _advance_connector(
 
 
 async def _send_once(
-    session: aiohttp.ClientSession,
-    request: FeedRequest,
-    url: str,
-    method: str,
-    body: bytes | None,
-    headers: Mapping[str, str],
-    max_file_bytes: int,
+    session: aiohttp.ClientSession, request: FeedRequest, url: str, headers: Mapping[str, str], max_file_bytes: int
 ) -> FeedResponse:
     """Send one request without following redirects."""
     total = None if request.download_path else RESPONSE_TIMEOUT_S
     timeout = aiohttp.ClientTimeout(total=total, connect=CONNECT_TIMEOUT_S, sock_read=READ_TIMEOUT_S)
     async with session.request(
-        method, url, data=body, headers=headers, timeout=timeout, allow_redirects=False
+        request.method, url, data=request.body, headers=headers, timeout=timeout, allow_redirects=False
     ) as response:
         response_headers = {name.lower(): value for name, value in response.headers.items()}
         if request.download_path is not None and response.status == 200:

@@ -20,8 +20,14 @@ from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.html_to_text import truncate_utf8
-from coopnode.inventory.importers.models import BadRow, ReadContext, SkippedRow
-from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel, RowResult
+from coopnode.inventory.importers.models import (
+    BadRow,
+    ImportedListing,
+    ImportedStockLevel,
+    ReadContext,
+    RowResult,
+    SkippedRow,
+)
 from coopnode.inventory.importers.row_prices import round_price
 from coopnode.inventory.importers.sizes import parse_size
 from coopnode.modules.feeds import checkpoints

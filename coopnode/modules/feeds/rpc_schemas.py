@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from msgspec import Struct
 
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.feeds.models import FeedConfig, MissingProductPolicy
@@ -88,11 +91,11 @@ class ListFeeds(RpcRequest[FeedList], tag="feed.list"):
 
 
 class GetFeedLog(RpcRequest[FeedLog], tag="feed.log"):
-    """Get an inventory feed with its recent syncs and the sales reported back to its source."""
+    """Show recent runs, errors and sales reported to the shop."""
 
     permission = Permission.PRODUCTS_WRITE
     name: str
-    limit: int = 20
+    limit: Annotated[int, Option("Number of runs to show.", limits=(1, 200), show_default=True)] = 20
 
 
 class GetFeedWebhook(RpcRequest[FeedWebhook], tag="feed.webhook"):
@@ -111,7 +114,7 @@ class PauseFeed(RpcRequest[FeedView], tag="feed.pause"):
 
 
 class RemoveFeed(RpcRequest[FeedView], tag="feed.remove"):
-    """Remove a feed, keeping its listings."""
+    """Remove a feed and its credentials, keeping its products."""
 
     permission = Permission.PRODUCTS_WRITE
     name: str

@@ -25,7 +25,7 @@ from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers import pipeline as import_pipeline
 from coopnode.inventory.importers import reimport_protection
 from coopnode.inventory.importers.models import ReadContext
-from coopnode.inventory.importers.reader import UnreadableFileError
+from coopnode.inventory.importers.tables import UnreadableFileError
 from coopnode.inventory.rpc_schemas import AddImportRows
 from coopnode.modules.feeds import credentials, file_source, models
 from coopnode.modules.feeds.apply_changes import FeedPlan, apply_feed_plan, plan_feed_run
@@ -222,14 +222,10 @@ class FeedScheduler:
     async def _sync(
         self, row: FeedRow, run: FeedRunResult, *, accepted: FeedImpact | None, dry_run: bool
     ) -> tuple[FeedRunResult, FeedRow]:
-        context, config = (
-            self._host.context,
-            models.load_permitted_config(row.settings, is_tenant=self._host.context.is_tenant),
-        )
-        secrets, currency = (
-            credentials.decrypt_secrets(context, config, row.secret),
-            config.currency or context.config.currency,
-        )
+        context = self._host.context
+        config = models.load_permitted_config(row.settings, is_tenant=context.is_tenant)
+        secrets = credentials.decrypt_secrets(context, config, row.secret)
+        currency = config.currency or context.config.currency
         # A manual run reads the source even if it is unchanged.
         checkpoint = "" if run.trigger is FeedTrigger.MANUAL else row.source_version
         with tempfile.TemporaryDirectory(prefix="coopnode-feed-") as directory:
@@ -279,9 +275,7 @@ class FeedScheduler:
                 else await asyncio.to_thread(import_pipeline.detect_lossy_format, fetched.file, fetched.format_name)
             )
             if export_format:
-                unchanged = await self._host.read(
-                    lambda tx: reimport_protection.find_unchanged_records(tx, context, export_format)
-                )
+                unchanged = await self._host.read(reimport_protection.find_unchanged_records, context, export_format)
                 await self._host.write(lambda tx: reimport_protection.keep_published_records(tx, context, unchanged))
             foreign_count = await self._host.write(
                 lambda tx: tx.table(FeedTable).remove_foreign_from_draft(config.name)
@@ -315,14 +309,11 @@ class FeedScheduler:
             )
         batches = import_pipeline.batch_records(read_shop_records(fetched.file) if reading is None else reading.records)
         while batch := await asyncio.to_thread(next, batches, None):
-            await self._add_to_draft(AddImportRows(batch))
+            await self._host.write(import_operations.add_import_rows, context, AddImportRows(batch))
         return [] if reading is None else await asyncio.to_thread(reading.ask)
 
     async def _clear_draft(self) -> None:
         await self._host.write(lambda tx: tx.pending_edits.begin_draft())
-
-    async def _add_to_draft(self, request: AddImportRows) -> None:
-        await self._host.write(lambda tx: import_operations.add_import_rows(tx, self._host.context, request))
 
 
 def _describe_failure(name: str, error: Exception) -> Message:

@@ -9,10 +9,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from coopnode.common.i18n import Message
-from coopnode.inventory.importers.models import PRICE_FIELDS
+from coopnode.inventory.importers.models import PRICE_FIELDS, BadRow, ImportedListing
 from coopnode.inventory.importers.patches import EncodedRecord, encode_rows
 from coopnode.inventory.importers.pipeline import ImportReport
-from coopnode.inventory.importers.reader import BadRow, ImportedListing
 from coopnode.modules.feeds.connector_protocol import ProductBatch
 
 SHOP_FIELDS = PRICE_FIELDS | {

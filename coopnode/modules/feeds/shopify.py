@@ -18,7 +18,7 @@ from urllib.parse import urlencode
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.inventory.importers.html_to_text import truncate_utf8
-from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel, RowResult
+from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel, RowResult
 from coopnode.inventory.importers.table_formats import ApiRowParser
 from coopnode.inventory.importers.tables import TableRow
 from coopnode.modules.feeds import checkpoints

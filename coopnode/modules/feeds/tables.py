@@ -7,7 +7,8 @@ never overwrite each other and deletions at the source can be detected.
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from typing import Any
 
 from coopnode.common.i18n import Message
 from coopnode.storage.module_table import ModuleTable
@@ -59,12 +60,11 @@ class FeedTable(ModuleTable):
 
     def get(self, name: str) -> FeedRow | None:
         """Return an import feed by name, or None."""
-        row = self._execute("SELECT * FROM feeds WHERE name = ?", (name,)).fetchone()
-        return None if row is None else _parse_row(row)
+        return self._get(_parse_row, "SELECT * FROM feeds WHERE name = ?", (name,))
 
     def list_all(self) -> list[FeedRow]:
         """Return all import feeds, sorted by name."""
-        return [_parse_row(row) for row in self._execute("SELECT * FROM feeds ORDER BY name")]
+        return self._list(_parse_row, "SELECT * FROM feeds ORDER BY name")
 
     def delete(self, name: str) -> None:
         """Delete an import feed with its run log, its record ownership and its queue of sales to report."""
@@ -173,16 +173,5 @@ class FeedTable(ModuleTable):
         return self._list(str, "SELECT report FROM feed_runs WHERE feed = ? ORDER BY id DESC LIMIT ?", (name, limit))
 
 
-def _parse_row(row: tuple[str, str, bytes | None, int, int, int, str, str | None, str | None]) -> FeedRow:
-    name, settings, secret, paused, next_run_ms, failures, source_version, last_error, pending_confirmation = row
-    return FeedRow(
-        name,
-        settings,
-        secret,
-        bool(paused),
-        next_run_ms,
-        failures,
-        source_version,
-        decode_error(last_error),
-        pending_confirmation,
-    )
+def _parse_row(*row: Any) -> FeedRow:
+    return replace(FeedRow(*row), paused=bool(row[3]), last_error=decode_error(row[7]))

@@ -19,7 +19,7 @@ from urllib.parse import urlencode
 
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
-from coopnode.inventory.importers.reader import RowResult
+from coopnode.inventory.importers.models import RowResult
 from coopnode.inventory.importers.tables import TableRow
 from coopnode.modules.feeds import checkpoints
 from coopnode.modules.feeds.checkpoints import SyncCursor

@@ -33,11 +33,10 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
     RemoveRoom,
     ResetGuestLink,
 )
-from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
-from coopnode.web.admin.pages import AdminPage, PageValues
+from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import REMOVED, SAVED, flash
 from coopnode.web.rendering.headers import download_response
@@ -74,30 +73,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         guest = next((guest for guest in guests if guest_key == f"{guest.room}-{guest.seat}"), None)
         if guest is None:
             return None
-        row = next(
-            row for row in tx.table(GoalRoomTable).list_guests(bytes.fromhex(guest.room)) if row.seat == guest.seat
-        )
-        token = guest_links.decrypt_guest_token(node.context, row)
+        token = guest_links.load_guest_token(tx, node.context, bytes.fromhex(guest.room), guest.seat)
         return GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
 
     async def create_room(request: web.Request, form: Form) -> web.StreamResponse:
         """Open a goal room from a `template`: as the buyer with `invite`, or for a `prospect` or member `buyer`."""
         title, goal = forms.parse_new_room(form)
-        fields = {name: form.get(name, "") for name in ("template", "buyer", "prospect", "email")}
+        fields: Json = {name: form.get(name, "") for name in ("template", "buyer", "prospect", "email")}
         if form.get("side") == "seller" and not fields["buyer"] and not fields["prospect"].strip():
             raise InvalidInputError("Specify either a member or a guest.")
-        result = await admin.execute(
-            request,
-            CreateRoom(
-                title,
-                forms.parse_invitees(form),
-                goal,
-                template=fields["template"],
-                buyer=fields["buyer"],
-                prospect=fields["prospect"],
-                email=fields["email"],
-            ),
-        )
+        result = await admin.execute(request, CreateRoom(title, forms.parse_invitees(form), goal, **fields))
         return forms.redirect_to_result(f"{PATH}/{result.room}", "overview", result)
 
     async def show_room(request: web.Request) -> web.StreamResponse:
@@ -150,18 +135,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await admin.execute(request, GetCalendarUrl(reset=True))
         return see_other(f"{PATH}#calendar")
 
-    async def publish_testimonial(request: web.Request, form: Form) -> web.StreamResponse:
-        """Publish a buyer's testimonial."""
-        await admin.execute(request, PublishTestimonial(form.get("key", "")))
-        return see_other("/admin/profile", done=SAVED)
-
-    async def hide_testimonial(request: web.Request, form: Form) -> web.StreamResponse:
-        """Unpublish a testimonial."""
-        await admin.execute(request, HideTestimonial(form.get("key", "")))
-        return see_other("/admin/profile", done=REMOVED)
-
-    yield admin.form_route("/admin/testimonials", publish_testimonial, PublishTestimonial)
-    yield admin.form_route("/admin/testimonials/hide", hide_testimonial, HideTestimonial)
+    yield operation_route(admin, "/admin/testimonials", PublishTestimonial, "/admin/profile", SAVED)
+    yield operation_route(admin, "/admin/testimonials/hide", HideTestimonial, "/admin/profile", REMOVED)
     overview = AdminPage(admin, PATH, "admin/goal_rooms.html", load_list)
     yield overview.route(ListRooms)
     yield overview.form("", create_room, CreateRoom)

@@ -34,8 +34,8 @@ def build_notification(
     if seat == MEMBER_SEAT:
         page_url = f"{url}/admin/rooms/{room_id.hex()}"
         return build_link_notification(context, notice, summary, page_url, details) if rooms.has_room(room_id) else None
-    guest = next((candidate for candidate in rooms.list_guests(room_id) if candidate.seat == seat), None)
-    if guest is None or not (access_token := guest_links.decrypt_guest_token(context, guest)):
+    guest = rooms.get_guest_by_seat(room_id, seat)
+    if guest is None or not (access_token := guest_links.load_guest_token(tx, context, room_id, seat)):
         return None
     label = _("Open the room here (do not share this link):")
     email = build_link_notification(context, notice, summary, f"{url}/room/{access_token}", details, link_label=label)

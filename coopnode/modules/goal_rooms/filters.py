@@ -27,11 +27,6 @@ WIDTH, HEIGHT, PADDING = 1_000, 100, 8
 # Labels
 
 
-def format_date(time_ms: int) -> str:
-    """Format a user-entered date: "14 Mar 2027"."""
-    return i18n.format_date(time_ms)
-
-
 def format_date_input(time_ms: int | None) -> str:
     """Format a date for a date input: "2027-03-14", or "" for None."""
     try:
@@ -195,7 +190,7 @@ def _build_bars(rows: Sequence[tuple[str, tuple[str, str, str]]], target: str) -
 
 FILTERS: dict[str, Callable[..., Any]] = {
     "progress_chart": build_progress_chart,
-    "calendar_date": format_date,
+    "calendar_date": i18n.format_date,
     "goal_charts": build_goal_charts,
     "number_input": format_number_input,
     "participant_options": list_participant_options,

@@ -57,11 +57,13 @@ def require_guest_by_token(tx: Transaction, token: str) -> RoomGuestRow:
     return guest
 
 
-def decrypt_guest_token(context: NodeContext, guest: RoomGuestRow) -> str:
-    """Return a guest's token, or "" if it cannot be decrypted."""
+def load_guest_token(tx: Transaction, context: NodeContext, room_id: bytes, seat: int) -> str:
+    """Return a guest's token, or "" if there is no such guest or it cannot be decrypted."""
+    if (guest := tx.table(GoalRoomTable).get_guest_by_seat(room_id, seat)) is None:
+        return ""
     try:
         return keystore.decrypt_secret(
-            context.keys, guest.encrypted_token, _get_encryption_context(guest.room_id, guest.seat)
+            context.keys, guest.encrypted_token, _get_encryption_context(room_id, seat)
         ).decode()
     except keystore.SecretDecryptionError:
         return ""
@@ -76,10 +78,7 @@ def get_shareable_token(tx: Transaction, context: NodeContext, room: GoalRoom, v
         or (viewer[-1] != MEMBER_SEAT and viewer != room.participants[party].side)
     ):
         return ""
-    guest = next(
-        (candidate for candidate in tx.table(GoalRoomTable).list_guests(room.room_id) if candidate.seat == seat), None
-    )
-    return "" if guest is None else decrypt_guest_token(context, guest)
+    return load_guest_token(tx, context, room.room_id, seat)
 
 
 def get_subscription_id(room_id: bytes, seat: int) -> bytes:

@@ -45,21 +45,10 @@ def _serialize_guests(tx: Transaction, context: NodeContext, summaries: Iterable
     guests = []
     for summary in summaries:
         loaded, _ = service.load_room(tx, summary.room_id)
-        participant = (
-            None
-            if loaded is None
-            else loaded.room.get_active_participant(messages.make_party_id(context.member_id, summary.seat))
-        )
-        if loaded is None or participant is None:
+        party = messages.make_party_id(context.member_id, summary.seat)
+        if loaded is None or (participant := loaded.room.get_active_participant(party)) is None:
             continue
-        email = next(
-            (
-                guest.email
-                for guest in tx.table(GoalRoomTable).list_guests(summary.room_id)
-                if guest.seat == summary.seat
-            ),
-            "",
-        )
+        guest = tx.table(GoalRoomTable).get_guest_by_seat(summary.room_id, summary.seat)
         guests.append(
             HostedGuest(
                 room=summary.room_id.hex(),
@@ -68,7 +57,7 @@ def _serialize_guests(tx: Transaction, context: NodeContext, summaries: Iterable
                 name=participant.name,
                 role=summary.role,
                 status=summary.status,
-                email=email,
+                email=guest.email if guest else "",
                 created_ms=loaded.room.created_at_ms,
                 changed_ms=summary.changed_ms,
             )

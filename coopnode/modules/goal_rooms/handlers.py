@@ -66,11 +66,8 @@ def handle_new_entries(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]
     loaded, causal_order = service.load_room(mailbox.tx, room_id)
     if loaded is None:
         return
-    rooms, own_id, applied = (
-        mailbox.tx.table(GoalRoomTable),
-        mailbox.context.member_id,
-        _get_newly_applied(causal_order, new),
-    )
+    rooms, own_id = mailbox.tx.table(GoalRoomTable), mailbox.context.member_id
+    applied = _get_newly_applied(causal_order, new)
     membership, was_removed = incoming_entry_limits.get_room_membership(loaded, own_id), rooms.is_removed(room_id)
     is_removed = membership is RoomMembership.REMOVED
     rooms.set_removed(room_id, is_removed=is_removed)

@@ -47,16 +47,15 @@ def announce_key_rotation(mailbox: MessageBox) -> None:
     )
     for room_id in [candidate for candidate in room_ids if candidate not in checked][:MAX_ROOMS_PER_RUN]:
         loaded, causal_order = service.load_room(mailbox.tx, room_id)
-        parties = (
-            []
-            if loaded is None
-            else [participant.party for participant in loaded.room.participants.values() if participant.is_active]
-        )
+        if loaded is None:
+            checked.add(room_id)
+            continue
+        parties = [participant.party for participant in loaded.room.participants.values() if participant.is_active]
         seats = [party[-1] for party in parties if get_party_member_id(party) == context.member_id]
-        is_announced = loaded is not None and any(
+        is_announced = any(
             announced >= key_number for announced in loaded.room.key_rotations.get(context.member_id, ())
         )
-        if loaded is None or is_announced or not seats:
+        if is_announced or not seats:
             checked.add(room_id)
         elif not causal_order.missing and rooms.get_received_ms(room_id) <= context.env.now_ms() - RECOVERY_GRACE_MS:
             checked.add(room_id)

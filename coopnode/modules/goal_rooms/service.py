@@ -158,14 +158,10 @@ def _extend_room(
     cached: _CachedRoom, new_entries: Mapping[bytes, DecodedRoomEntry]
 ) -> tuple[CausalOrder | None, GoalRoom | None]:
     """Apply new log entries to a cached goal room, or return (None, None) if it needs a full rebuild."""
-    causal_order = (
-        None
-        if cached.loaded is None
-        else room_causal_order.extend_causal_order(
-            cached.causal_order, (decoded.entry for decoded in new_entries.values())
-        )
-    )
-    if cached.loaded is None or causal_order is None:
+    if cached.loaded is None:
+        return None, None
+    entries = (decoded.entry for decoded in new_entries.values())
+    if (causal_order := room_causal_order.extend_causal_order(cached.causal_order, entries)) is None:
         return None, None
     room = room_reducer.reduce_incrementally(
         cached.loaded.room,
@@ -217,11 +213,7 @@ def _restrict_to_participant(loaded: LoadedRoom, participant: RoomParticipant) -
         and room_entry.author != participant.party
         and not causal_order.has_seen(room_entry.entry_id, participant.join_entry_id)
     }
-    payloads = {
-        entry_id: decoded.payload
-        for entry_id, decoded in loaded.entries.items()
-        if decoded.payload is not None and entry_id not in hidden
-    }
+    payloads = _collect_payloads({key: decoded for key, decoded in loaded.entries.items() if key not in hidden})
     room = room_reducer.reduce_room(causal_order, payloads)
     assert room is not None, "the room was reducible with more payloads"
     return LoadedRoom(room, loaded.causal_order, loaded.entries)

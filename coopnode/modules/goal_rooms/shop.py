@@ -22,7 +22,7 @@ from coopnode.modules.goal_rooms import forms, guest_links, guests, operations, 
 from coopnode.modules.goal_rooms.guest_limits import GuestRoomLimits
 from coopnode.modules.goal_rooms.rpc_schemas import AttachRoomFile, GetRoomFile, MarkRoomSeen
 from coopnode.modules.goal_rooms.schemas import OpenRoomRequest
-from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
+from coopnode.modules.goal_rooms.tables import RoomGuestRow
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart import guest_retention
 from coopnode.storage import Transaction
@@ -207,6 +207,5 @@ def _get_room_path(request: web.Request) -> str:
 def find_subscription_page(tx: Transaction, context: NodeContext, subscription_id: bytes) -> str | None:
     """Return the room of the guest with this email subscription; see `guest_links.get_subscription_id`."""
     room_id, seat = subscription_id[:-1], subscription_id[-1]
-    guest = next((guest for guest in tx.table(GoalRoomTable).list_guests(room_id) if guest.seat == seat), None)
-    token = "" if guest is None else guest_links.decrypt_guest_token(context, guest)
+    token = guest_links.load_guest_token(tx, context, room_id, seat)
     return f"{PATH}/{token}" if token else None

@@ -103,8 +103,7 @@ class GoalRoomTable(ModuleTable):
 
     def has_entry_content(self, entry_id: bytes) -> bool:
         """Return whether a goal room event is stored together with its content."""
-        row = self._execute("SELECT payload IS NOT NULL FROM room_entries WHERE entry_id = ?", (entry_id,)).fetchone()
-        return row is not None and bool(row[0])
+        return self._exists("SELECT 1 FROM room_entries WHERE entry_id = ? AND payload IS NOT NULL", (entry_id,))
 
     def get_size(self, room_id: bytes) -> tuple[int, int]:
         """Return the number of events stored for a goal room and their total size in bytes."""
@@ -154,8 +153,7 @@ class GoalRoomTable(ModuleTable):
 
     def is_removed(self, room_id: bytes) -> bool:
         """Return whether a goal room's owner is known to have removed all of this node's participants from the room."""
-        row = self._execute("SELECT removed FROM rooms WHERE room = ?", (room_id,)).fetchone()
-        return row is not None and bool(row[0])
+        return self._exists("SELECT 1 FROM rooms WHERE room = ? AND removed = 1", (room_id,))
 
     def set_removed(self, room_id: bytes, *, is_removed: bool) -> None:
         """Record whether a goal room's owner has removed all of this node's participants from the room."""
@@ -199,9 +197,7 @@ class GoalRoomTable(ModuleTable):
     def filter_undelivered(self, room_id: bytes, member_id: bytes, entry_ids: Iterable[bytes]) -> frozenset[bytes]:
         """Return the IDs of the goal room events that have been neither delivered to nor queued for a member's node."""
         sql = "SELECT 1 FROM room_deliveries WHERE room = ? AND member_id = ? AND entry_id = ?"
-        return frozenset(
-            entry_id for entry_id in entry_ids if self._execute(sql, (room_id, member_id, entry_id)).fetchone() is None
-        )
+        return frozenset(entry_id for entry_id in entry_ids if not self._exists(sql, (room_id, member_id, entry_id)))
 
     def list_holders(self, room_id: bytes) -> list[bytes]:
         """Return the members whose nodes store some of a goal room's events."""
@@ -209,8 +205,7 @@ class GoalRoomTable(ModuleTable):
 
     def get_thread_cursor(self, thread_id: bytes) -> int:
         """Return the sequence number of the last direct message in a thread that was processed for goal rooms, or 0."""
-        row = self._execute("SELECT last_seq FROM room_threads WHERE thread = ?", (thread_id,)).fetchone()
-        return 0 if row is None else int(row[0])
+        return self._get(int, "SELECT last_seq FROM room_threads WHERE thread = ?", (thread_id,)) or 0
 
     def set_thread_cursor(self, thread_id: bytes, room_id: bytes, seq: int) -> None:
         """Record the sequence number of the last direct message in a thread that was processed for goal rooms."""
@@ -230,6 +225,10 @@ class GoalRoomTable(ModuleTable):
     def get_guest(self, token_hash: bytes) -> RoomGuestRow | None:
         """Return the goal room guest whose access token has this hash, or None."""
         return self._get(RoomGuestRow, "SELECT * FROM room_guests WHERE token_hash = ?", (token_hash,))
+
+    def get_guest_by_seat(self, room_id: bytes, seat: int) -> RoomGuestRow | None:
+        """Return the guest with this number in a room, or None."""
+        return self._get(RoomGuestRow, "SELECT * FROM room_guests WHERE room = ? AND seat = ?", (room_id, seat))
 
     def list_guests(self, room_id: bytes) -> list[RoomGuestRow]:
         """Return the guests who take part in a goal room through this node."""
@@ -298,9 +297,7 @@ class GoalRoomTable(ModuleTable):
 
     def get_file_part(self, room_id: bytes, part_id: bytes) -> bytes | None:
         """Return a part of an encrypted file, or None."""
-        sql = "SELECT data FROM room_file_parts WHERE room = ? AND hash = ?"
-        row = self._execute(sql, (room_id, part_id)).fetchone()
-        return None if row is None else bytes(row[0])
+        return self._get(bytes, "SELECT data FROM room_file_parts WHERE room = ? AND hash = ?", (room_id, part_id))
 
     def get_file_part_ids(self, room_id: bytes) -> set[bytes]:
         """Return the hashes of a room's stored file parts."""

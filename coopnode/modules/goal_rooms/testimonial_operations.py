@@ -223,11 +223,11 @@ def publish_testimonial(tx: Transaction, context: NodeContext, request: PublishT
     key, room = request.key, request.room
     room_id = service.resolve_room(tx, context, room).room_id.hex() if room.strip() else ""
     received = _load_received(tx, context)
-    matches = (
-        [candidate for candidate in received if candidate.room == room_id][:1]
-        if room_id
-        else _filter_by_key(received, key)
-    )
+    if room_id:
+        matches = [candidate for candidate in received if candidate.room == room_id][:1]
+    else:
+        prefix = key.strip().lower().encode()
+        matches = [candidate for candidate in received if prefix and candidate.testimonial.key.startswith(prefix)]
     if not matches:
         raise NotFoundError("Testimonial not found. See `coopnode testimonial list`.")
     if len(matches) > 1:
@@ -298,11 +298,6 @@ def list_received_testimonials(
     return rows
 
 
-def _filter_by_key(received: list[_ReceivedTestimonial], key: str) -> list[_ReceivedTestimonial]:
-    query = key.strip().lower().encode()
-    return [item for item in received if query and item.testimonial.key.startswith(query)]
-
-
 def _load_received(tx: Transaction, context: NodeContext) -> list[_ReceivedTestimonial]:
     """Return all locally stored testimonials about this member, newest first."""
     own_party = messages.make_party_id(context.member_id)
@@ -315,10 +310,11 @@ def _load_received(tx: Transaction, context: NodeContext) -> list[_ReceivedTesti
             continue
         loaded, _ = service.load_room(tx, summary.room_id)
         for data in () if loaded is None else loaded.room.testimonials.get(own_party, ()):
-            _add_received(by_key, context, data, summary.room_id.hex(), summary.title)
+            if signed := _decode_received(context, data):
+                by_key[signed.key] = _ReceivedTestimonial(signed, summary.room_id.hex(), summary.title)
     for archived in tx.table(GoalRoomTable).list_archived_testimonials():
-        if archived.key not in by_key:
-            _add_received(by_key, context, archived.data, "", archived.title)
+        if archived.key not in by_key and (signed := _decode_received(context, archived.data)):
+            by_key[signed.key] = _ReceivedTestimonial(signed, "", archived.title)
     for key, value in own_records.get_own_records(tx, context, TESTIMONIAL).items():
         signed = testimonials.parse_testimonial_record(context, context.member_id, key, value)
         if signed is not None and key not in by_key:
@@ -329,23 +325,17 @@ def _load_received(tx: Transaction, context: NodeContext) -> list[_ReceivedTesti
 def archive_testimonials(tx: Transaction, context: NodeContext, loaded: LoadedRoom) -> None:
     """Save the testimonials about this member from a room that is about to be deleted."""
     for data in loaded.room.testimonials.get(messages.make_party_id(context.member_id), ()):
-        try:
-            signed = testimonial.decode_testimonial(data)
-        except ProtocolError:
-            continue
-        if signed.subject_id == context.member_id:
+        if signed := _decode_received(context, data):
             tx.table(GoalRoomTable).archive_testimonial(ArchivedTestimonialRow(signed.key, data, loaded.room.title))
 
 
-def _add_received(
-    by_key: dict[bytes, _ReceivedTestimonial], context: NodeContext, data: bytes, room: str, title: str
-) -> None:
+def _decode_received(context: NodeContext, data: bytes) -> SignedTestimonial | None:
+    """Return a testimonial, or None if it is malformed or about another member."""
     try:
         signed = testimonial.decode_testimonial(data)
     except ProtocolError:
-        return
-    if signed.subject_id == context.member_id:
-        by_key[signed.key] = _ReceivedTestimonial(signed, room, title)
+        return None
+    return signed if signed.subject_id == context.member_id else None
 
 
 OPERATIONS = (

@@ -13,7 +13,7 @@ from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import LANGUAGE
 from coopnode.common.errors import InvalidInputError
-from coopnode.modules.guides.rpc_schemas import GetGuide, GuideList, ListGuides, RemoveGuide, SetGuide
+from coopnode.modules.guides.rpc_schemas import GetGuide, GuideList, GuideView, ListGuides, RemoveGuide, SetGuide
 
 
 @click.group()
@@ -22,14 +22,7 @@ def guide() -> None:
     """Read co-op guides, or write them as an elected editor."""
 
 
-@add_command(guide, "show", "opening-a-shop", "opening-a-shop --version 1")
-@click.argument("name")
-@click.option("--language", default="en", show_default=True, type=LANGUAGE, help="Preferred language.")
-@click.option("--version", type=click.IntRange(1), help="Number of an earlier version.")
-def show_guide(state: CliContext, name: str, language: str, version: int | None) -> None:
-    """Show the guide NAME and its version history."""
-    result = state.execute(GetGuide(name=name, language=language, version=version or 0))
-    output.exit_if_json(result)
+def _print_guide(result: GuideView) -> None:
     output.print_line(f"# {result.title}")
     output.print_line()
     output.print_line(result.text, multiline=True)
@@ -91,3 +84,4 @@ def _print_guides(result: GuideList) -> None:
 
 add_operation(guide, ListGuides, _print_guides, "--language de")
 add_operation(guide, RemoveGuide, "Removed '{name}'.", "opening-a-shop", broadcast=True)
+add_operation(guide, GetGuide, _print_guide, "opening-a-shop", "opening-a-shop --version 1")

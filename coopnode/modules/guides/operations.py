@@ -123,7 +123,7 @@ def list_guides(tx: Transaction, context: NodeContext, request: ListGuides) -> G
 def get_guide(tx: Transaction, context: NodeContext, request: GetGuide) -> GuideView:
     """Return a guide with its version history."""
     catalog = CatalogReader(tx, context)
-    return load_guide(tx, context, catalog, request.name, request.language, request.version, include_private=True)
+    return load_guide(tx, context, catalog, request.name, request.language, request.version or 0, include_private=True)
 
 
 def set_guide(tx: Transaction, context: NodeContext, request: SetGuide) -> SavedGuide:

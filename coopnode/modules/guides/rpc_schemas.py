@@ -137,13 +137,13 @@ class ListGuides(RpcRequest[GuideList], tag="guide.list"):
 
 
 class GetGuide(RpcRequest[GuideView], tag="guide.show"):
-    """Return a guide, preferably in `language`."""
+    """Show the guide NAME and its version history."""
 
     permission = Permission.GOVERNANCE_READ
     name: str
-    language: str = "en"
-    version: int = 0
-    """Counted from 1; 0 is the latest."""
+    language: Annotated[str, Option("Preferred language.", kind="language", show_default=True)] = "en"
+    version: Annotated[int | None, Option("Number of an earlier version.", limits=(1, None))] = None
+    """Counted from 1; None is the latest."""
 
 
 class SavedGuide(PublishResult):

@@ -6,8 +6,7 @@ Submitted lists are not stored. The web pages use the same `ShoppingService`.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterator
-from typing import TypeVar
+from collections.abc import Iterator
 
 import msgspec
 from aiohttp import web
@@ -35,8 +34,6 @@ from coopnode.web.api.routing import bind_operation, no_store_json_response, par
 from coopnode.web.services import listing_lookup
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.locations import look_up_location, parse_location
-
-T = TypeVar("T")
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
@@ -105,13 +102,12 @@ class ShoppingApi:
     async def _match(self, shopping_list: ShoppingList, query: SearchQuery) -> ListMatchResponse:
         matches = await self._shopping.match_list(shopping_list, query, customer_id=query.excluded_seller)
         lines = tuple(map(views.serialize_line_match, matches))
-        return await self._read_catalog(
-            lambda reader: ListMatchResponse(
-                lines=lines,
-                found=sum(line.found for line in lines),
-                coverage=msgspec.convert(reader.get_coverage(), CoverageSchema),
-                note=listing_lookup.get_outage_note(self._node),
-            )
+        coverage = await self._node.read(lambda tx: CatalogReader(tx, self._node.context, self._cache).get_coverage())
+        return ListMatchResponse(
+            lines=lines,
+            found=sum(line.found for line in lines),
+            coverage=msgspec.convert(coverage, CoverageSchema),
+            note=listing_lookup.get_outage_note(self._node),
         )
 
     async def _plan(
@@ -141,9 +137,6 @@ class ShoppingApi:
     async def _locate(self, text: str) -> SearchLocation | None:
         """Look up a location that the member entered. Returns None for "". Raises NodeError."""
         return (await look_up_location(self._node, self._cache, text, None)).require_location()
-
-    async def _read_catalog(self, read: Callable[[CatalogReader], T]) -> T:
-        return await self._node.read(lambda tx: read(CatalogReader(tx, self._node.context, self._cache)))
 
 
 def _to_shopping_list(request: ListMatchRequest) -> ShoppingList:

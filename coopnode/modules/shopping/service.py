@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
-from functools import cached_property
+from functools import cache, cached_property, partial
 
 from coopnode.catalog import opening_hours, shipping_terms
 from coopnode.catalog.models import SearchLocation, SearchQuery
@@ -142,12 +142,7 @@ class ShoppingService(ModuleService[NodeRuntime]):
 
     def _build_trip_problem(self, tx: Transaction, matches: Sequence[LineMatch], trip: TripOptions) -> TripProblem:
         catalog = CatalogReader(tx, self.node.context, self.node.catalog_cache)
-        sellers: dict[str, TripSeller] = {}
-
-        def get_seller(member: str) -> TripSeller:
-            if member not in sellers:
-                sellers[member] = _load_seller(tx, catalog, member)
-            return sellers[member]
+        get_seller = cache(partial(_load_seller, tx, catalog))
 
         members = (
             offer.listing["member"]

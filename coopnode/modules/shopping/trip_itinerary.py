@@ -195,12 +195,9 @@ def find_departure_delay_s(problem: PurchaserProblem, stops: Sequence[PlannedSto
 
 def _build_items(trip_problem: TripProblem, purchases: Sequence[PlannedPurchase]) -> tuple[TripItem, ...]:
     """Convert the planner's purchases to `TripItem` objects, sorted as on the shopping list."""
-    rows = []
-    for purchase in purchases:
+    items, offers = [], trip_problem.problem.offers
+    for purchase in sorted(purchases, key=lambda purchase: offers[purchase.offer].demand):
+        match = trip_problem.matches[offers[purchase.offer].demand]
         _, offer = trip_problem.offers[purchase.offer]
-        rows.append((trip_problem.problem.offers[purchase.offer].demand, offer, purchase))
-    rows.sort(key=lambda row: row[0])
-    return tuple(
-        TripItem(trip_problem.matches[demand], offer, purchase.quantity, purchase.price_minor)
-        for demand, offer, purchase in rows
-    )
+        items.append(TripItem(match, offer, purchase.quantity, purchase.price_minor))
+    return tuple(items)

@@ -63,10 +63,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def load_overview(request: web.Request, form: Form) -> PageValues:
         """Show the member's storefronts, earned commission, and licenses to sell each other's products."""
         storefronts = (await admin.execute(request, ListStorefronts())).storefronts
-        licenses, commissions = (
-            await admin.execute(request, ListLicenses()),
-            await admin.execute(request, ListCommissions()),
-        )
+        licenses = await admin.execute(request, ListLicenses())
+        commissions = await admin.execute(request, ListCommissions())
         return {"storefronts": storefronts, **asdict(licenses), **asdict(commissions)}
 
     async def save_storefront(request: web.Request, form: Form) -> web.StreamResponse:
@@ -180,10 +178,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         digest, key = await uploader.store_form_file(request), form.get("sku", "")
         if digest is None:
             raise InvalidInputError("Choose a file first.")
-        storefronts = (await admin.execute(request, ListStorefronts())).storefronts
-        storefront = next((candidate for candidate in storefronts if candidate.key == key), None)
-        if storefront is None:
-            raise NotFoundError("Storefront not found.")
+        storefront = (await admin.execute(request, GetStorefront(key))).storefront
         await admin.execute(request, SetStorefront(storefront.name, key, logo=digest))
         return see_other(f"{PATH}/{key}", done=SAVED)
 

@@ -7,7 +7,6 @@ from typing import Any
 
 import click
 
-from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.catalog.schemas import ListingSchema
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
@@ -18,12 +17,12 @@ from coopnode.common.inputs import parse_percentage
 from coopnode.modules.storefronts.rpc_schemas import (
     AddSectionItem,
     CommissionList,
-    CommissionPayment,
     CommissionSummary,
     GetEmbedSnippet,
     GetStorefront,
     GrantLicense,
     HiddenReason,
+    LicenseList,
     LicenseView,
     ListCommissions,
     ListLicenses,
@@ -38,6 +37,7 @@ from coopnode.modules.storefronts.rpc_schemas import (
     SetSection,
     SetStorefront,
     StorefrontItemView,
+    StorefrontView,
 )
 from coopnode.modules.storefronts.schemas import StorefrontListResponse
 from coopnode.node.https.addresses import parse_origin
@@ -120,12 +120,7 @@ def embed_storefront(
     click.echo(f"Allowed sites: {sites}", err=True)
 
 
-@add_command(storefront, "show", "corner")
-@click.argument("key", metavar="STOREFRONT")
-def show_storefront(state: CliContext, key: str) -> None:
-    """Show the statistics and items of STOREFRONT, including hidden ones."""
-    result = state.execute(GetStorefront(key))
-    output.exit_if_json(result)
+def _print_storefront(result: StorefrontView) -> None:
     if status := result.domain_status:
         output.print_line(
             f"Domain {result.storefront.domain}: {status.state.replace('_', ' ')}. {status.problem or ''}"
@@ -153,7 +148,9 @@ def show_storefront(state: CliContext, key: str) -> None:
             output.print_table(("product", "sold by", ">price", "commission"), [*rows, *hidden])
         output.print_line()
     if not result.sections:
-        output.print_line(f"No sections yet. Add one with `coopnode storefront section set {key} NAME`.")
+        output.print_line(
+            f"No sections yet. Add one with `coopnode storefront section set {result.storefront.key} NAME`."
+        )
 
 
 # Sections and items
@@ -195,19 +192,6 @@ def set_section(
 
 
 @add_command(
-    license_group, "request", "coopnode storefront license request 'Bolts and More' --text 'Your lamps, for my readers'"
-)
-@click.argument("member")
-@click.option("--storefront", "key", default="", help="The storefront that will show the products. Default: the first.")
-@click.option("--text", default="", help="Message to the seller.")
-def request_license(state: CliContext, member: str, key: str, text: str) -> None:
-    """Request a license to show MEMBER's products."""
-    seller = state.execute(RequestLicense(member, key, text))
-    message = f"Request sent to {seller.member_name}. Check its status with `coopnode storefront license list`."
-    _print_result(seller, message)
-
-
-@add_command(
     license_group,
     "grant",
     "coopnode storefront license grant --commission 8 --category 'Food > Bread'",
@@ -239,11 +223,7 @@ def grant_license(state: CliContext, *, commission: str, duration: str | None, *
     output.print_published(result, f"Granted the license '{result.name}'.")
 
 
-@add_command(license_group, "list", "coopnode storefront license list")
-def list_licenses(state: CliContext) -> None:
-    """List granted licenses and pending requests."""
-    result = state.execute(ListLicenses())
-    output.exit_if_json(result)
+def _print_licenses(result: LicenseList) -> None:
     output.print_table(
         ("license", "for", ">commission", "scope"),
         map(_format_license_row, result.licenses),
@@ -265,10 +245,6 @@ def _print_storefronts(result: StorefrontListResponse) -> None:
     )
 
 
-def _print_named_member(result: NamedMember) -> None:
-    _print_result(result, "Your response was sent.")
-
-
 # Commissions
 
 
@@ -282,16 +258,7 @@ def _print_commissions(result: CommissionList) -> None:
         output.print_line("No commissions yet.")
 
 
-def _print_commission_payment(result: CommissionPayment) -> None:
-    _print_result(result, "Recorded. Nothing is outstanding.")
-
-
 # Output
-
-
-def _print_result(result: NamedMember, message: str) -> None:
-    output.exit_if_json(result)
-    output.print_line(message)
 
 
 def _format_item_row(item: StorefrontItemView[ListingSchema]) -> tuple[str, ...]:
@@ -314,6 +281,7 @@ def _format_commission_row(row: CommissionSummary) -> tuple[str, ...]:
 
 
 add_operation(storefront, ListStorefronts, _print_storefronts)
+add_operation(storefront, GetStorefront, _print_storefront, "corner")
 add_operation(storefront, RemoveStorefront, "Removed '{storefront}'.", "corner")
 add_operation(
     section_group,
@@ -333,14 +301,21 @@ add_operation(
     "Removed '{sku}' from '{section}'.",
     "coopnode storefront item remove corner 'For your first loaf' 'The Mill' w1",
 )
+add_operation(license_group, ListLicenses, _print_licenses, "coopnode storefront license list")
+add_operation(
+    license_group,
+    RequestLicense,
+    "Request sent to {result.member_name}. Check its status with `coopnode storefront license list`.",
+    "coopnode storefront license request 'Bolts and More' --text 'Your lamps, for my readers'",
+)
 add_operation(
     license_group, RevokeLicense, "Revoked the license '{name}'.", "coopnode storefront license revoke 'Corner Shop'"
 )
 add_operation(
     license_group,
     RejectLicenseRequest,
-    _print_named_member,
+    "Your response was sent.",
     "coopnode storefront license reject 'Corner Shop' 'We can hardly make enough for our own buyers'",
 )
 add_operation(storefront, ListCommissions, _print_commissions)
-add_operation(storefront, MarkCommissionsPaid, _print_commission_payment, "'The Mill'")
+add_operation(storefront, MarkCommissionsPaid, "Recorded. Nothing is outstanding.", "'The Mill'")

@@ -25,8 +25,6 @@ from coopnode.modules.storefronts.tables import CommissionRow, StorefrontTable
 from coopnode.protocol.treasury.sales import to_month
 from coopnode.storage import Transaction
 
-MAX_TIME_MS = 2**53
-
 
 def list_commissions(tx: Transaction, context: NodeContext, request: ListCommissions) -> CommissionList:
     """Return commissions earned and owed, by member, month and currency."""
@@ -44,7 +42,7 @@ def mark_commissions_paid(tx: Transaction, context: NodeContext, request: MarkCo
     if counterparty == own_member_id:
         raise InvalidInputError("You cannot owe a commission to yourself.")
     seller, curator = (own_member_id, counterparty) if request.owed else (counterparty, own_member_id)
-    order_count = tx.table(StorefrontTable).mark_commissions_paid(seller, curator, MAX_TIME_MS)
+    order_count = tx.table(StorefrontTable).mark_commissions_paid(seller, curator)
     if not order_count:
         raise NotFoundError("No commission is due between you and this member.")
     name = CatalogReader(tx, context).get_member_name(counterparty)

@@ -70,10 +70,8 @@ def set_storefront(tx: Transaction, context: NodeContext, request: SetStorefront
 
 
 def _parse_domain(tx: Transaction, context: NodeContext, key: str, text: str) -> str:
-    domain, storefronts = (
-        addresses.parse_domain(text, context.config.public_url),
-        views.list_storefronts(tx, context, context.member_id),
-    )
+    domain = addresses.parse_domain(text, context.config.public_url)
+    storefronts = views.list_storefronts(tx, context, context.member_id)
     taken = [storefront.domain for storefront in storefronts if storefront.domain and storefront.key != key]
     if domain in taken:
         raise InvalidInputError("This domain is already in use on this site.")

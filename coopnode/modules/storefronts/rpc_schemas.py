@@ -108,7 +108,7 @@ class ListStorefronts(RpcRequest[StorefrontListResponse], tag="storefront.list")
 
 
 class GetStorefront(RpcRequest[StorefrontView], tag="storefront.show"):
-    """Get one of this member's storefronts, including hidden items."""
+    """Show the statistics and items of STOREFRONT, including hidden ones."""
 
     permission = Permission.MARKETING_READ
     storefront: str
@@ -252,7 +252,7 @@ class GrantedLicense(PublishResult):
 
 
 class ListLicenses(RpcRequest[LicenseList], tag="storefront.license.list"):
-    """List the storefront licenses that this member has granted, and license requests."""
+    """List granted licenses and pending requests."""
 
     permission = Permission.MARKETING_READ
 
@@ -284,13 +284,12 @@ class RevokeLicense(RpcRequest[PublishResult], tag="storefront.license.revoke"):
 
 
 class RequestLicense(RpcRequest[NamedMember], tag="storefront.license.request"):
-    """Ask a seller for permission to show their listings in a storefront."""
+    """Request a license to show MEMBER's products."""
 
     permission = Permission.PRODUCTS_WRITE
     member: str
-    storefront: str = ""
-    """Defaults to the first one."""
-    text: str = ""
+    storefront: Annotated[str, Option("The storefront that will show the products. Default: the first.")] = ""
+    text: Annotated[str, Option("Message to the seller.")] = ""
 
 
 class RejectLicenseRequest(RpcRequest[NamedMember], tag="storefront.license.reject"):

@@ -5,7 +5,7 @@ Commission amounts can be rebuilt from the orders' messages. Payments and licens
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import astuple, dataclass, replace
 from enum import StrEnum
 
 from coopnode.storage.module_table import ModuleTable
@@ -71,24 +71,13 @@ class StorefrontTable(ModuleTable):
 
         An update keeps the amount already paid. It changes the timestamp only if `is_due` changes.
         """
-        values = (
-            *(
-                commission.seller,
-                commission.thread_id,
-                commission.curator,
-                commission.storefront,
-                commission.order_number,
-                commission.currency,
-            ),
-            *(commission.amount_minor, commission.is_due, commission.at_ms, commission.on_statement),
-        )
         self._execute(
-            "INSERT INTO commissions VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, 0, ?) ON CONFLICT (seller, thread) DO "
+            "INSERT INTO commissions VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (seller, thread) DO "
             "UPDATE SET"
             " number = excluded.number, amount_minor = excluded.amount_minor,"
             " at_ms = CASE WHEN commissions.is_due = excluded.is_due THEN commissions.at_ms ELSE excluded.at_ms END,"
             " is_due = excluded.is_due, on_statement = excluded.on_statement",
-            values,
+            astuple(commission),
         )
 
     def list_commissions(self) -> list[CommissionRow]:
@@ -98,16 +87,15 @@ class StorefrontTable(ModuleTable):
             replace(CommissionRow(*row), is_due=bool(row[7]), on_statement=bool(row[10])) for row in rows
         ]  # SQLite stores booleans as integers.
 
-    def mark_commissions_paid(self, seller: bytes, curator: bytes, until_ms: int) -> int:
-        """Mark a seller's commissions due to a storefront owner before *until_ms* as paid; return the number of orders.
+    def mark_commissions_paid(self, seller: bytes, curator: bytes) -> int:
+        """Mark a seller's commissions due to a storefront owner as paid; return the number of orders.
 
         Commissions that are billed through the co-op's monthly statement are left unchanged.
         """
         cursor = self._execute(
             "UPDATE commissions SET paid_minor = amount_minor"
-            " WHERE seller = ? AND curator = ? AND is_due = 1 AND on_statement = 0 AND at_ms < ?"
-            " AND paid_minor <> amount_minor",
-            (seller, curator, until_ms),
+            " WHERE seller = ? AND curator = ? AND is_due = 1 AND on_statement = 0 AND paid_minor <> amount_minor",
+            (seller, curator),
         )
         return cursor.rowcount
 
@@ -144,23 +132,13 @@ class StorefrontTable(ModuleTable):
 
         A request that was already granted is overwritten only by a newer request.
         """
-        values = (
-            request.seller,
-            request.curator,
-            request.thread_id,
-            request.storefront,
-            request.text,
-            request.at_ms,
-            request.status.value,
-            request.rejection_reason,
-        )
         cursor = self._execute(
             "INSERT INTO license_requests VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (seller, curator) DO UPDATE SET"
             " thread = excluded.thread, storefront = excluded.storefront, text = excluded.text,"
             " at_ms = excluded.at_ms, status = excluded.status, rejection_reason = excluded.rejection_reason"
             " WHERE excluded.at_ms > license_requests.at_ms"
             " OR (excluded.status = 'rejected' AND license_requests.status = 'open')",
-            values,
+            astuple(request),
         )
         return cursor.rowcount > 0
 

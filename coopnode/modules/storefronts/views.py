@@ -32,7 +32,7 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import SECTION, STOREFRONT
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.limits import MAX_KEY_BYTES, STREAM_PUBLIC
+from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.sales.cart.models import ShoppingCart
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.storage import Transaction
@@ -58,11 +58,7 @@ class StorefrontSection:
 def get_storefront(tx: Transaction, context: NodeContext, member_id: bytes, key: str) -> StorefrontSchema:
     """Return a member's storefront. Raises NotFoundError."""
     encoded_key = key.encode(errors="replace")
-    record = (
-        dict(_load_records(tx, context, member_id, STOREFRONT)).get(encoded_key)
-        if 0 < len(encoded_key) <= MAX_KEY_BYTES
-        else None
-    )
+    record = dict(_load_records(tx, context, member_id, STOREFRONT)).get(encoded_key)
     if record is None or not load_visibility(tx, context).shows_member(member_id):
         raise NotFoundError("Shop not found.")
     return _to_schema(tx, context, member_id, encoded_key, record)

@@ -18,7 +18,6 @@ from coopnode.modules.goal_rooms.cli.room_output import KEY_LENGTH, format_day, 
 from coopnode.modules.goal_rooms.rpc_schemas import (
     ActionValue,
     AttachRoomFile,
-    CalendarUrl,
     CreateRoom,
     EraseRoomGuest,
     GetCalendarUrl,
@@ -201,10 +200,6 @@ def _print_rooms(response: RoomList) -> None:
     output.print_line(f"{output.pluralize(len(rows), 'room')}.")
 
 
-def _print_calendar_url(response: CalendarUrl) -> None:
-    output.print_line(response.url)
-
-
 def _print_guests(response: HostedGuestList) -> None:
     guests = response.guests
     rows = [
@@ -249,7 +244,7 @@ for command in (*room_actions.COMMANDS.values(), testimonial.give_testimonial):
 
 
 add_operation(room, ListRooms, _print_rooms)
-add_operation(room, GetCalendarUrl, _print_calendar_url, "", "--reset")
+add_operation(room, GetCalendarUrl, "{result.url}", "", "--reset")
 add_operation(guest_group, ListRoomGuests, _print_guests, "coopnode room guest list")
 add_operation(
     guest_group, EraseRoomGuest, "The guest's data has been erased.", "coopnode room guest erase energy 'Rosa Lind'"

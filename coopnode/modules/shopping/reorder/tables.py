@@ -26,10 +26,6 @@ class ReorderRuleTable(ModuleTable):
         row = (rule.sku, rule.reorder_point_milli, rule.line)
         self._execute("INSERT OR REPLACE INTO reorder_rules VALUES (?, ?, ?)", row)
 
-    def get(self, sku: str) -> ReorderRuleRow | None:
-        """Return the reorder rule for a SKU, or None."""
-        return self._get(ReorderRuleRow, "SELECT * FROM reorder_rules WHERE sku = ?", (sku,))
-
     def list_all(self) -> list[ReorderRuleRow]:
         """Return all reorder rules, sorted by SKU."""
         return self._list(ReorderRuleRow, "SELECT * FROM reorder_rules ORDER BY sku")

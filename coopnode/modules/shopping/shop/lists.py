@@ -47,13 +47,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
     async def show_list_form(request: web.Request) -> web.Response:
         """Show the shopping list form. A script prefills it when a shared link is opened."""
-        return await render_page(
-            node,
-            cache,
-            request,
-            "shop/shopping_list.html",
-            lambda *_unused: {"text": "", "shared_link_action": PATH},
-        )
+        return await render_list_form(services, request, PATH)
 
     async def show_matches(request: web.Request) -> web.Response:
         """Show the offers that match a shopping list.
@@ -70,15 +64,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 shopping_list, SearchQuery(excluded_seller=buyer_id), customer_id=await find_customer_id(node, request)
             )
         except NodeError as error:
-            error_message, text = translate_message(error), _get_text(form, "text")
-            return await render_page(
-                node,
-                cache,
-                request,
-                "shop/shopping_list.html",
-                lambda *_unused: {"text": text, "errors": FormErrors.of(error_message), "shared_link_action": PATH},
-                status=400,
-            )
+            return await render_list_form(services, request, PATH, form, error)
 
         def build(_tx: Transaction, catalog: CatalogReader) -> Json:
             return {
@@ -111,6 +97,21 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         return replace(shopping_list, preferences=saved | dict(shopping_list.preferences))
 
     return [web.get(PATH, show_list_form), web.post(PATH, show_matches)]
+
+
+async def render_list_form(
+    services: WebServices,
+    request: web.Request,
+    action: str,
+    form: MultiForm | None = None,
+    error: NodeError | None = None,
+) -> web.Response:
+    """Show the shopping list form, with the text of a rejected *form*. A shared link is posted to the path *action*."""
+    values: Json = {"text": _get_text(form or {}, "text"), "shared_link_action": action}
+    if error is not None:
+        values["errors"] = FormErrors.of(translate_message(error))
+    template, status = "shop/shopping_list.html", 200 if error is None else 400
+    return await render_page(services.node, services.cache, request, template, lambda *_: values, status=status)
 
 
 async def read_multi_form(request: web.Request) -> MultiForm:

@@ -17,7 +17,7 @@ from coopnode.catalog import opening_hours
 from coopnode.catalog.models import SearchLocation, SearchQuery
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import _, translate_message
+from coopnode.common.i18n import _
 from coopnode.common.money import currency_exponent
 from coopnode.common.schemas import Json
 from coopnode.modules.shopping import models, trip_export
@@ -25,12 +25,11 @@ from coopnode.modules.shopping.models import ShoppingList
 from coopnode.modules.shopping.planner.problem import PlanningMode
 from coopnode.modules.shopping.problem_builder import TravelVehicle, TripOptions
 from coopnode.modules.shopping.service import ShoppingService
-from coopnode.modules.shopping.shop.lists import MultiForm, parse_list_form, read_multi_form
+from coopnode.modules.shopping.shop.lists import MultiForm, parse_list_form, read_multi_form, render_list_form
 from coopnode.modules.shopping.trip_itinerary import ShoppingTrip
 from coopnode.protocol.governance import parameters
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
-from coopnode.web.admin.forms import FormErrors
 from coopnode.web.api import catalog as catalog_api
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.rendering import maps
@@ -109,6 +108,7 @@ class _PlannedTrips:
     start: LocationLookup
     options: TripOptions
     plans: Mapping[PlanningMode, ShoppingTrip]
+    selected: ShoppingTrip
 
 
 def create_routes(services: WebServices) -> list[web.RouteDef]:
@@ -118,23 +118,16 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
     async def show_list_form(request: web.Request) -> web.Response:
         """Show the shopping list form for trip planning. A script prefills it when a link to a plan is opened."""
-        return await render_page(
-            node,
-            cache,
-            request,
-            "shop/shopping_list.html",
-            lambda *_unused: {"text": "", "shared_link_action": PATH},
-        )
+        return await render_list_form(services, request, PATH)
 
     async def show_plan(request: web.Request) -> web.Response:
         """Show the shopping trip plan for the optimization goal `mode` in full, with the other plans for comparison."""
         form = await read_multi_form(request)
-        trip_form = TripForm.from_form(form)
         try:
-            planned = await compute_plans(request, form, trip_form)
+            planned = await compute_plans(request, form)
         except NodeError as error:
-            return await render_error(request, form, translate_message(error))
-        selected = planned.plans[trip_form.mode]
+            return await render_list_form(services, request, "/list", form, error)
+        trip_form, selected = TripForm.from_form(form), planned.selected
 
         def build(_tx: Transaction, catalog: CatalogReader) -> Json:
             departure = f"{selected.earliest_departure:%Y-%m-%dT%H:%M}"
@@ -156,40 +149,20 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
         return await render_page(node, cache, request, "shop/trip_plan.html", build)
 
-    async def render_error(request: web.Request, form: MultiForm, message: str) -> web.Response:
-        text = form.get("text", [""])[0]
-        return await render_page(
-            node,
-            cache,
-            request,
-            "shop/shopping_list.html",
-            lambda *_unused: {"text": text, "errors": FormErrors.of(message), "shared_link_action": "/list"},
-            status=400,
-        )
-
     async def download_gpx(request: web.Request) -> web.Response:
         """Download a shopping trip plan as GPX for navigation apps."""
-        form = await read_multi_form(request)
-        trip_form = TripForm.from_form(form)
-        planned = await compute_plans(request, form, trip_form)
-        return download_response(
-            trip_export.export_gpx(planned.plans[trip_form.mode], planned.options.start, planned.options.end),
-            "shopping.gpx",
-            "application/gpx+xml",
-        )
+        planned = await compute_plans(request, await read_multi_form(request))
+        text = trip_export.export_gpx(planned.selected, planned.options.start, planned.options.end)
+        return download_response(text, "shopping.gpx", "application/gpx+xml")
 
     async def download_calendar(request: web.Request) -> web.Response:
         """Download the stops of a planned shopping trip as iCalendar events."""
-        form = await read_multi_form(request)
-        trip_form = TripForm.from_form(form)
-        planned = await compute_plans(request, form, trip_form)
-        return download_response(
-            trip_export.export_icalendar(planned.plans[trip_form.mode], node.context.env.now_ms()),
-            "shopping.ics",
-            "text/calendar",
-        )
+        planned = await compute_plans(request, await read_multi_form(request))
+        text = trip_export.export_icalendar(planned.selected, node.context.env.now_ms())
+        return download_response(text, "shopping.ics", "text/calendar")
 
-    async def compute_plans(request: web.Request, form: MultiForm, trip_form: TripForm) -> _PlannedTrips:
+    async def compute_plans(request: web.Request, form: MultiForm) -> _PlannedTrips:
+        trip_form, service = TripForm.from_form(form), node.services.get(ShoppingService)
         shopping_list = await asyncio.to_thread(parse_list_form, form)
         start, end = [
             await look_up_location(node, cache, trip_form[name], get_client_key(request)) for name in ("near", "end")
@@ -198,17 +171,9 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         query = SearchQuery(
             near=trip.start, criteria=trip_form.criteria, excluded_seller=await auth.get_buyer_id(request)
         )
-        matches = await node.services.get(ShoppingService).match_list(
-            shopping_list, query, customer_id=await find_customer_id(node, request)
-        )
-        return _PlannedTrips(
-            shopping_list,
-            start,
-            trip,
-            await node.services.get(ShoppingService).plan_trip(
-                matches, trip, trip_form.mode, GUEST_SOLVER_S if trip_form["optimize"] else 0
-            ),
-        )
+        matches = await service.match_list(shopping_list, query, customer_id=await find_customer_id(node, request))
+        plans = await service.plan_trip(matches, trip, trip_form.mode, GUEST_SOLVER_S if trip_form["optimize"] else 0)
+        return _PlannedTrips(shopping_list, start, trip, plans, plans[trip_form.mode])
 
     return [
         web.get(PATH, show_list_form),
