@@ -27,11 +27,11 @@ from coopnode.inventory.importers.formats.ndjson import NdjsonSource
 from coopnode.inventory.importers.html_tables import open_html_table
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.json_reader import open_json
-from coopnode.inventory.importers.models import ReadContext
+from coopnode.inventory.importers.models import BadRow, ImportFormat, ReadContext, RowResult
 from coopnode.inventory.importers.patches import encode_rows
-from coopnode.inventory.importers.reader import FORMATS, BadRow, ImportFormat, RowResult, UnknownColumnsError
+from coopnode.inventory.importers.reader import FORMATS
 from coopnode.inventory.importers.record_files import RecordSource, open_records
-from coopnode.inventory.importers.tables import RawRow, TableHeader, TableSource
+from coopnode.inventory.importers.tables import RawRow, TableHeader, TableSource, UnknownColumnsError
 from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, open_xml
 from coopnode.modules.feeds import connectors
 from coopnode.modules.feeds.connector_protocol import FeedRequest, FeedResponse, with_retries

@@ -27,7 +27,7 @@ from coopnode.catalog.search.cursor import SearchCursor
 from coopnode.common import config, image_processing
 from coopnode.common.errors import NodeError
 from coopnode.core import keystore
-from coopnode.inventory.importers.reader import UnreadableFileError
+from coopnode.inventory.importers.tables import UnreadableFileError
 from coopnode.modules.goal_rooms import what_if_tables
 from coopnode.modules.hub.postgres import dsn
 from coopnode.modules.shopping import models as shopping_models

@@ -7,19 +7,18 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from coopnode.common.errors import NodeError
+from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import query
 from coopnode.inventory.rpc_schemas import ExportedFile, ExportInventory
 from coopnode.protocol.catalog import records
-from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 
 if TYPE_CHECKING:
-    from coopnode.inventory.exporters.registry import ExportSeller
-    from coopnode.inventory.importers.reader import ImportedListing
+    from coopnode.inventory.exporters.models import ExportSeller
+    from coopnode.inventory.importers.models import ImportedListing
 
 
 def export_inventory(tx: Transaction, context: NodeContext, request: ExportInventory) -> ExportedFile:
@@ -50,23 +49,14 @@ class InventorySnapshot:
     """The member's listings in SKU order. They stay encoded in memory and are decoded during iteration."""
 
     def __init__(self, tx: Transaction, context: NodeContext) -> None:
-        stream = StreamId(context.member_id, STREAM_PUBLIC)
-        self._records: dict[str, dict[bytes, bytes]] = {}
-        for collection in (LISTING, STOCK):
-            rows = dict(tx.catalogs.iter_records(stream, collection))
-            for key, value in tx.pending_edits.get_collection_edits(collection).items():
-                if value is None:
-                    rows.pop(key, None)
-                else:
-                    rows[key] = value
-            self._records[collection] = dict(sorted(rows.items()))
+        self._records = {name: own_records.get_own_records(tx, context, name) for name in (LISTING, STOCK)}
 
     def __len__(self) -> int:
         return len(self._records[LISTING])
 
     def __iter__(self) -> Iterator[ImportedListing]:
         """Yield the listings, skipping invalid ones, which buyers do not see either."""
-        from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel
+        from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel
 
         stocks: dict[str, list[ImportedStockLevel]] = {}
         for key, value in self._records[STOCK].items():
@@ -87,7 +77,7 @@ class InventorySnapshot:
 
 def get_seller_info(tx: Transaction, context: NodeContext) -> ExportSeller:
     """Return the seller's identity and this node's base URL for exports."""
-    from coopnode.inventory.exporters.registry import ExportSeller
+    from coopnode.inventory.exporters.models import ExportSeller
 
     port = context.config.port or tx.meta.get_int("last_port")
     url = context.config.public_url or f"http://{context.config.host}:{port}"

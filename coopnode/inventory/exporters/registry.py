@@ -13,10 +13,7 @@ from pathlib import PurePath
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.features import Providers
 from coopnode.inventory.exporters import native_csv, ndjson
-from coopnode.inventory.exporters.models import ExportFormat, ExportSeller
-
-__all__ = ["FORMATS", "ExportFormat", "ExportSeller", "select_export_format"]
-
+from coopnode.inventory.exporters.models import ExportFormat
 
 FORMATS: dict[str, ExportFormat] = {
     export_format.name: export_format

@@ -84,10 +84,11 @@ def _open_archive(path: Path, head: bytes, is_known_header: HeaderPredicate, *, 
         return open_source(members[0], is_known_header, allow_archive=False)
     sources = [open_source(member, is_known_header, allow_archive=False) for member in members]
     tables = tuple(member for member in sources if isinstance(member, TableSource))
-    return ArchiveSource(path, tables) if len(tables) == len(sources) else _reject_multiple_files(path, members)
+    return ArchiveSource(path, tables) if len(tables) == len(sources) else reject_multiple_files(path, members)
 
 
-def _reject_multiple_files(path: Path, members: list[Path]) -> NoReturn:
+def reject_multiple_files(path: Path, members: list[Path]) -> NoReturn:
+    """Raise UnreadableFileError for an archive whose files cannot be imported together."""
     names = ", ".join(member.name for member in members)
     raise UnreadableFileError(
         "{name} contains several files ({names}). Extract it and import the one you need.", name=path.name, names=names

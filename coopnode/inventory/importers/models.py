@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from datetime import date
-from typing import Any, Protocol, TypeAlias, TypeVar
+from typing import Any, TypeAlias, TypeVar
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
@@ -186,11 +186,41 @@ class ImportFormat:
     """Raises UnreadableFileError for a table that is only one part of this format."""
 
 
-class SourceRow(Protocol):
-    """A table row or an XML element that has not been parsed yet."""
+@dataclass(slots=True)
+class SourceRow:
+    """A table row, line or XML element that has not been parsed yet, with its number and its first line in the file."""
+
+    number: int
+    line: int
+
+    def get_reported_line(self) -> int | None:
+        """Return the row's line number in the file if multi-line cells make it differ from the row number."""
+        return None if self.line == self.number else self.line
+
+    def to_listing(
+        self,
+        sku: str,
+        listing: ListingRecord,
+        stock: tuple[ImportedStockLevel, ...],
+        dated_prices: tuple[DatedPrice, ...] | None = None,
+        complete_fields: frozenset[str] = frozenset(),
+    ) -> ImportedListing:
+        """Return an `ImportedListing` that records this row as its position in the file."""
+        return ImportedListing(
+            sku, listing, stock, self.number, self.get_reported_line(), dated_prices, complete_fields
+        )
 
     def to_bad_row(self, cause: Message) -> BadRow:
         """Return a `BadRow` that reports this row as invalid."""
+        return BadRow(self.number, cause, self.get_reported_line())
+
+    def to_skipped_row(self, cause: Message) -> SkippedRow:
+        """Return a `SkippedRow` that reports this row as deliberately not imported."""
+        return SkippedRow(self.number, cause, self.get_reported_line())
+
+    def to_withdrawn_row(self, sku: str, cause: Message) -> WithdrawnRow:
+        """Return a `WithdrawnRow` that takes this row's product off sale."""
+        return WithdrawnRow(self.number, cause, self.get_reported_line(), sku=sku)
 
 
 SourceRowT = TypeVar("SourceRowT", bound=SourceRow)

@@ -20,8 +20,6 @@ from coopnode.inventory.rpc_schemas import ImportReport as ImportReport
 
 if TYPE_CHECKING:
     from coopnode.inventory.importers import models
-
-if TYPE_CHECKING:
     from coopnode.inventory.importers.column_mapping import ColumnMapping, MappingLookup
 
 BATCH_RECORDS = 4_000
@@ -82,11 +80,9 @@ def iter_valid_records(
     rows: Iterable[models.RowResult], report: ImportReport, updated_at_ms: int
 ) -> Iterator[EncodedRecord]:
     """Validate rows and yield their draft records, counting every row in `report`."""
-    from coopnode.inventory.importers.patches import encode_rows
+    from coopnode.inventory.importers import models, patches
 
-    for row, records in encode_rows(rows, updated_at_ms):
-        from coopnode.inventory.importers import models
-
+    for row, records in patches.encode_rows(rows, updated_at_ms):
         if isinstance(row, models.ImportedListing):
             report.imported += 1
         elif isinstance(row, models.BadRow):

@@ -174,7 +174,7 @@ class ProductRowParser:
         elif self._rules.is_export and "price" in cells:  # the shop no longer has a price, so neither must we
             complete |= {"price_minor"}
         stock = self._parse_stock(row)
-        return ImportedListing(sku, listing, stock, row.number, row.line_if_different(), dated_prices, complete)
+        return ImportedListing(sku, listing, stock, row.number, row.get_reported_line(), dated_prices, complete)
 
     def _build_parsers(self) -> dict[str, tuple[str, Callable[[str], Any]]]:
         """Return (listing field, parser) for each field that depends on no other."""

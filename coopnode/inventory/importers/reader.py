@@ -17,41 +17,17 @@ from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers.archives import ArchiveSource
 from coopnode.inventory.importers.column_mapping import MappingLookup, MappingReason, suggest_mapping
-from coopnode.inventory.importers.file_type import ImportSource, estimate_row_count, open_source
+from coopnode.inventory.importers.file_type import ImportSource, open_source, reject_multiple_files
 from coopnode.inventory.importers.formats import native_csv, ndjson
 from coopnode.inventory.importers.models import (
-    BadRow,
-    ImportedListing,
-    ImportedStockLevel,
     ImportFormat,
     ReadContext,
     RowResult,
-    SkippedRow,
     UnreadColumn,
-    WithdrawnRow,
 )
 from coopnode.inventory.importers.patches import encode_rows
 from coopnode.inventory.importers.tables import TableSource, UnknownColumnsError, UnreadableFileError, format_columns
 from coopnode.inventory.importers.unsupported_formats import reject_unsupported_table
-
-__all__ = [
-    "FORMATS",
-    "BadRow",
-    "ImportFormat",
-    "ImportedListing",
-    "ImportedStockLevel",
-    "RowResult",
-    "SkippedRow",
-    "UnknownColumnsError",
-    "UnreadableFileError",
-    "WithdrawnRow",
-    "detect_format_name",
-    "estimate_row_count",
-    "has_vendor_format",
-    "open_import_file",
-    "open_table",
-    "read_listings",
-]
 
 # Most specific format first: many headers contain "sku" and "title".
 FORMATS: dict[str, ImportFormat] = {
@@ -171,12 +147,7 @@ def _detect_format(source: ImportSource) -> ImportFormat:
                 _check_unmapped_columns(source)
             return import_format
     if isinstance(source, ArchiveSource):
-        names = ", ".join(table.path.name for table in source.tables)
-        raise UnreadableFileError(
-            "{name} contains several files ({names}). Extract it and import the one you need.",
-            name=source.path.name,
-            names=names,
-        )
+        reject_multiple_files(source.path, [table.path for table in source.tables])
     if not isinstance(source, TableSource):
         candidates = [candidate for candidate in FORMATS.values() if isinstance(source, candidate.source_type)]
         supported = reduce(

@@ -9,10 +9,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from coopnode.common.i18n import Message
 from coopnode.inventory.importers.csv_reader import iter_lines
 from coopnode.inventory.importers.encodings import detect_encoding
-from coopnode.inventory.importers.models import BadRow, WithdrawnRow
+from coopnode.inventory.importers.models import SourceRow
 from coopnode.inventory.importers.tables import UnreadableFileError
 
 _SIGNATURES = {
@@ -22,24 +21,15 @@ _SIGNATURES = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class LineRecord:
+@dataclass(slots=True)
+class LineRecord(SourceRow):
     """One line of a file, split into fields."""
 
-    line: int
     fields: list[str]
 
     def __getitem__(self, index: int) -> str:
         """Return a field without surrounding spaces, or "" if the record ends before it."""
         return self.fields[index].strip() if index < len(self.fields) else ""
-
-    def to_bad_row(self, cause: Message) -> BadRow:
-        """Return a `BadRow` that reports this record as invalid."""
-        return BadRow(self.line, cause)
-
-    def to_withdrawn_row(self, sku: str) -> WithdrawnRow:
-        """Return a `WithdrawnRow` for a product that this record deletes."""
-        return WithdrawnRow(self.line, Message("marked as deleted in the catalog"), sku=sku)
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +50,7 @@ class RecordSource:
                 except csv.Error as error:
                     raise describe_damage(self.path, number) from error
                 if line.strip("\x1a \n"):  # DOS programs end files with Ctrl-Z
-                    yield LineRecord(number, fields)
+                    yield LineRecord(number, number, fields)
 
 
 def open_records(path: Path, head: bytes) -> RecordSource | None:

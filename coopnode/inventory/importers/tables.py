@@ -16,13 +16,8 @@ from coopnode.common.i18n import Message
 from coopnode.inventory.importers.cell_escaping import unescape_formula
 from coopnode.inventory.importers.models import (
     BadRow,
-    DatedPrice,
-    ImportedListing,
-    ImportedStockLevel,
-    SkippedRow,
-    WithdrawnRow,
+    SourceRow,
 )
-from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.validation import is_control
 
 MAX_HEADER_ROW = 30
@@ -40,45 +35,14 @@ class UnknownColumnsError(UnreadableFileError):
 
 
 @dataclass(slots=True)  # not frozen, which makes creating one for every row several times slower
-class TableRow:
+class TableRow(SourceRow):
     """A data row: its spreadsheet row number, its first line in the file and its stripped cells."""
 
-    number: int
-    line: int
     cells: dict[str, str]
 
     def get(self, column: str) -> str:
         """Return the cell in the lowercase `column`, or ""."""
         return self.cells.get(column, "")
-
-    def line_if_different(self) -> int | None:
-        """Return the row's line number in the file if multi-line cells make it differ from the row number."""
-        return None if self.line == self.number else self.line
-
-    def to_listing(
-        self,
-        sku: str,
-        listing: ListingRecord,
-        stock: tuple[ImportedStockLevel, ...],
-        dated_prices: tuple[DatedPrice, ...] | None = None,
-        complete_fields: frozenset[str] = frozenset(),
-    ) -> ImportedListing:
-        """Return an `ImportedListing` that records this row as its position in the file."""
-        return ImportedListing(
-            sku, listing, stock, self.number, self.line_if_different(), dated_prices, complete_fields
-        )
-
-    def to_bad_row(self, cause: Message) -> BadRow:
-        """Return a `BadRow` that reports this row as invalid."""
-        return BadRow(self.number, cause, self.line_if_different())
-
-    def to_skipped_row(self, cause: Message) -> SkippedRow:
-        """Return a `SkippedRow` that reports this row as deliberately not imported."""
-        return SkippedRow(self.number, cause, self.line_if_different())
-
-    def to_withdrawn_row(self, sku: str, cause: Message) -> WithdrawnRow:
-        """Return a `WithdrawnRow` that takes this row's product off sale."""
-        return WithdrawnRow(self.number, cause, self.line_if_different(), sku=sku)
 
 
 @dataclass(slots=True)

@@ -19,14 +19,9 @@ from xml.parsers import expat
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers.models import (
     BadRow,
-    DatedPrice,
-    ImportedListing,
-    ImportedStockLevel,
-    SkippedRow,
-    WithdrawnRow,
+    SourceRow,
 )
 from coopnode.inventory.importers.tables import UnreadableFileError
-from coopnode.protocol.catalog.listings import ListingRecord
 
 MAX_DEPTH = 100
 MAX_ELEMENTS = 50_000
@@ -40,36 +35,15 @@ _HEAD_BLOCKS = 4
 _PREFIXES = {"http://base.google.com/ns/1.0": "g:", "http://base.google.com/cns/1.0": "g:"}
 
 
-@dataclass(frozen=True, slots=True)
-class XmlRecord:
+@dataclass(slots=True)
+class XmlRecord(SourceRow):
     """An XML element to import, such as a product, with its 1-based position among such elements and its first line."""
 
-    number: int
-    line: int
     element: Element
 
-    def to_listing(
-        self,
-        sku: str,
-        listing: ListingRecord,
-        stock: tuple[ImportedStockLevel, ...],
-        dated_prices: tuple[DatedPrice, ...] | None = None,
-        complete_fields: frozenset[str] = frozenset(),
-    ) -> ImportedListing:
-        """Return an `ImportedListing` that records this element as its position in the file."""
-        return ImportedListing(sku, listing, stock, self.number, self.line, dated_prices, complete_fields)
-
-    def to_skipped_row(self, cause: Message) -> SkippedRow:
-        """Return a `SkippedRow` that reports this element as deliberately not imported."""
-        return SkippedRow(self.number, cause, self.line)
-
-    def to_withdrawn_row(self, sku: str, cause: Message) -> WithdrawnRow:
-        """Return a `WithdrawnRow` that takes this record's product off sale."""
-        return WithdrawnRow(self.number, cause, self.line, sku=sku)
-
-    def to_bad_row(self, cause: Message) -> BadRow:
-        """Return a `BadRow` that reports this element as invalid."""
-        return BadRow(self.number, cause, self.line)
+    def get_reported_line(self) -> int:
+        """Return the element's line, which its number does not tell."""
+        return self.line
 
 
 @dataclass(frozen=True, slots=True)

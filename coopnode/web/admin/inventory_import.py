@@ -23,8 +23,9 @@ from coopnode.common.rpc import ResultT, RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.inventory.importers import column_mapping, runner
 from coopnode.inventory.importers import pipeline as import_pipeline
-from coopnode.inventory.importers.reader import UnknownColumnsError, UnreadableFileError, has_vendor_format, open_table
+from coopnode.inventory.importers.reader import has_vendor_format, open_table
 from coopnode.inventory.importers.runner import ImportOptions, ImportOutcome
+from coopnode.inventory.importers.tables import UnknownColumnsError, UnreadableFileError
 from coopnode.inventory.rpc_schemas import GetLastImport
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors

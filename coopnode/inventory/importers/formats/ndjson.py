@@ -9,7 +9,7 @@ from base64 import b64decode
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, cast
+from typing import cast
 
 from coopnode.common.i18n import Message
 from coopnode.common.text import parse_json
@@ -43,11 +43,7 @@ def matches_format(names: frozenset[str]) -> bool:
 
 def read_listings(source: NdjsonSource, _context: ReadContext) -> Iterator[ImportedListing | BadRow]:
     """Yield a listing for each line."""
-    return _iter_rows(source.path.open(encoding="utf-8", errors="replace"))
-
-
-def _iter_rows(file: Any) -> Iterator[ImportedListing | BadRow]:
-    with file:
+    with source.path.open(encoding="utf-8", errors="replace") as file:
         number = 0
         while line := file.readline(MAX_LINE_CHARS):
             number += 1

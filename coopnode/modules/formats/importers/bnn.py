@@ -18,11 +18,9 @@ from coopnode.common.money import parse_number, parse_price
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.models import (
     PRICE_FIELDS,
-    ImportedListing,
     ImportFormat,
     ReadContext,
     RowResult,
-    SkippedRow,
     parse_rows,
 )
 from coopnode.inventory.importers.price_tiers import PricePeriod, build_order_limits, build_pricing, split_periods
@@ -100,9 +98,9 @@ def _parse_article(record: LineRecord, price_list: _PriceList) -> RowResult:
     if not sku:
         raise ParseError("has no SKU")
     if record[_KIND] == "P" or (_is_offer(record) and sku in price_list.regular_skus):
-        return SkippedRow(record.line, Message("a deposit or special offer that belongs to another row"))
+        return record.to_skipped_row(Message("a deposit or special offer that belongs to another row"))
     if record[_CHANGE] in ("X", "V"):
-        return record.to_withdrawn_row(sku)
+        return record.to_withdrawn_row(sku, Message("marked as deleted in the catalog"))
     if len(record.fields) <= _PRICE + 1:
         raise ParseError("has {actual} columns but the header has {expected}", actual=len(record.fields), expected=69)
     periods = [] if _is_offer(record) else [_parse_period(record, price_list)]
@@ -113,7 +111,7 @@ def _parse_article(record: LineRecord, price_list: _PriceList) -> RowResult:
     pricing, dated_prices = split_periods(periods)
     listing = _parse_description(record, price_list.context) | pricing | _parse_terms(record, price_list)
     complete_fields = _ORDER_FIELDS | (PRICE_FIELDS if "price_minor" in pricing or not dated_prices else set())
-    return ImportedListing(sku, listing, (), record.line, None, dated_prices, complete_fields)
+    return record.to_listing(sku, listing, (), dated_prices, complete_fields)
 
 
 def _parse_description(record: LineRecord, context: ReadContext) -> ListingRecord:

@@ -138,7 +138,7 @@ def _parse_article(record: LineRecord, catalog: _Catalog) -> RowResult:
         raise ParseError("has no SKU")
     update = catalog.prices.pop(sku, None)
     if record[1] in ("L", "X"):  # deleted, or replaced by another number
-        return record.to_withdrawn_row(sku)
+        return record.to_withdrawn_row(sku, Message("marked as deleted in the catalog"))
     is_change, price_unit = record[1] == "A", record[layout.price_unit]
     base_quantity = None if is_change and not price_unit else _PRICE_UNITS.get(price_unit, "-") if is_v4 else price_unit
     price = _Price(record.line, record[layout.price_type], record[layout.price], base_quantity)
@@ -161,9 +161,7 @@ def _parse_article(record: LineRecord, catalog: _Catalog) -> RowResult:
     fields.apply_barcode(gtin.strip("0") and gtin, listing)
     listing |= _parse_price(price, catalog)
     states_price = "price_minor" in listing or not is_change  # a change record leaves empty fields as they are
-    return ImportedListing(
-        sku, listing, row=record.line, complete_fields=_get_complete_fields(price) if states_price else frozenset()
-    )
+    return record.to_listing(sku, listing, (), None, _get_complete_fields(price) if states_price else frozenset())
 
 
 def _parse_price(price: _Price, catalog: _Catalog) -> ListingRecord:

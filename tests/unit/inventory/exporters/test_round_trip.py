@@ -11,10 +11,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from coopnode.common.text import escape_csv_formula
-from coopnode.inventory.exporters.registry import FORMATS, ExportSeller
+from coopnode.inventory.exporters.models import ExportSeller
+from coopnode.inventory.exporters.registry import FORMATS
 from coopnode.inventory.importers import cell_escaping
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel, read_listings
+from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel
+from coopnode.inventory.importers.reader import read_listings
 from coopnode.modules.formats.exporters.google_merchant import is_in_stock
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.listings import ListingRecord

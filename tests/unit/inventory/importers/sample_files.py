@@ -7,7 +7,8 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
-from coopnode.inventory.importers.reader import BadRow, ImportedListing, RowResult, WithdrawnRow, read_listings
+from coopnode.inventory.importers.models import BadRow, ImportedListing, RowResult, WithdrawnRow
+from coopnode.inventory.importers.reader import read_listings
 
 ROOT = Path(__file__).parents[4]
 EXAMPLES = ROOT / "examples" / "formats"

@@ -9,14 +9,9 @@ import pytest
 from coopnode.common.errors import ParseError
 from coopnode.inventory.importers.column_mapping import FIELD_LABELS, MappingReason, suggest_mapping, validate_mapping
 from coopnode.inventory.importers.formats.native_csv import ALIASES, read_mapped
-from coopnode.inventory.importers.models import ReadContext
-from coopnode.inventory.importers.reader import (
-    ImportedListing,
-    ImportedStockLevel,
-    UnreadableFileError,
-    open_table,
-    read_listings,
-)
+from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel, ReadContext
+from coopnode.inventory.importers.reader import open_table, read_listings
+from coopnode.inventory.importers.tables import UnreadableFileError
 from tests.unit.inventory.importers.sample_files import EXAMPLES, summarize_offers, write_file
 
 POS_EXPORT = EXAMPLES / "till-export.csv"

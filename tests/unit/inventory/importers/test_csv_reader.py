@@ -85,7 +85,7 @@ def test_sep_directive_sets_delimiter(tmp_path: Path, delimiter: str) -> None:
 def test_rows_are_numbered_like_in_a_spreadsheet(tmp_path: Path) -> None:
     content = 'sku,text\nA,"one\ntwo\nthree"\n\nB,x\nC\n'
     rows, errors = split_rows_and_errors(open_table(write_file(tmp_path, content)))
-    assert [(row.number, row.line, row.line_if_different()) for row in rows] == [(2, 2, None), (4, 6, 6)]
+    assert [(row.number, row.line, row.get_reported_line()) for row in rows] == [(2, 2, None), (4, 6, 6)]
     assert summarize_bad_rows(errors) == ["row 5 (line 7): has 1 columns but the header has 2"]
     assert str(errors[0]) == "row 5 (line 7): has 1 columns but the header has 2"
 

@@ -8,14 +8,9 @@ import pytest
 
 from coopnode.common.errors import ParseError
 from coopnode.inventory.importers import fields
-from coopnode.inventory.importers.reader import (
-    BadRow,
-    ImportedListing,
-    SkippedRow,
-    UnreadableFileError,
-    open_import_file,
-    read_listings,
-)
+from coopnode.inventory.importers.models import BadRow, ImportedListing, SkippedRow
+from coopnode.inventory.importers.reader import open_import_file, read_listings
+from coopnode.inventory.importers.tables import UnreadableFileError
 from coopnode.protocol.catalog.listings import ListingRecord
 from tests.support.members import InMemoryCoop
 from tests.unit.inventory.importers.importing_shop import ImportingShop

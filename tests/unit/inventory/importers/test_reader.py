@@ -7,18 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.inventory.importers.file_type import open_source
-from coopnode.inventory.importers.reader import (
-    FORMATS,
-    BadRow,
-    ImportedListing,
-    RowResult,
-    SkippedRow,
-    UnreadableFileError,
-    estimate_row_count,
-    read_listings,
-)
-from coopnode.inventory.importers.tables import TableSource
+from coopnode.inventory.importers.file_type import estimate_row_count, open_source
+from coopnode.inventory.importers.models import BadRow, ImportedListing, RowResult, SkippedRow
+from coopnode.inventory.importers.reader import FORMATS, read_listings
+from coopnode.inventory.importers.tables import TableSource, UnreadableFileError
 from coopnode.protocol.catalog import records
 from tests.support.imported_listings import encode_records
 from tests.unit.inventory.importers.sample_files import summarize_bad_rows

@@ -11,7 +11,9 @@ from pathlib import Path
 import pytest
 
 from coopnode.inventory.importers import spreadsheet_worker, spreadsheets
-from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel, UnreadableFileError, read_listings
+from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel
+from coopnode.inventory.importers.reader import read_listings
+from coopnode.inventory.importers.tables import UnreadableFileError
 from tests.unit.inventory.importers.sample_files import EXAMPLES, read_example
 
 

@@ -10,7 +10,7 @@ from xml.parsers import expat
 import pytest
 
 from coopnode.inventory.importers import xml_reader
-from coopnode.inventory.importers.reader import UnreadableFileError
+from coopnode.inventory.importers.tables import UnreadableFileError
 from coopnode.inventory.importers.xml_reader import XmlRecord, find_all_texts, find_text, open_xml
 from tests.unit.inventory.importers.sample_files import summarize_bad_rows, write_file
 

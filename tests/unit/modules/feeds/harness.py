@@ -14,7 +14,7 @@ from aiohttp import web
 
 from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
-from coopnode.inventory.importers import reader as import_reader
+from coopnode.inventory.importers.models import RowResult
 from coopnode.inventory.rpc_schemas import GetInventoryItem, ListInventory
 from coopnode.modules.feeds.connector_protocol import ConnectorSteps, FeedRequest, FeedResponse, ProductBatch
 from coopnode.modules.feeds.http_client import FeedHttpClient
@@ -154,11 +154,9 @@ def make_harness(net: InMemoryCoop, directory: Path) -> FeedHarness:
     return FeedHarness(net["anna"].context, net.clock, directory)
 
 
-def run_conversation(
-    conversation: ConnectorSteps, respond: Callable[[FeedRequest], FeedResponse]
-) -> list[import_reader.RowResult]:
+def run_conversation(conversation: ConnectorSteps, respond: Callable[[FeedRequest], FeedResponse]) -> list[RowResult]:
     """Drive a connector without I/O or delays and return its import results."""
-    outcomes: list[import_reader.RowResult] = []
+    outcomes: list[RowResult] = []
     response = None
     while True:
         try:

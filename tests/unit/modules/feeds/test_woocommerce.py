@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 from aiohttp import web
 
-from coopnode.inventory.importers.reader import ImportedListing, read_listings
+from coopnode.inventory.importers.models import ImportedListing
+from coopnode.inventory.importers.reader import read_listings
 from coopnode.modules.feeds import connector_protocol
 from coopnode.modules.feeds.connector_protocol import FeedRequest, FeedResponse, FeedSourceError
 from coopnode.modules.feeds.models import FeedConfig, FeedKind

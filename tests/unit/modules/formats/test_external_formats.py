@@ -12,8 +12,9 @@ import pytest
 from lxml import etree
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.inventory.exporters.registry import FORMATS, ExportSeller, select_export_format
-from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel
+from coopnode.inventory.exporters.models import ExportSeller
+from coopnode.inventory.exporters.registry import FORMATS, select_export_format
+from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel
 from coopnode.protocol.catalog.listings import ListingRecord
 
 SCHEMAS = Path(__file__).parents[4].parent / "shared" / "data" / "ubl21-xsd.tar.gz"

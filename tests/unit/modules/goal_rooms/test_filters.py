@@ -71,7 +71,7 @@ def test_figures_are_rounded_to_significant_digits() -> None:
 
 def test_dates_are_independent_of_time_zone() -> None:
     assert (
-        goal_room_filters.format_date(DAY_MS),
+        goal_room_filters.FILTERS["calendar_date"](DAY_MS),
         goal_room_filters.format_date_input(DAY_MS),
         goal_room_filters.format_date_input(None),
     ) == (

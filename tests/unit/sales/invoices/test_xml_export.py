@@ -10,7 +10,8 @@ from xml.etree.ElementTree import Element
 import pytest
 from lxml import etree
 
-from coopnode.inventory.importers.reader import ImportedListing, read_listings
+from coopnode.inventory.importers.models import ImportedListing
+from coopnode.inventory.importers.reader import read_listings
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.invoices import builder, files, parties
 from coopnode.sales.invoices.models import DocumentFormat, OrderDocument

@@ -7,15 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.inventory.importers.reader import (
-    BadRow,
-    ImportedListing,
-    ImportedStockLevel,
-    RowResult,
-    SkippedRow,
-    UnreadableFileError,
-    read_listings,
-)
+from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, RowResult, SkippedRow
+from coopnode.inventory.importers.reader import read_listings
+from coopnode.inventory.importers.tables import UnreadableFileError
 from tests.unit.inventory.importers.sample_files import read_example, summarize_bad_rows, write_file
 
 

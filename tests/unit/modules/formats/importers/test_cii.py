@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from coopnode.inventory.importers.reader import BadRow, ImportedListing, read_listings
+from coopnode.inventory.importers.models import BadRow, ImportedListing
+from coopnode.inventory.importers.reader import read_listings
 from tests.unit.inventory.importers.sample_files import EXAMPLES, read_example, write_file
 
 

@@ -6,15 +6,15 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.inventory.importers.reader import (
+from coopnode.inventory.importers.models import (
     BadRow,
     ImportedListing,
     ImportedStockLevel,
     RowResult,
     SkippedRow,
     WithdrawnRow,
-    read_listings,
 )
+from coopnode.inventory.importers.reader import read_listings
 from tests.unit.inventory.importers import sample_files
 
 SAMPLE_FILE = sample_files.SHARED / "woocommerce_sample_products.csv"
