@@ -18,19 +18,8 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.rpc import ResultT, RpcRequest
+from coopnode.inventory import rpc_schemas
 from coopnode.inventory.importers import pipeline
-from coopnode.inventory.rpc_schemas import (
-    AddImportRows,
-    BeginImport,
-    CommitImport,
-    ContinueImport,
-    ImportPreview,
-    ImportReport,
-    ImportStarted,
-    ImportStatus,
-    PreviewImport,
-    UndoImport,
-)
 
 
 class RpcExecutor(Protocol):
@@ -59,12 +48,12 @@ class ImportOptions:
 class ImportOutcome:
     """What an import did, or would have done."""
 
-    report: ImportReport = field(default_factory=ImportReport)
-    preview: ImportPreview | None = None
+    report: rpc_schemas.ImportReport = field(default_factory=rpc_schemas.ImportReport)
+    preview: rpc_schemas.ImportPreview | None = None
     """None if invalid rows stopped the import."""
     questions: list[Message] = field(default_factory=list)
     """What the seller had to confirm."""
-    status: ImportStatus | None = None
+    status: rpc_schemas.ImportStatus | None = None
     """None if nothing was imported."""
 
     @property
@@ -91,9 +80,9 @@ def run_import(
         NodeError: The node rejected the import, or the file changed while it was being read.
     """
     fingerprint = _compute_fingerprint(data_dir, file, options)
-    started = execute(BeginImport(b"" if options.dry_run else fingerprint))
+    started = execute(rpc_schemas.BeginImport(b"" if options.dry_run else fingerprint))
     if started.report is not None:
-        return ImportOutcome(started.report, started.preview, status=execute(ContinueImport()))
+        return ImportOutcome(started.report, started.preview, status=execute(rpc_schemas.ContinueImport()))
     try:
         outcome = _prepare(execute, data_dir, file, options, started, on_rows)
         if fingerprint != _compute_fingerprint(data_dir, file, options):
@@ -101,21 +90,21 @@ def run_import(
         has_rows = outcome.report.imported or (outcome.preview is not None and outcome.preview.withdrawn)
         if outcome.preview and has_rows and not options.dry_run and (not outcome.questions or confirm(outcome)):
             name = "".join(filter(str.isprintable, file.name))
-            status = execute(CommitImport(outcome.preview.plan_id, name, outcome.report, fingerprint))
+            status = execute(rpc_schemas.CommitImport(outcome.preview.plan_id, name, outcome.report, fingerprint))
             outcome.status = _wait_until_applied(execute, status)
             return outcome
     except Exception:
         # Preserve the original error. A leftover draft is discarded by the next start or import.
         with suppress(Exception):
-            execute(BeginImport())
+            execute(rpc_schemas.BeginImport())
         raise
-    execute(BeginImport())
+    execute(rpc_schemas.BeginImport())
     return outcome
 
 
-def undo_import(execute: RpcExecutor, imported_at_ms: int | None = None) -> ImportStatus:
+def undo_import(execute: RpcExecutor, imported_at_ms: int | None = None) -> rpc_schemas.ImportStatus:
     """Reverse the last import; see `UndoImport`. The caller holds `pipeline.acquire_import_lock`."""
-    return _wait_until_applied(execute, execute(UndoImport(imported_at_ms)))
+    return _wait_until_applied(execute, execute(rpc_schemas.UndoImport(imported_at_ms)))
 
 
 def _prepare(
@@ -123,7 +112,7 @@ def _prepare(
     data_dir: DataDirectory,
     file: Path,
     options: ImportOptions,
-    started: ImportStarted,
+    started: rpc_schemas.ImportStarted,
     on_rows: Callable[[int], None],
 ) -> ImportOutcome:
     """Send the file's rows to the node and find out what they would change."""
@@ -136,22 +125,22 @@ def _prepare(
     can_skip = options.keep_going and not options.is_complete
     for batch in pipeline.batch_records(reading.records):
         if can_skip or not report.invalid:  # otherwise keep reading only to report all errors at once
-            execute(AddImportRows(batch))
+            execute(rpc_schemas.AddImportRows(batch))
         on_rows(report.imported + report.invalid + report.skipped - row_count)
         row_count = report.imported + report.invalid + report.skipped
     questions = reading.ask(options.ignored_columns)
     if report.invalid and not can_skip:
         return outcome
     is_complete = options.is_complete and report.imported > 0
-    outcome.preview = execute(PreviewImport(reading.format_name, is_complete))
+    outcome.preview = execute(rpc_schemas.PreviewImport(reading.format_name, is_complete))
     outcome.questions = questions + outcome.preview.warnings
     return outcome
 
 
-def _wait_until_applied(execute: RpcExecutor, status: ImportStatus) -> ImportStatus:
+def _wait_until_applied(execute: RpcExecutor, status: rpc_schemas.ImportStatus) -> rpc_schemas.ImportStatus:
     try:
         while status.remaining_batches:
-            status = execute(ContinueImport())
+            status = execute(rpc_schemas.ContinueImport())
     except NodeError as error:
         raise NodeError(
             "The import was accepted but interrupted, and will be completed automatically. {reason}",

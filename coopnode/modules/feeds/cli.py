@@ -15,21 +15,7 @@ from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import NodeError
-from coopnode.modules.feeds.rpc_schemas import (
-    AcceptFeedChanges,
-    AddFeed,
-    FeedList,
-    FeedLog,
-    FeedView,
-    FeedWebhook,
-    GetFeedLog,
-    GetFeedWebhook,
-    ListFeeds,
-    PauseFeed,
-    RemoveFeed,
-    ReportFeedSale,
-    RunFeed,
-)
+from coopnode.modules.feeds import rpc_schemas
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedRunStatus
 
 CREDENTIALS_ENV_VAR = "COOPNODE_FEED_CREDENTIALS"
@@ -82,7 +68,7 @@ def add_feed(state: CliContext, name: str, source: str, *, kind: str, prompt_cre
     and are stored encrypted.
     """
     result = state.execute(
-        AddFeed(
+        rpc_schemas.AddFeed(
             name,
             source if source.startswith(("http://", "https://")) else str(Path(source).absolute()),
             kind=kind,
@@ -110,7 +96,7 @@ def _read_credentials(*, prompt: bool) -> str:
 @click.argument("name")
 def show_feed(state: CliContext, name: str) -> None:
     """Show a feed's settings and status, without credentials."""
-    result = state.execute(GetFeedLog(name, limit=1))
+    result = state.execute(rpc_schemas.GetFeedLog(name, limit=1))
     output.exit_if_json(result)
     output.print_line(f"{name}: {result.kind}, {result.source}")
     output.print_line(f"Polled every {result.interval_s} s; missing products: {result.missing_policy}")
@@ -126,7 +112,7 @@ def show_feed(state: CliContext, name: str) -> None:
 def run_feed(state: CliContext, name: str, *, dry_run: bool) -> None:
     """Run a feed now and publish the changes."""
     with output.show_progress("reading", None):
-        result = state.execute(RunFeed(name, dry_run=dry_run))
+        result = state.execute(rpc_schemas.RunFeed(name, dry_run=dry_run))
     _print_run(name, result)
 
 
@@ -135,7 +121,7 @@ def run_feed(state: CliContext, name: str, *, dry_run: bool) -> None:
 def accept_feed_changes(state: CliContext, name: str) -> None:
     """Confirm the changes that stopped a feed, and resume it."""
     with output.show_progress("reading", None):
-        result = state.execute(AcceptFeedChanges(name))
+        result = state.execute(rpc_schemas.AcceptFeedChanges(name))
     _print_run(name, result)
 
 
@@ -144,18 +130,18 @@ def accept_feed_changes(state: CliContext, name: str) -> None:
 @click.option("--resume", is_flag=True, help="Resume the feed.")
 def pause_feed(state: CliContext, name: str, *, resume: bool) -> None:
     """Pause a feed. `feed run` still works."""
-    result = state.execute(PauseFeed(name, paused=not resume))
+    result = state.execute(rpc_schemas.PauseFeed(name, paused=not resume))
     output.exit_if_json(result)
     output.print_line(f"{'Resumed' if resume else 'Paused'} the feed {name}.")
 
 
-def _print_removed_feed(result: FeedView) -> None:
+def _print_removed_feed(result: rpc_schemas.FeedView) -> None:
     output.print_line(
         f"Removed feed {result.name}. Its {output.pluralize(result.listing_count, 'product')} remain in your inventory."
     )
 
 
-def _print_log(result: FeedLog) -> None:
+def _print_log(result: rpc_schemas.FeedLog) -> None:
     rows = [
         (
             output.format_time(run.started_at_ms),
@@ -200,7 +186,7 @@ def report_sale(state: CliContext, name: str, sku: str, quantity: int, *, locati
 
     If the shop is unreachable, the node retries later.
     """
-    sale = state.execute(ReportFeedSale(name, sku, quantity, location, reference))
+    sale = state.execute(rpc_schemas.ReportFeedSale(name, sku, quantity, location, reference))
     output.exit_if_json(sale)
     if sale.status == "abandoned":
         raise NodeError("{reason}", reason=sale.error_message)
@@ -214,14 +200,14 @@ def report_sale(state: CliContext, name: str, sku: str, quantity: int, *, locati
         output.print_note(str(sale.error_message))
 
 
-def _print_feeds(result: FeedList) -> None:
+def _print_feeds(result: rpc_schemas.FeedList) -> None:
     rows = [(view.name, view.kind, f"{view.listing_count:,}", _format_status(view)) for view in result.feeds]
     if rows:
         output.print_table(("feed", "kind", ">products", "status"), rows)
     output.print_line(f"{output.pluralize(len(rows), 'feed')}.")
 
 
-def _print_webhook(result: FeedWebhook) -> None:
+def _print_webhook(result: rpc_schemas.FeedWebhook) -> None:
     output.print_line(f"URL: {result.url}")
     if result.secret is not None:
         output.print_line(f"Secret: {result.secret}")
@@ -259,7 +245,7 @@ def _format_run_scope(run: FeedRunResult) -> str:
     return "changes" if run.is_incremental else "everything"
 
 
-def _format_status(view: FeedView) -> str:
+def _format_status(view: rpc_schemas.FeedView) -> str:
     if view.paused:
         return "paused"
     if view.needs_confirmation:
@@ -271,7 +257,7 @@ def _format_status(view: FeedView) -> str:
     return "up to date" if view.last_run else "not run yet"
 
 
-add_operation(feed, ListFeeds, _print_feeds)
-add_operation(feed, GetFeedWebhook, _print_webhook, "shop")
-add_operation(feed, GetFeedLog, _print_log, "till")
-add_operation(feed, RemoveFeed, _print_removed_feed, "till")
+add_operation(feed, rpc_schemas.ListFeeds, _print_feeds)
+add_operation(feed, rpc_schemas.GetFeedWebhook, _print_webhook, "shop")
+add_operation(feed, rpc_schemas.GetFeedLog, _print_log, "till")
+add_operation(feed, rpc_schemas.RemoveFeed, _print_removed_feed, "till")

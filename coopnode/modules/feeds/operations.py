@@ -11,24 +11,8 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, node_operation, query
 from coopnode.inventory.exporters.operations import get_seller_info
-from coopnode.modules.feeds import credentials, models, webhooks
+from coopnode.modules.feeds import credentials, models, rpc_schemas, webhooks
 from coopnode.modules.feeds.credentials import FeedSecrets
-from coopnode.modules.feeds.rpc_schemas import (
-    AcceptFeedChanges,
-    AddFeed,
-    FeedList,
-    FeedLog,
-    FeedSaleView,
-    FeedView,
-    FeedWebhook,
-    GetFeedLog,
-    GetFeedWebhook,
-    ListFeeds,
-    PauseFeed,
-    RemoveFeed,
-    ReportFeedSale,
-    RunFeed,
-)
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger, parse_log_entry
 from coopnode.modules.feeds.tables import FeedRow, FeedTable
 from coopnode.modules.feeds.views import build_sale_view, get_last_run, require_feed
@@ -44,7 +28,7 @@ MAX_FEEDS = 50
 """The maximum number of feeds on one node."""
 
 
-def add_feed(tx: Transaction, context: NodeContext, request: AddFeed) -> FeedView:
+def add_feed(tx: Transaction, context: NodeContext, request: rpc_schemas.AddFeed) -> rpc_schemas.FeedView:
     """Add an inventory feed, or update an existing one."""
     name, source, url_query = request.name, request.source, ""
     if source.startswith(("http://", "https://")):
@@ -81,21 +65,23 @@ def add_feed(tx: Transaction, context: NodeContext, request: AddFeed) -> FeedVie
     return _build_feed_view(tx, row)
 
 
-def list_feeds(tx: Transaction, context: NodeContext, request: ListFeeds) -> FeedList:
+def list_feeds(tx: Transaction, context: NodeContext, request: rpc_schemas.ListFeeds) -> rpc_schemas.FeedList:
     """List the feeds and their status."""
-    return FeedList([_build_feed_view(tx, row) for row in tx.table(FeedTable).list_all()])
+    return rpc_schemas.FeedList([_build_feed_view(tx, row) for row in tx.table(FeedTable).list_all()])
 
 
-def get_feed_log(tx: Transaction, context: NodeContext, request: GetFeedLog) -> FeedLog:
+def get_feed_log(tx: Transaction, context: NodeContext, request: rpc_schemas.GetFeedLog) -> rpc_schemas.FeedLog:
     """Return a feed with its recent runs and the sales reported back to its source, newest first."""
-    return FeedLog(
+    return rpc_schemas.FeedLog(
         **asdict(_build_feed_view(tx, require_feed(tx, request.name))),
         runs=[parse_log_entry(entry) for entry in tx.table(FeedTable).list_runs(request.name, request.limit)],
         sales=[build_sale_view(sale) for sale in tx.table(FeedSaleTable).list_recent(request.name, request.limit)],
     )
 
 
-def get_feed_webhook(tx: Transaction, context: NodeContext, request: GetFeedWebhook) -> FeedWebhook:
+def get_feed_webhook(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.GetFeedWebhook
+) -> rpc_schemas.FeedWebhook:
     """Return a feed's webhook URL and signing secret."""
     config = models.parse_feed_config(require_feed(tx, request.name).settings)
     url = f"{get_seller_info(tx, context).url.rstrip('/')}/webhooks/{webhooks.get_webhook_token(context.keys, config)}"
@@ -103,17 +89,17 @@ def get_feed_webhook(tx: Transaction, context: NodeContext, request: GetFeedWebh
     secret = (
         webhooks.get_webhook_secret(context.keys, config, "") if config.kind is models.FeedKind.WOOCOMMERCE else None
     )
-    return FeedWebhook(request.name, url, secret)
+    return rpc_schemas.FeedWebhook(request.name, url, secret)
 
 
-def pause_feed(tx: Transaction, context: NodeContext, request: PauseFeed) -> FeedView:
+def pause_feed(tx: Transaction, context: NodeContext, request: rpc_schemas.PauseFeed) -> rpc_schemas.FeedView:
     """Pause or resume a feed."""
     row = replace(require_feed(tx, request.name), paused=request.paused, next_run_ms=0)
     tx.table(FeedTable).save(row)
     return _build_feed_view(tx, row)
 
 
-def remove_feed(tx: Transaction, context: NodeContext, request: RemoveFeed) -> FeedView:
+def remove_feed(tx: Transaction, context: NodeContext, request: rpc_schemas.RemoveFeed) -> rpc_schemas.FeedView:
     """Remove a feed. Its listings remain as if they had been added manually."""
     feed = _build_feed_view(tx, require_feed(tx, request.name))
     tx.table(FeedTable).delete(request.name)
@@ -125,9 +111,9 @@ def _has_same_source(before: models.FeedConfig, after: models.FeedConfig) -> boo
     return (before.kind, before.source) == (after.kind, after.source)
 
 
-def _build_feed_view(tx: Transaction, row: FeedRow) -> FeedView:
+def _build_feed_view(tx: Transaction, row: FeedRow) -> rpc_schemas.FeedView:
     last_run = get_last_run(tx, row.name)
-    return FeedView(
+    return rpc_schemas.FeedView(
         **asdict(models.parse_feed_config(row.settings)),
         has_credentials=row.secret is not None,
         paused=row.paused,
@@ -147,32 +133,32 @@ def _get_scheduler(node: NodeRuntime) -> FeedScheduler:
     return get_scheduler(node)
 
 
-async def _add_and_run_feed(node: NodeRuntime, request: AddFeed) -> FeedView:
+async def _add_and_run_feed(node: NodeRuntime, request: rpc_schemas.AddFeed) -> rpc_schemas.FeedView:
     feed = await node.transact(request)
     _get_scheduler(node).wake()
     return feed
 
 
-async def _run_feed(node: NodeRuntime, request: RunFeed) -> FeedRunResult:
+async def _run_feed(node: NodeRuntime, request: rpc_schemas.RunFeed) -> FeedRunResult:
     return await _get_scheduler(node).run(request.name, FeedTrigger.MANUAL, dry_run=request.dry_run)
 
 
-async def _accept_changes(node: NodeRuntime, request: AcceptFeedChanges) -> FeedRunResult:
+async def _accept_changes(node: NodeRuntime, request: rpc_schemas.AcceptFeedChanges) -> FeedRunResult:
     return await _get_scheduler(node).run(request.name, FeedTrigger.MANUAL, accept=True)
 
 
-async def _report_feed_sale(node: NodeRuntime, request: ReportFeedSale) -> FeedSaleView:
+async def _report_feed_sale(node: NodeRuntime, request: rpc_schemas.ReportFeedSale) -> rpc_schemas.FeedSaleView:
     return await _get_scheduler(node).report_sale(request)
 
 
 OPERATIONS = (
-    mutation(AddFeed, add_feed, on_node=_add_and_run_feed),
-    node_operation(RunFeed, _run_feed),
-    node_operation(AcceptFeedChanges, _accept_changes),
-    node_operation(ReportFeedSale, _report_feed_sale),
-    query(ListFeeds, list_feeds),
-    query(GetFeedLog, get_feed_log),
-    query(GetFeedWebhook, get_feed_webhook),
-    mutation(PauseFeed, pause_feed),
-    mutation(RemoveFeed, remove_feed),
+    mutation(rpc_schemas.AddFeed, add_feed, on_node=_add_and_run_feed),
+    node_operation(rpc_schemas.RunFeed, _run_feed),
+    node_operation(rpc_schemas.AcceptFeedChanges, _accept_changes),
+    node_operation(rpc_schemas.ReportFeedSale, _report_feed_sale),
+    query(rpc_schemas.ListFeeds, list_feeds),
+    query(rpc_schemas.GetFeedLog, get_feed_log),
+    query(rpc_schemas.GetFeedWebhook, get_feed_webhook),
+    mutation(rpc_schemas.PauseFeed, pause_feed),
+    mutation(rpc_schemas.RemoveFeed, remove_feed),
 )

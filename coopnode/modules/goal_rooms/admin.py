@@ -14,25 +14,9 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
-from coopnode.modules.goal_rooms import calendar, forms, guest_links, operations
+from coopnode.modules.goal_rooms import calendar, forms, guest_links, operations, rpc_schemas
 from coopnode.modules.goal_rooms import guests as room_guests
 from coopnode.modules.goal_rooms.room_templates import TEMPLATES
-from coopnode.modules.goal_rooms.rpc_schemas import (
-    AttachRoomFile,
-    CreateRoom,
-    EraseRoomGuest,
-    GetCalendarUrl,
-    GetRoomFile,
-    GuestLink,
-    HideTestimonial,
-    HostedGuest,
-    ListRoomGuests,
-    ListRooms,
-    MarkRoomSeen,
-    PublishTestimonial,
-    RemoveRoom,
-    ResetGuestLink,
-)
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
@@ -54,9 +38,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         form, guest_key = form or request.query, _get_requested_link(admin, request)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            guests = room_guests.list_guests(tx, node.context, ListRoomGuests()).guests
+            guests = room_guests.list_guests(tx, node.context, rpc_schemas.ListRoomGuests()).guests
             return {
-                "rooms": operations.list_rooms(tx, node.context, ListRooms()).rooms,
+                "rooms": operations.list_rooms(tx, node.context, rpc_schemas.ListRooms()).rooms,
                 "submitted": form,
                 "selected_ids": forms.parse_invitees(form),
                 "member_choices": forms.list_member_choices(catalog, node.context.member_id.hex()),
@@ -68,13 +52,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         return build
 
-    def find_guest_link(tx: Transaction, guests: Iterable[HostedGuest], guest_key: str) -> GuestLink | None:
+    def find_guest_link(
+        tx: Transaction, guests: Iterable[rpc_schemas.HostedGuest], guest_key: str
+    ) -> rpc_schemas.GuestLink | None:
         """Return a goal room guest's name and private link, or None. `guest_key` is "<room ID>-<guest ID>"."""
         guest = next((guest for guest in guests if guest_key == f"{guest.room}-{guest.seat}"), None)
         if guest is None:
             return None
         token = guest_links.load_guest_token(tx, node.context, bytes.fromhex(guest.room), guest.seat)
-        return GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
+        return rpc_schemas.GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
 
     async def create_room(request: web.Request, form: Form) -> web.StreamResponse:
         """Open a goal room from a `template`: as the buyer with `invite`, or for a `prospect` or member `buyer`."""
@@ -82,13 +68,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         fields: Json = {name: form.get(name, "") for name in ("template", "buyer", "prospect", "email")}
         if form.get("side") == "seller" and not fields["buyer"] and not fields["prospect"].strip():
             raise InvalidInputError("Specify either a member or a guest.")
-        result = await admin.execute(request, CreateRoom(title, forms.parse_invitees(form), goal, **fields))
+        result = await admin.execute(request, rpc_schemas.CreateRoom(title, forms.parse_invitees(form), goal, **fields))
         return forms.redirect_to_result(f"{PATH}/{result.room}", "overview", result)
 
     async def show_room(request: web.Request) -> web.StreamResponse:
         """Show a goal room and mark it as read."""
         response = await page.render(request)
-        await admin.execute(request, MarkRoomSeen(request.match_info["room"]))
+        await admin.execute(request, rpc_schemas.MarkRoomSeen(request.match_info["room"]))
         return response
 
     async def load_room(request: web.Request, form: Form) -> PageValues:
@@ -111,14 +97,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         room = request.match_info["room"]
         try:
             name, content = await forms.read_upload(request, admin.get_session_token(request))
-            await admin.execute(request, AttachRoomFile(room, name, content))
+            await admin.execute(request, rpc_schemas.AttachRoomFile(room, name, content))
         except InvalidInputError as error:
             return await page.render(request, errors=FormErrors.of(error))
         return forms.redirect_to_result(f"{PATH}/{room}", "messages")
 
     async def download_file(request: web.Request) -> web.StreamResponse:
         """Download a file that is attached to a goal room."""
-        file = GetRoomFile(request.match_info["room"], request.match_info["file"])
+        file = rpc_schemas.GetRoomFile(request.match_info["room"], request.match_info["file"])
         return await node.read(forms.file_response, node.context, file)
 
     async def export_room(request: web.Request) -> web.StreamResponse:
@@ -132,26 +118,26 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def reset_calendar_url(request: web.Request, _: Form) -> web.StreamResponse:
         """Replace the member's private calendar URL, invalidating the old one."""
-        await admin.execute(request, GetCalendarUrl(reset=True))
+        await admin.execute(request, rpc_schemas.GetCalendarUrl(reset=True))
         return see_other(f"{PATH}#calendar")
 
-    yield operation_route(admin, "/admin/testimonials", PublishTestimonial, "/admin/profile", SAVED)
-    yield operation_route(admin, "/admin/testimonials/hide", HideTestimonial, "/admin/profile", REMOVED)
+    yield operation_route(admin, "/admin/testimonials", rpc_schemas.PublishTestimonial, "/admin/profile", SAVED)
+    yield operation_route(admin, "/admin/testimonials/hide", rpc_schemas.HideTestimonial, "/admin/profile", REMOVED)
     overview = AdminPage(admin, PATH, "admin/goal_rooms.html", load_list)
-    yield overview.route(ListRooms)
-    yield overview.form("", create_room, CreateRoom)
+    yield overview.route(rpc_schemas.ListRooms)
+    yield overview.form("", create_room, rpc_schemas.CreateRoom)
     link_url = PATH + "?link={result.room}-{result.seat}#link"
-    yield overview.action("/{room}/link", ResetGuestLink, to=link_url, refill=False)
-    yield overview.action("/{room}/erase-guest", EraseRoomGuest, _GUEST_ERASED, refill=False)
-    yield admin.form_route("/admin/calendar", reset_calendar_url, GetCalendarUrl)
+    yield overview.action("/{room}/link", rpc_schemas.ResetGuestLink, to=link_url, refill=False)
+    yield overview.action("/{room}/erase-guest", rpc_schemas.EraseRoomGuest, _GUEST_ERASED, refill=False)
+    yield admin.form_route("/admin/calendar", reset_calendar_url, rpc_schemas.GetCalendarUrl)
     yield admin.page_route(f"{PATH}/{{room}}", show_room, Permission.PURCHASING_READ)
     yield admin.page_route(f"{PATH}/{{room}}/export", export_room, Permission.PURCHASING_READ)
     yield admin.page_route(f"{PATH}/{{room}}/plan.ics", download_calendar, Permission.PURCHASING_READ)
     page = AdminPage(admin, PATH + "/{room}", "goal_room/layout.html", load_room)
     yield page.form("", post_action, Permission.PURCHASING_WRITE)
-    yield page.action("/remove", RemoveRoom, REMOVED, to=PATH, refill=False)
-    yield admin.upload_route(f"{PATH}/{{room}}/files", attach_file, AttachRoomFile)
-    yield admin.page_route(f"{PATH}/{{room}}/files/{{file}}", download_file, GetRoomFile)
+    yield page.action("/remove", rpc_schemas.RemoveRoom, REMOVED, to=PATH, refill=False)
+    yield admin.upload_route(f"{PATH}/{{room}}/files", attach_file, rpc_schemas.AttachRoomFile)
+    yield admin.page_route(f"{PATH}/{{room}}/files/{{file}}", download_file, rpc_schemas.GetRoomFile)
 
 
 def _get_requested_link(admin: AdminAuth, request: web.Request) -> str:

@@ -16,7 +16,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import translate_message
 from coopnode.core.context import NodeContext
-from coopnode.modules.goal_rooms import offers, what_if_tables
+from coopnode.modules.goal_rooms import offers, schemas, what_if_tables
 from coopnode.modules.goal_rooms.notifications import (
     get_pending_actions,
     get_pending_handovers,
@@ -27,29 +27,6 @@ from coopnode.modules.goal_rooms.notifications import (
     iter_due_times,
 )
 from coopnode.modules.goal_rooms.rpc_schemas import RoomSummary
-from coopnode.modules.goal_rooms.schemas import (
-    GoalComparisonSchema,
-    GoalMetricSchema,
-    GoalOutcomeSchema,
-    MetricReadingSchema,
-    OfferLineSchema,
-    PromiseSchema,
-    RejectedRoomActionSchema,
-    RoomCommitmentSchema,
-    RoomFileSchema,
-    RoomHandoverSchema,
-    RoomMessageSchema,
-    RoomOfferSchema,
-    RoomParticipantSchema,
-    RoomResponse,
-    RoomScenarioSchema,
-    RoomTaskSchema,
-    RoomTermsSchema,
-    ScenarioRowSchema,
-    TermsDeclineSchema,
-    TermsSignatureSchema,
-    TrackedMetricSchema,
-)
 from coopnode.modules.goal_rooms.tables import RoomSummaryRow
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import COMMITMENT, FILE, OFFER, READING, SCENARIO, TASK
@@ -82,7 +59,7 @@ def serialize_room_summary(summary: RoomSummaryRow, unread: Iterable[str] = ()) 
 
 def serialize_room(
     tx: Transaction, context: NodeContext, room: GoalRoom, viewer: bytes, *, max_chat: int | None = MAX_CHAT_MESSAGES
-) -> RoomResponse:
+) -> schemas.RoomResponse:
     """Return a room as one participant sees it. With *max_chat* None, include the whole chat."""
     serializer = _RoomSerializer(tx, context, room, viewer)
     participant = room.participants[viewer]
@@ -91,7 +68,7 @@ def serialize_room(
         proposal for proposal in room.proposals.values() if not proposal.is_adopted and is_declined(room, proposal)
     ]
     rejected = [record for record in room.history if record.reason is not None]
-    return RoomResponse(
+    return schemas.RoomResponse(
         room=room.room_id.hex(),
         title=room.title,
         created_ms=room.created_at_ms,
@@ -117,9 +94,11 @@ def serialize_room(
         messages=tuple(map(serializer.serialize_message, room.chat[-max_chat if max_chat else 0 :])),
         outcome=None
         if room.outcome is None
-        else GoalOutcomeSchema(result=room.outcome.result.value, reason=room.outcome.reason, at_ms=room.outcome.at_ms),
+        else schemas.GoalOutcomeSchema(
+            result=room.outcome.result.value, reason=room.outcome.reason, at_ms=room.outcome.at_ms
+        ),
         rejected_changes=tuple(
-            RejectedRoomActionSchema(
+            schemas.RejectedRoomActionSchema(
                 author=serializer.get_name(record.entry.author), at_ms=record.entry.at_ms, reason=record.detail
             )
             for record in rejected[-MAX_REJECTED_CHANGES:]
@@ -151,10 +130,10 @@ class _RoomSerializer:
         participant = self._room.participants.get(party)
         return party.hex()[:12] if participant is None else participant.name
 
-    def serialize_participant(self, participant: RoomParticipant) -> RoomParticipantSchema:
+    def serialize_participant(self, participant: RoomParticipant) -> schemas.RoomParticipantSchema:
         """Serialize a current or former participant."""
         party, member_id = participant.party, get_party_member_id(participant.party)
-        return RoomParticipantSchema(
+        return schemas.RoomParticipantSchema(
             party=party.hex(),
             name=participant.name,
             role=participant.role.value,
@@ -167,20 +146,20 @@ class _RoomSerializer:
             side=participant.side.hex(),
         )
 
-    def serialize_message(self, message: RoomChatMessage) -> RoomMessageSchema:
+    def serialize_message(self, message: RoomChatMessage) -> schemas.RoomMessageSchema:
         """Serialize a chat message."""
-        return RoomMessageSchema(
+        return schemas.RoomMessageSchema(
             author=self.get_name(message.author),
             is_me=message.author == self._viewer,
             text=message.text,
             at_ms=message.at_ms,
         )
 
-    def serialize_proposal(self, proposal: GoalProposal) -> RoomTermsSchema:
+    def serialize_proposal(self, proposal: GoalProposal) -> schemas.RoomTermsSchema:
         """Serialize a proposed goal with the participants who signed it."""
         terms = proposal.terms
         pending_signers = [party for party in self._room.signers if is_unanswered_by(proposal, party)]
-        return RoomTermsSchema(
+        return schemas.RoomTermsSchema(
             proposal=proposal.proposal_id.hex(),
             author=self.get_name(proposal.author),
             at_ms=proposal.at_ms,
@@ -191,11 +170,12 @@ class _RoomSerializer:
             budget=PriceSchema.from_minor(terms["budget_minor"], terms["currency"]) if "currency" in terms else None,
             metrics=tuple(map(_serialize_metric, terms["metrics"])),
             signatures=tuple(
-                TermsSignatureSchema(name=self.get_name(party), at_ms=at_ms) for party, at_ms in proposal.agreed.items()
+                schemas.TermsSignatureSchema(name=self.get_name(party), at_ms=at_ms)
+                for party, at_ms in proposal.agreed.items()
             ),
             pending_signers=tuple(map(self.get_name, pending_signers)),
             declines=tuple(
-                TermsDeclineSchema(name=self.get_name(party), reason=reason)
+                schemas.TermsDeclineSchema(name=self.get_name(party), reason=reason)
                 for party, reason in proposal.declined.items()
             ),
             needs_my_response=self._viewer in pending_signers,
@@ -210,10 +190,10 @@ class _RoomSerializer:
             is_mine=item.get("assignee") == self._viewer,
         )
 
-    def serialize_task(self, item: RoomItem) -> RoomTaskSchema:
+    def serialize_task(self, item: RoomItem) -> schemas.RoomTaskSchema:
         """Serialize a task."""
         due_ms = item.get("due_ms")
-        return RoomTaskSchema(
+        return schemas.RoomTaskSchema(
             **self._get_common_fields(item),
             title=item.get("title"),
             text=item.get("text"),
@@ -222,9 +202,9 @@ class _RoomSerializer:
             is_overdue=due_ms is not None and not is_finished(item) and due_ms + DAY_MS <= self._now_ms,
         )
 
-    def serialize_commitment(self, item: RoomItem) -> RoomCommitmentSchema:
+    def serialize_commitment(self, item: RoomItem) -> schemas.RoomCommitmentSchema:
         """Serialize a commitment (a promised deliverable) with the assignee's response."""
-        return RoomCommitmentSchema(
+        return schemas.RoomCommitmentSchema(
             **self._get_common_fields(item),
             text=item.get("text"),
             due_ms=item.get("due_ms"),
@@ -232,27 +212,27 @@ class _RoomSerializer:
             reason=item.get("reason", "") if item.is_answered else "",
         )
 
-    def serialize_file(self, item: RoomItem) -> RoomFileSchema:
+    def serialize_file(self, item: RoomItem) -> schemas.RoomFileSchema:
         """Serialize an attachment, without its key."""
-        return RoomFileSchema(**self._get_common_fields(item), name=item.get("name"), size=item.get("size"))
+        return schemas.RoomFileSchema(**self._get_common_fields(item), name=item.get("name"), size=item.get("size"))
 
-    def serialize_handovers(self) -> Iterator[RoomHandoverSchema]:
+    def serialize_handovers(self) -> Iterator[schemas.RoomHandoverSchema]:
         """Yield the latest hand-overs, newest first."""
         pending = get_pending_handovers(self._room, self._viewer)
         for entry_id, handover in list(reversed(self._room.handovers.items()))[:MAX_PROPOSALS]:
-            yield RoomHandoverSchema(
+            yield schemas.RoomHandoverSchema(
                 author=self.get_name(handover.author),
                 recipient=self.get_name(handover.recipient),
                 at_ms=handover.at_ms,
                 goal=handover.terms["goal"],
                 metrics=tuple(map(_serialize_metric, handover.terms["metrics"])),
-                promises=tuple(PromiseSchema(text=text, due_ms=due_ms) for text, due_ms in handover.promises),
+                promises=tuple(schemas.PromiseSchema(text=text, due_ms=due_ms) for text, due_ms in handover.promises),
                 text=handover.text,
                 acknowledged_ms=handover.acknowledged_ms,
                 needs_my_response=entry_id in pending,
             )
 
-    def serialize_scenarios(self) -> Iterator[RoomScenarioSchema]:
+    def serialize_scenarios(self) -> Iterator[schemas.RoomScenarioSchema]:
         """Yield the scenarios with their results, compared with the agreed goal or else the latest proposal."""
         goal = self._room.adopted_proposal or next(reversed(get_pending_proposals(self._room)), None)
         metrics = [] if goal is None else list(map(_serialize_metric, goal.terms["metrics"]))
@@ -262,7 +242,7 @@ class _RoomSerializer:
             results, steps = what_if_tables.evaluate_table(table, min(steps_left, what_if_tables.MAX_TABLE_STEPS))
             steps_left -= steps
             rows = tuple(
-                ScenarioRowSchema(
+                schemas.ScenarioRowSchema(
                     name=name,
                     source=source,
                     low=result.low,
@@ -273,7 +253,7 @@ class _RoomSerializer:
                 )
                 for (name, source), result in zip(table, results, strict=True)
             )
-            yield RoomScenarioSchema(
+            yield schemas.RoomScenarioSchema(
                 **self._get_common_fields(item),
                 name=item.get("name"),
                 text=item.get("text"),
@@ -283,7 +263,7 @@ class _RoomSerializer:
                 comparisons=tuple(_compare_with_goal(metric, rows) for metric in metrics),
             )
 
-    def serialize_offers(self) -> Iterator[RoomOfferSchema]:
+    def serialize_offers(self) -> Iterator[schemas.RoomOfferSchema]:
         """Yield the valid offers. The buyer also sees an order that the seller has not reported yet."""
         for item in self._room.iter_items(OFFER):
             if (offer := offers.decode_quote(item)) is None:
@@ -295,12 +275,12 @@ class _RoomSerializer:
                     number, status = order.number, order.status
                     path = f"/order/{token}" if self._viewer[-1] else f"/admin/orders/{order.thread_id.hex()}"
             total, currency, fee_minor = offer.compute_total(), offer.currency, offer.shipping_fee_minor
-            yield RoomOfferSchema(
+            yield schemas.RoomOfferSchema(
                 **self._get_common_fields(item),
                 seller=get_party_member_id(item.author).hex(),
                 text=item.get("text", ""),
                 lines=tuple(
-                    OfferLineSchema(
+                    schemas.OfferLineSchema(
                         title=line["title"],
                         quantity=str(line["quantity"]),
                         total=PriceSchema.from_minor(
@@ -319,13 +299,13 @@ class _RoomSerializer:
                 order_path=path,
             )
 
-    def serialize_metrics(self) -> Iterator[TrackedMetricSchema]:
+    def serialize_metrics(self) -> Iterator[schemas.TrackedMetricSchema]:
         """Yield the metrics of the agreed goal with their measurements, oldest first."""
         adopted = self._room.adopted_proposal
         items = sorted(self._room.iter_items(READING), key=lambda item: item.get("date_ms"))
         for metric in map(_serialize_metric, [] if adopted is None else adopted.terms["metrics"]):
             readings = tuple(
-                MetricReadingSchema(
+                schemas.MetricReadingSchema(
                     **self._get_common_fields(item),
                     metric=metric.name,
                     value=item.get("value"),
@@ -336,32 +316,34 @@ class _RoomSerializer:
                 if item.get("metric") == metric.name
             )
             current = readings[-1].value if readings else None
-            yield TrackedMetricSchema(
+            yield schemas.TrackedMetricSchema(
                 **structs.asdict(metric), readings=readings, current=current, is_reached=_is_reached(metric, current)
             )
 
 
-def _is_reached(metric: GoalMetricSchema, value: str | None) -> bool:
+def _is_reached(metric: schemas.GoalMetricSchema, value: str | None) -> bool:
     """Return whether a value meets the target, which is an upper limit if the baseline lies above it."""
     target = Decimal(metric.target)
     is_reduction = metric.baseline is not None and Decimal(metric.baseline) > target
     return value is not None and (Decimal(value) <= target if is_reduction else Decimal(value) >= target)
 
 
-def _compare_with_goal(metric: GoalMetricSchema, rows: Sequence[ScenarioRowSchema]) -> GoalComparisonSchema:
+def _compare_with_goal(
+    metric: schemas.GoalMetricSchema, rows: Sequence[schemas.ScenarioRowSchema]
+) -> schemas.GoalComparisonSchema:
     row = next((row for row in rows if row.name.casefold() == metric.name.casefold() and row.likely), None)
     if row is not None and metric.unit == "%":
         row = _convert_to_percent(row)
     if row is None:
-        return GoalComparisonSchema(metric=metric.name, target=metric.target, row=None, verdict="unknown")
+        return schemas.GoalComparisonSchema(metric=metric.name, target=metric.target, row=None, verdict="unknown")
     low, likely, high = (_is_reached(metric, value) for value in (row.low, row.likely, row.high))
     verdict: Literal["certain", "likely", "possible", "missed"] = (
         "certain" if low and high else "likely" if likely else "possible" if low or high else "missed"
     )
-    return GoalComparisonSchema(metric=metric.name, target=metric.target, row=row, verdict=verdict)
+    return schemas.GoalComparisonSchema(metric=metric.name, target=metric.target, row=row, verdict=verdict)
 
 
-def _convert_to_percent(row: ScenarioRowSchema) -> ScenarioRowSchema | None:
+def _convert_to_percent(row: schemas.ScenarioRowSchema) -> schemas.ScenarioRowSchema | None:
     """Return a row in percent: "8%" evaluates to 0.08. Return None if a formula may yield a ratio instead."""
     values = {name: Decimal(getattr(row, name)) for name in ("low", "likely", "high")}
     if re.fullmatch(r"(?:-?[\d.,]+ ?%[ |]*|0[ |]+)+0?", row.source):
@@ -370,8 +352,8 @@ def _convert_to_percent(row: ScenarioRowSchema) -> ScenarioRowSchema | None:
     return row if is_plain or abs(values["likely"]) > 1 else None
 
 
-def _serialize_metric(metric: Mapping[str, Any]) -> GoalMetricSchema:
-    return GoalMetricSchema(
+def _serialize_metric(metric: Mapping[str, Any]) -> schemas.GoalMetricSchema:
+    return schemas.GoalMetricSchema(
         name=metric["name"],
         unit=metric.get("unit", ""),
         baseline=metric.get("baseline"),

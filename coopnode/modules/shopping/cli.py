@@ -14,18 +14,7 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.common.errors import InvalidInputError, parsing_input
-from coopnode.modules.shopping.rpc_schemas import (
-    MAX_MEMBER_SOLVER_S,
-    GetShoppingList,
-    ListShoppingLists,
-    MatchShoppingList,
-    PlanShoppingTrip,
-    RemoveShoppingList,
-    SavedListCollection,
-    SavedListView,
-    SaveShoppingList,
-    SetProductPreference,
-)
+from coopnode.modules.shopping import rpc_schemas
 from coopnode.modules.shopping.schemas import (
     ListCandidateSchema,
     ListLineSchema,
@@ -49,7 +38,7 @@ def shopping_list() -> None:
 @click.argument("file")
 def save_list(state: CliContext, name: str, file: str) -> None:
     """Save the list in FILE (- for stdin) under NAME."""
-    response = state.execute(SaveShoppingList(name=name, text=_read_list_file(file)))
+    response = state.execute(rpc_schemas.SaveShoppingList(name=name, text=_read_list_file(file)))
     output.exit_if_json(response)
     output.print_line(f"'{response.name}' has {output.pluralize(len(response.lines), 'item')}.")
 
@@ -63,7 +52,7 @@ def set_preference(state: CliContext, line: str, only: tuple[int, ...], exclude:
 
     Without options, the preference is cleared.
     """
-    response = state.execute(SetProductPreference(line=line, only=only, exclude=exclude))
+    response = state.execute(rpc_schemas.SetProductPreference(line=line, only=only, exclude=exclude))
     output.exit_if_json(response)
     output.print_line(
         f"Saved the preference for '{response.key}'."
@@ -80,7 +69,7 @@ def match_list(state: CliContext, file: str, near: str) -> None:
 
     FILE is a text or CSV file, - for stdin, or the name of a saved list.
     """
-    response = state.execute(MatchShoppingList(text=_load_list_text(state, file), near=near))
+    response = state.execute(rpc_schemas.MatchShoppingList(text=_load_list_text(state, file), near=near))
     output.exit_if_json(response)
     output.print_table(
         ("item", "best match", ">quantity", ">cost", "seller", "product"), map(_format_match_row, response.lines)
@@ -121,7 +110,7 @@ def match_list(state: CliContext, file: str, near: str) -> None:
 @click.option(
     "--solver-time",
     "solver_time_s",
-    type=click.IntRange(1, MAX_MEMBER_SOLVER_S),
+    type=click.IntRange(1, rpc_schemas.MAX_MEMBER_SOLVER_S),
     metavar="SECONDS",
     help="Search this long, then report whether a better plan could exist.",
 )
@@ -129,7 +118,7 @@ def plan_route(
     state: CliContext, file: str, *, max_km: int | None, budget: str | None, solver_time_s: int | None, **fields: Any
 ) -> None:
     """Plan a route for the items in FILE, as for `match`."""
-    request = PlanShoppingTrip(
+    request = rpc_schemas.PlanShoppingTrip(
         text=_load_list_text(state, file),
         max_distance_m=None if max_km is None else max_km * 1_000,
         budget_minor=None if budget is None else _parse_budget(state, budget),
@@ -156,14 +145,14 @@ def plan_route(
         output.print_note(response.note)
 
 
-def _print_saved_lists(response: SavedListCollection) -> None:
+def _print_saved_lists(response: rpc_schemas.SavedListCollection) -> None:
     rows = [(saved.name, output.format_time(saved.updated_at_ms)) for saved in response.lists]
     output.print_table(
         ("list", "updated"), rows, empty="No saved lists. Add one with `coopnode shopping-list add NAME FILE`."
     )
 
 
-def _print_list(response: SavedListView) -> None:
+def _print_list(response: rpc_schemas.SavedListView) -> None:
     output.print_line(response.text, multiline=True)
 
 
@@ -222,9 +211,9 @@ def _load_list_text(state: CliContext, file: str) -> str:
     """Return the text of a file, or else of the saved list with that name."""
     if file == "-" or Path(file).exists():
         return _read_list_file(file)
-    if not any(saved.name == file for saved in state.execute(ListShoppingLists()).lists):
+    if not any(saved.name == file for saved in state.execute(rpc_schemas.ListShoppingLists()).lists):
         raise InvalidInputError("No file or saved list is named '{file}'.", file=file)
-    return state.execute(GetShoppingList(file)).text
+    return state.execute(rpc_schemas.GetShoppingList(file)).text
 
 
 def _read_list_file(file: str) -> str:
@@ -247,6 +236,6 @@ def _parse_budget(state: CliContext, text: str) -> int:
         return price_minor
 
 
-add_operation(shopping_list, RemoveShoppingList, "Removed '{name}'.", "saturday")
-add_operation(shopping_list, ListShoppingLists, _print_saved_lists)
-add_operation(shopping_list, GetShoppingList, _print_list, "saturday")
+add_operation(shopping_list, rpc_schemas.RemoveShoppingList, "Removed '{name}'.", "saturday")
+add_operation(shopping_list, rpc_schemas.ListShoppingLists, _print_saved_lists)
+add_operation(shopping_list, rpc_schemas.GetShoppingList, _print_list, "saturday")

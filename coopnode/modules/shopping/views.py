@@ -5,31 +5,20 @@ from __future__ import annotations
 from coopnode.catalog.listing_views import require_price
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.catalog.seller_share import share_first_page
-from coopnode.modules.shopping import labels
+from coopnode.modules.shopping import labels, schemas
 from coopnode.modules.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
 from coopnode.modules.shopping.models import get_line_key
 from coopnode.modules.shopping.optimality import OptimalityReport
 from coopnode.modules.shopping.pack_counts import RequiredAmount
-from coopnode.modules.shopping.schemas import (
-    ListCandidateSchema,
-    ListLineSchema,
-    ListOfferSchema,
-    OptimalityGapSchema,
-    TripMissingItemSchema,
-    TripPlanSchema,
-    TripPurchaseSchema,
-    TripShipmentSchema,
-    TripStopSchema,
-)
 from coopnode.modules.shopping.trip_itinerary import ShoppingTrip, TripItem
 
 MAX_OFFERS = 5
 """Per product. The product's own endpoint lists all offers."""
 
 
-def serialize_line_match(match: LineMatch) -> ListLineSchema:
+def serialize_line_match(match: LineMatch) -> schemas.ListLineSchema:
     """Serialize a shopping list line with its matching products."""
-    return ListLineSchema(
+    return schemas.ListLineSchema(
         raw=match.line.raw,
         key=get_line_key(match.line),
         amount=labels.format_required_amount(match.required),
@@ -39,9 +28,9 @@ def serialize_line_match(match: LineMatch) -> ListLineSchema:
     )
 
 
-def serialize_trip(trip: ShoppingTrip) -> TripPlanSchema:
+def serialize_trip(trip: ShoppingTrip) -> schemas.TripPlanSchema:
     """Serialize a trip plan."""
-    return TripPlanSchema(
+    return schemas.TripPlanSchema(
         mode=trip.mode.value,
         subtotal=PriceSchema.from_minor(trip.goods_minor, trip.currency) if trip.currency else None,
         shipping=PriceSchema.from_minor(trip.delivery_minor, trip.currency) if trip.currency else None,
@@ -50,7 +39,7 @@ def serialize_trip(trip: ShoppingTrip) -> TripPlanSchema:
         departure=trip.departure.isoformat(timespec="minutes"),
         return_time=trip.return_time.isoformat(timespec="minutes"),
         stops=tuple(
-            TripStopSchema(
+            schemas.TripStopSchema(
                 member=visit.seller.member,
                 member_name=visit.seller.name,
                 address=visit.seller.address,
@@ -66,7 +55,7 @@ def serialize_trip(trip: ShoppingTrip) -> TripPlanSchema:
             if visit.seller.place is not None
         ),
         shipments=tuple(
-            TripShipmentSchema(
+            schemas.TripShipmentSchema(
                 member=delivery.seller.member,
                 member_name=delivery.seller.name,
                 shipping_method=delivery.shipping_terms.name,
@@ -76,7 +65,7 @@ def serialize_trip(trip: ShoppingTrip) -> TripPlanSchema:
             for delivery in trip.deliveries
         ),
         missing=tuple(
-            TripMissingItemSchema(
+            schemas.TripMissingItemSchema(
                 line=item.match.line.raw,
                 reason=item.reason.value,
                 is_partial=item.is_partial,
@@ -88,14 +77,14 @@ def serialize_trip(trip: ShoppingTrip) -> TripPlanSchema:
     )
 
 
-def _serialize_optimality(report: OptimalityReport, currency: str) -> OptimalityGapSchema:
+def _serialize_optimality(report: OptimalityReport, currency: str) -> schemas.OptimalityGapSchema:
     gap = PriceSchema.from_minor(report.gap_minor, currency) if report.gap_minor is not None and currency else None
     text = labels.describe_optimality(report, gap.text if gap else "")
-    return OptimalityGapSchema(status=report.status.value, max_saving=gap, text=text)
+    return schemas.OptimalityGapSchema(status=report.status.value, max_saving=gap, text=text)
 
 
-def _serialize_product(product: MatchedProduct, required: RequiredAmount) -> ListCandidateSchema:
-    return ListCandidateSchema(
+def _serialize_product(product: MatchedProduct, required: RequiredAmount) -> schemas.ListCandidateSchema:
+    return schemas.ListCandidateSchema(
         number=str(product.number),
         is_acceptable=product.is_acceptable,
         confidence=product.confidence,
@@ -111,9 +100,9 @@ def _serialize_product(product: MatchedProduct, required: RequiredAmount) -> Lis
     )
 
 
-def _serialize_offer(offer: SellerOffer, required: RequiredAmount) -> ListOfferSchema:
+def _serialize_offer(offer: SellerOffer, required: RequiredAmount) -> schemas.ListOfferSchema:
     price, cost_minor = offer.listing["price"], offer.cost_minor
-    return ListOfferSchema(
+    return schemas.ListOfferSchema(
         member=offer.listing["member"],
         member_name=offer.listing["member_name"],
         sku=offer.listing["sku"],
@@ -126,8 +115,8 @@ def _serialize_offer(offer: SellerOffer, required: RequiredAmount) -> ListOfferS
     )
 
 
-def _serialize_item(item: TripItem) -> TripPurchaseSchema:
-    return TripPurchaseSchema(
+def _serialize_item(item: TripItem) -> schemas.TripPurchaseSchema:
+    return schemas.TripPurchaseSchema(
         line=item.match.line.raw,
         sku=item.offer.listing["sku"],
         title=item.offer.listing["title"],

@@ -16,25 +16,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.inputs import parse_date_ms, parse_percentage
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
-from coopnode.modules.storefronts import views
-from coopnode.modules.storefronts.rpc_schemas import (
-    AddSectionItem,
-    GetEmbedSnippet,
-    GetStorefront,
-    GrantLicense,
-    ListCommissions,
-    ListLicenses,
-    ListStorefronts,
-    MarkCommissionsPaid,
-    RejectLicenseRequest,
-    RemoveSection,
-    RemoveSectionItem,
-    RemoveStorefront,
-    RequestLicense,
-    RevokeLicense,
-    SetSection,
-    SetStorefront,
-)
+from coopnode.modules.storefronts import rpc_schemas, views
 from coopnode.protocol.durations import DAY_MS
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.storage import Transaction
@@ -62,14 +44,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load_overview(request: web.Request, form: Form) -> PageValues:
         """Show the member's storefronts, earned commission, and licenses to sell each other's products."""
-        storefronts = (await admin.execute(request, ListStorefronts())).storefronts
-        licenses = await admin.execute(request, ListLicenses())
-        commissions = await admin.execute(request, ListCommissions())
+        storefronts = (await admin.execute(request, rpc_schemas.ListStorefronts())).storefronts
+        licenses = await admin.execute(request, rpc_schemas.ListLicenses())
+        commissions = await admin.execute(request, rpc_schemas.ListCommissions())
         return {"storefronts": storefronts, **asdict(licenses), **asdict(commissions)}
 
     async def save_storefront(request: web.Request, form: Form) -> web.StreamResponse:
         """Create a storefront, or update the one given as `storefront`."""
-        update = SetStorefront(
+        update = rpc_schemas.SetStorefront(
             name=form.get("name", ""),
             storefront=form.get("storefront", ""),
             text=_get_multiline(form, "text"),
@@ -83,10 +65,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show a storefront's domain, and the snippet that embeds `content`: "section:KEY" or "product:MEMBER:SKU"."""
         key, content = request.match_info["key"], request.query.get("content", "")
         kind, _unused, name = content.partition(":")
-        view = await admin.execute(request, GetStorefront(key))
+        view = await admin.execute(request, rpc_schemas.GetStorefront(key))
         snippet = await admin.execute(
             request,
-            GetEmbedSnippet(
+            rpc_schemas.GetEmbedSnippet(
                 key,
                 f"{request.scheme}://{request.host}",
                 section=name if kind == "section" else "",
@@ -106,7 +88,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def load_storefront(request: web.Request, form: Form) -> PageValues:
         """Show a storefront's sections, including the items hidden from buyers and the reason for each."""
         key = request.match_info["key"]
-        months = (await admin.execute(request, GetStorefront(key))).months
+        months = (await admin.execute(request, rpc_schemas.GetStorefront(key))).months
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             storefront = views.get_storefront(tx, node.context, node.context.member_id, key)
@@ -120,10 +102,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Create or update a storefront section. The field `remove` deletes it; `remove_item` deletes one item."""
         key, section = request.match_info["key"], form.get("section", "")
         if "remove" in form:
-            await admin.execute(request, RemoveSection(key, section))
+            await admin.execute(request, rpc_schemas.RemoveSection(key, section))
         elif "remove_item" in form:
             member, _unused, sku = form["remove_item"].partition(":")
-            await admin.execute(request, RemoveSectionItem(key, section, member, sku))
+            await admin.execute(request, rpc_schemas.RemoveSectionItem(key, section, member, sku))
         else:
             await admin.execute(request, _parse_section_form(key, form))
         return see_other(f"{PATH}/{key}", done=REMOVED if {"remove", "remove_item"} & form.keys() else SAVED)
@@ -134,9 +116,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show the form to add a listing (`member`, `sku`) to a storefront, or to ask its seller for permission."""
         member, sku = ((form or request.query).get(name, "") for name in ("member", "sku"))
         seller_id = parse_member_id(member)
-        storefronts = (await admin.execute(request, ListStorefronts())).storefronts
-        targets = [await admin.execute(request, GetStorefront(storefront.key)) for storefront in storefronts]
-        license_requests = (await admin.execute(request, ListLicenses())).outgoing_requests
+        storefronts = (await admin.execute(request, rpc_schemas.ListStorefronts())).storefronts
+        targets = [
+            await admin.execute(request, rpc_schemas.GetStorefront(storefront.key)) for storefront in storefronts
+        ]
+        license_requests = (await admin.execute(request, rpc_schemas.ListLicenses())).outgoing_requests
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             listing = catalog.get_listing(seller_id, sku)
@@ -163,14 +147,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         if not (quantity.isascii() and quantity.isdigit() and len(quantity) < 10):
             raise InvalidInputError("Enter the quantity as a whole number, such as 3.")
         if not section:
-            section = (await admin.execute(request, SetSection(storefront, form.get("new_section", "")))).key
-        await admin.execute(request, AddSectionItem(storefront, section, member, sku, int(quantity), note))
+            section = (
+                await admin.execute(request, rpc_schemas.SetSection(storefront, form.get("new_section", "")))
+            ).key
+        await admin.execute(request, rpc_schemas.AddSectionItem(storefront, section, member, sku, int(quantity), note))
         return see_other(f"{PATH}/{storefront}", done=flash("storefront_item_added", "Added to your storefront."))
 
     async def request_license(request: web.Request, form: Form) -> web.StreamResponse:
         """Ask a seller for permission to offer their products in this member's storefronts."""
         member, sku = form.get("member", ""), form.get("sku", "")
-        await admin.execute(request, RequestLicense(member, text=_get_multiline(form, "text")))
+        await admin.execute(request, rpc_schemas.RequestLicense(member, text=_get_multiline(form, "text")))
         return see_other(ADD_ITEM_PATH, member=member, sku=sku, done=_LICENSE_REQUESTED)
 
     async def upload_logo(request: web.Request, form: Form) -> web.StreamResponse:
@@ -178,47 +164,49 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         digest, key = await uploader.store_form_file(request), form.get("sku", "")
         if digest is None:
             raise InvalidInputError("Choose a file first.")
-        storefront = (await admin.execute(request, GetStorefront(key))).storefront
-        await admin.execute(request, SetStorefront(storefront.name, key, logo=digest))
+        storefront = (await admin.execute(request, rpc_schemas.GetStorefront(key))).storefront
+        await admin.execute(request, rpc_schemas.SetStorefront(storefront.name, key, logo=digest))
         return see_other(f"{PATH}/{key}", done=SAVED)
 
-    yield admin.form_route(f"{PATH}/logo", upload_logo, SetStorefront, max_bytes=MAX_UPLOAD_BYTES)
+    yield admin.form_route(f"{PATH}/logo", upload_logo, rpc_schemas.SetStorefront, max_bytes=MAX_UPLOAD_BYTES)
     overview = AdminPage(admin, PATH, "admin/storefronts.html", load_overview)
-    yield overview.route(ListStorefronts)
-    yield admin.form_route("/admin/storefront", overview.catch(save_storefront, refill=False), SetStorefront)
-    yield operation_route(admin, "/admin/storefront/remove", RemoveStorefront, PATH, REMOVED)
-    yield overview.action("/license", GrantLicense, _LICENSE_GRANTED, _parse_license_form)
-    yield overview.button("/license/revoke", RevokeLicense, REMOVED)
-    yield overview.action("/license/reject", RejectLicenseRequest, _RESPONSE_SENT, refill=False)
-    yield overview.button("/mark-paid", MarkCommissionsPaid, flash("commission_paid", "Marked as paid."))
+    yield overview.route(rpc_schemas.ListStorefronts)
+    yield admin.form_route(
+        "/admin/storefront", overview.catch(save_storefront, refill=False), rpc_schemas.SetStorefront
+    )
+    yield operation_route(admin, "/admin/storefront/remove", rpc_schemas.RemoveStorefront, PATH, REMOVED)
+    yield overview.action("/license", rpc_schemas.GrantLicense, _LICENSE_GRANTED, _parse_license_form)
+    yield overview.button("/license/revoke", rpc_schemas.RevokeLicense, REMOVED)
+    yield overview.action("/license/reject", rpc_schemas.RejectLicenseRequest, _RESPONSE_SENT, refill=False)
+    yield overview.button("/mark-paid", rpc_schemas.MarkCommissionsPaid, flash("commission_paid", "Marked as paid."))
     item = AdminPage(admin, ADD_ITEM_PATH, "admin/storefront_item.html", load_item)
-    yield item.route(AddSectionItem)
-    yield item.form("", add_item, AddSectionItem)
-    yield admin.form_route(f"{PATH}/license/request", item.catch(request_license), RequestLicense)
+    yield item.route(rpc_schemas.AddSectionItem)
+    yield item.form("", add_item, rpc_schemas.AddSectionItem)
+    yield admin.form_route(f"{PATH}/license/request", item.catch(request_license), rpc_schemas.RequestLicense)
     sharing = AdminPage(admin, PATH + "/{key}/sharing", "admin/storefront_sharing.html", load_sharing)
-    yield sharing.route(GetStorefront)
-    yield sharing.action("", SetStorefront, SAVED, _parse_sharing_form)
+    yield sharing.route(rpc_schemas.GetStorefront)
+    yield sharing.action("", rpc_schemas.SetStorefront, SAVED, _parse_sharing_form)
     editor = AdminPage(admin, PATH + "/{key}", "admin/storefront.html", load_storefront)
-    yield editor.route(GetStorefront)
-    yield editor.form("", edit_section, SetSection)
+    yield editor.route(rpc_schemas.GetStorefront)
+    yield editor.form("", edit_section, rpc_schemas.SetSection)
 
 
 def _get_multiline(form: Form, name: str) -> str:
     return form.get(name, "").replace("\r\n", "\n")
 
 
-def _parse_sharing_form(form: Form) -> SetStorefront:
+def _parse_sharing_form(form: Form) -> rpc_schemas.SetStorefront:
     origins = tuple(form["origins"].replace(",", " ").split()) if "origins" in form else None
-    return SetStorefront(storefront=form["key"], domain=form.get("domain"), embed_origins=origins)
+    return rpc_schemas.SetStorefront(storefront=form["key"], domain=form.get("domain"), embed_origins=origins)
 
 
-def _parse_section_form(storefront: str, form: Form) -> SetSection:
+def _parse_section_form(storefront: str, form: Form) -> rpc_schemas.SetSection:
     """Parse the form for a storefront section. Raises InvalidInputError."""
     position = form.get("position", "").strip()
     if position and not (position.isascii() and position.isdigit() and len(position) < 6):
         raise InvalidInputError("Enter the position as a whole number, such as 3.")
     member, _unused, sku = form.get("related_listing", "").partition(":")
-    return SetSection(
+    return rpc_schemas.SetSection(
         storefront=storefront,
         name=form.get("name", ""),
         section=form.get("section", ""),
@@ -230,10 +218,10 @@ def _parse_section_form(storefront: str, form: Form) -> SetSection:
     )
 
 
-def _parse_license_form(form: Form) -> GrantLicense:
+def _parse_license_form(form: Form) -> rpc_schemas.GrantLicense:
     """Parse the form that lets other members offer this member's products. Raises InvalidInputError."""
     values = {name: form.get(name, "").strip() for name in LICENSE_FIELDS}
-    return GrantLicense(
+    return rpc_schemas.GrantLicense(
         name=values["name"],
         members=tuple(member.strip() for member in values["members"].split(",") if member.strip()),
         commission_bp=parse_percentage(values["commission"] or "0", "commission"),

@@ -14,38 +14,14 @@ from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import COUNTRY
 from coopnode.common.data_dir import read_runtime_info
 from coopnode.common.inputs import parse_percentage
-from coopnode.modules.storefronts.rpc_schemas import (
-    AddSectionItem,
-    CommissionList,
-    CommissionSummary,
-    GetEmbedSnippet,
-    GetStorefront,
-    GrantLicense,
-    HiddenReason,
-    LicenseList,
-    LicenseView,
-    ListCommissions,
-    ListLicenses,
-    ListStorefronts,
-    MarkCommissionsPaid,
-    RejectLicenseRequest,
-    RemoveSection,
-    RemoveSectionItem,
-    RemoveStorefront,
-    RequestLicense,
-    RevokeLicense,
-    SetSection,
-    SetStorefront,
-    StorefrontItemView,
-    StorefrontView,
-)
+from coopnode.modules.storefronts import rpc_schemas
 from coopnode.modules.storefronts.schemas import StorefrontListResponse
 from coopnode.node.https.addresses import parse_origin
 
 HIDDEN_REASONS = {
-    HiddenReason.UNLICENSED: "not licensed by the seller",
-    HiddenReason.DISCONTINUED: "no longer offered",
-    HiddenReason.NOT_REPLICATED: "not replicated on this node",
+    rpc_schemas.HiddenReason.UNLICENSED: "not licensed by the seller",
+    rpc_schemas.HiddenReason.DISCONTINUED: "no longer offered",
+    rpc_schemas.HiddenReason.NOT_REPLICATED: "not replicated on this node",
 }
 
 
@@ -88,7 +64,7 @@ def license_group() -> None:
 @click.option("--storefront", "key", default="", help="URL slug of an existing storefront to update.")
 def set_storefront(state: CliContext, name: str, key: str, **fields: Any) -> None:
     """Create or update the storefront NAME."""
-    result = state.execute(SetStorefront(name, key, **fields))
+    result = state.execute(rpc_schemas.SetStorefront(name, key, **fields))
     output.print_published(result, f"'{name}' is available on your node at /shop/{result.key}.")
 
 
@@ -108,11 +84,11 @@ def embed_storefront(
 ) -> None:
     """Print the HTML that shows STOREFRONT on another site."""
     running = read_runtime_info(state.data_dir)
-    request = GetEmbedSnippet(key, running.url if running else "", section, product or ())
+    request = rpc_schemas.GetEmbedSnippet(key, running.url if running else "", section, product or ())
     snippet = state.execute(request)
     if allow or revoke:
         origins = {*snippet.origins, *map(parse_origin, allow)} - set(map(parse_origin, revoke))
-        state.execute(SetStorefront(storefront=key, embed_origins=tuple(origins)))
+        state.execute(rpc_schemas.SetStorefront(storefront=key, embed_origins=tuple(origins)))
         snippet = state.execute(request)
     output.exit_if_json(snippet)
     click.echo(snippet.html)
@@ -120,7 +96,7 @@ def embed_storefront(
     click.echo(f"Allowed sites: {sites}", err=True)
 
 
-def _print_storefront(result: StorefrontView) -> None:
+def _print_storefront(result: rpc_schemas.StorefrontView) -> None:
     if status := result.domain_status:
         output.print_line(
             f"Domain {result.storefront.domain}: {status.state.replace('_', ' ')}. {status.problem or ''}"
@@ -178,7 +154,7 @@ def set_section(
     **fields: Any,
 ) -> None:
     """Create or update the section NAME in STOREFRONT."""
-    request = SetSection(
+    request = rpc_schemas.SetSection(
         storefront=key,
         name=name,
         related_listing=alternative_to or accessory_for,
@@ -214,7 +190,7 @@ def grant_license(state: CliContext, *, commission: str, duration: str | None, *
     """
     from coopnode.governance import parsing as governance_parsing
 
-    request = GrantLicense(
+    request = rpc_schemas.GrantLicense(
         commission_bp=parse_percentage(commission),
         until_ms=int(time.time() * 1_000) + governance_parsing.parse_duration(duration) if duration else None,
         **fields,
@@ -223,7 +199,7 @@ def grant_license(state: CliContext, *, commission: str, duration: str | None, *
     output.print_published(result, f"Granted the license '{result.name}'.")
 
 
-def _print_licenses(result: LicenseList) -> None:
+def _print_licenses(result: rpc_schemas.LicenseList) -> None:
     output.print_table(
         ("license", "for", ">commission", "scope"),
         map(_format_license_row, result.licenses),
@@ -248,7 +224,7 @@ def _print_storefronts(result: StorefrontListResponse) -> None:
 # Commissions
 
 
-def _print_commissions(result: CommissionList) -> None:
+def _print_commissions(result: rpc_schemas.CommissionList) -> None:
     columns = ("month", "member", ">orders", ">pending", ">due", ">on statement", ">paid", ">outstanding")
     for summaries, title in ((result.earned, "Commission earned:"), (result.owed, "Commission owed:")):
         if summaries:
@@ -261,13 +237,13 @@ def _print_commissions(result: CommissionList) -> None:
 # Output
 
 
-def _format_item_row(item: StorefrontItemView[ListingSchema]) -> tuple[str, ...]:
+def _format_item_row(item: rpc_schemas.StorefrontItemView[ListingSchema]) -> tuple[str, ...]:
     listing = item.listing
     price = "on request" if listing.price is None else listing.price.text
     return listing.title, listing.member_name, price, f"{item.commission_bp / 100:g} %" if item.commission_bp else ""
 
 
-def _format_license_row(terms: LicenseView) -> tuple[str, ...]:
+def _format_license_row(terms: rpc_schemas.LicenseView) -> tuple[str, ...]:
     members = ", ".join(member.member_name for member in terms.members) or "all members"
     scope = [" > ".join(terms.category), terms.tag, *terms.skus, *terms.countries]
     if terms.until_ms is not None:
@@ -275,47 +251,50 @@ def _format_license_row(terms: LicenseView) -> tuple[str, ...]:
     return terms.name, members, f"{terms.commission_bp / 100:g} %", ", ".join(filter(None, scope))
 
 
-def _format_commission_row(row: CommissionSummary) -> tuple[str, ...]:
+def _format_commission_row(row: rpc_schemas.CommissionSummary) -> tuple[str, ...]:
     amounts = (amount.text for amount in (row.pending, row.due, row.on_statement, row.paid, row.outstanding))
     return f"{row.month // 100}-{row.month % 100:02}", row.member_name, str(row.order_count), *amounts
 
 
-add_operation(storefront, ListStorefronts, _print_storefronts)
-add_operation(storefront, GetStorefront, _print_storefront, "corner")
-add_operation(storefront, RemoveStorefront, "Removed '{storefront}'.", "corner")
+add_operation(storefront, rpc_schemas.ListStorefronts, _print_storefronts)
+add_operation(storefront, rpc_schemas.GetStorefront, _print_storefront, "corner")
+add_operation(storefront, rpc_schemas.RemoveStorefront, "Removed '{storefront}'.", "corner")
 add_operation(
     section_group,
-    RemoveSection,
+    rpc_schemas.RemoveSection,
     "Removed '{section}'.",
     "coopnode storefront section remove corner 'For your first loaf'",
 )
 add_operation(
     item_group,
-    AddSectionItem,
+    rpc_schemas.AddSectionItem,
     "Added '{sku}' to '{section}'.",
     "coopnode storefront item add corner 'For your first loaf' 'The Mill' w1 --note 'Stone ground'",
 )
 add_operation(
     item_group,
-    RemoveSectionItem,
+    rpc_schemas.RemoveSectionItem,
     "Removed '{sku}' from '{section}'.",
     "coopnode storefront item remove corner 'For your first loaf' 'The Mill' w1",
 )
-add_operation(license_group, ListLicenses, _print_licenses, "coopnode storefront license list")
+add_operation(license_group, rpc_schemas.ListLicenses, _print_licenses, "coopnode storefront license list")
 add_operation(
     license_group,
-    RequestLicense,
+    rpc_schemas.RequestLicense,
     "Request sent to {result.member_name}. Check its status with `coopnode storefront license list`.",
     "coopnode storefront license request 'Bolts and More' --text 'Your lamps, for my readers'",
 )
 add_operation(
-    license_group, RevokeLicense, "Revoked the license '{name}'.", "coopnode storefront license revoke 'Corner Shop'"
+    license_group,
+    rpc_schemas.RevokeLicense,
+    "Revoked the license '{name}'.",
+    "coopnode storefront license revoke 'Corner Shop'",
 )
 add_operation(
     license_group,
-    RejectLicenseRequest,
+    rpc_schemas.RejectLicenseRequest,
     "Your response was sent.",
     "coopnode storefront license reject 'Corner Shop' 'We can hardly make enough for our own buyers'",
 )
-add_operation(storefront, ListCommissions, _print_commissions)
-add_operation(storefront, MarkCommissionsPaid, "Recorded. Nothing is outstanding.", "'The Mill'")
+add_operation(storefront, rpc_schemas.ListCommissions, _print_commissions)
+add_operation(storefront, rpc_schemas.MarkCommissionsPaid, "Recorded. Nothing is outstanding.", "'The Mill'")

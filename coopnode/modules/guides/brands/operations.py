@@ -23,17 +23,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import office_records, offices
 from coopnode.governance.guide_markup import get_image_name
-from coopnode.modules.guides.rpc_schemas import (
-    BrandLicense,
-    BrandList,
-    BrandView,
-    GrantBrandLicense,
-    ListBrands,
-    RemoveBrand,
-    RevokeBrandLicense,
-    SavedBrand,
-    SetBrand,
-)
+from coopnode.modules.guides import rpc_schemas
 from coopnode.protocol.catalog import office_records as catalog_office_records
 from coopnode.protocol.catalog.office_records import BRAND, BRAND_LICENSE, STEWARD
 from coopnode.protocol.durations import DAY_MS
@@ -109,11 +99,11 @@ def get_listing_brand(
     return ListingBrand(coop_brand, is_licensed)
 
 
-def build_brand_views(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[BrandView]:
+def build_brand_views(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[rpc_schemas.BrandView]:
     """Return all brands with the licenses of current members."""
     now_ms = context.env.now_ms()
     return [
-        BrandView(
+        rpc_schemas.BrandView(
             key=coop_brand.key,
             name=coop_brand.name,
             logo_url=coop_brand.logo_url,
@@ -121,7 +111,7 @@ def build_brand_views(tx: Transaction, context: NodeContext, catalog: CatalogRea
             description=coop_brand.fields.get("text", ""),
             guide=coop_brand.fields.get("guide", ""),
             licenses=[
-                BrandLicense(
+                rpc_schemas.BrandLicense(
                     member=member,
                     member_name=catalog.get_member_name(bytes.fromhex(member)),
                     category=fields.get("category", []),
@@ -141,12 +131,12 @@ def build_brand_views(tx: Transaction, context: NodeContext, catalog: CatalogRea
 # RPC operations
 
 
-def list_brands(tx: Transaction, context: NodeContext, request: ListBrands) -> BrandList:
+def list_brands(tx: Transaction, context: NodeContext, request: rpc_schemas.ListBrands) -> rpc_schemas.BrandList:
     """List the co-op's brands and their licenses."""
-    return BrandList(build_brand_views(tx, context, CatalogReader(tx, context)))
+    return rpc_schemas.BrandList(build_brand_views(tx, context, CatalogReader(tx, context)))
 
 
-def set_brand(tx: Transaction, context: NodeContext, request: SetBrand) -> SavedBrand:
+def set_brand(tx: Transaction, context: NodeContext, request: rpc_schemas.SetBrand) -> rpc_schemas.SavedBrand:
     """Create or update a brand."""
     _require_steward(tx, context)
     key = slugify(request.name)
@@ -167,10 +157,10 @@ def set_brand(tx: Transaction, context: NodeContext, request: SetBrand) -> Saved
     fields |= {field: value.strip() for field, value in updates.items() if value is not None}
     fields = {field: value for field, value in fields.items() if value != ""}
     _publish_record(tx, context, BRAND, key, fields)
-    return SavedBrand(publication_status.get_publication_status(tx, context), key)
+    return rpc_schemas.SavedBrand(publication_status.get_publication_status(tx, context), key)
 
 
-def remove_brand(tx: Transaction, context: NodeContext, request: RemoveBrand) -> PublishResult:
+def remove_brand(tx: Transaction, context: NodeContext, request: rpc_schemas.RemoveBrand) -> PublishResult:
     """Remove a brand. Its logo disappears from all listings."""
     _require_steward(tx, context)
     coop_brand = _get_brand(tx, context, request.brand)
@@ -178,7 +168,7 @@ def remove_brand(tx: Transaction, context: NodeContext, request: RemoveBrand) ->
     return PublishResult(publication_status.get_publication_status(tx, context))
 
 
-def grant_brand_license(tx: Transaction, context: NodeContext, request: GrantBrandLicense) -> PublishResult:
+def grant_brand_license(tx: Transaction, context: NodeContext, request: rpc_schemas.GrantBrandLicense) -> PublishResult:
     """License a brand to a member for all or some products, replacing any earlier license."""
     _require_steward(tx, context)
     coop_brand, member_id = _get_brand(tx, context, request.brand), resolve_current_member(tx, context, request.member)
@@ -195,7 +185,9 @@ def grant_brand_license(tx: Transaction, context: NodeContext, request: GrantBra
     return PublishResult(publication_status.get_publication_status(tx, context))
 
 
-def revoke_brand_license(tx: Transaction, context: NodeContext, request: RevokeBrandLicense) -> PublishResult:
+def revoke_brand_license(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.RevokeBrandLicense
+) -> PublishResult:
     """Revoke a member's brand license."""
     _require_steward(tx, context)
     coop_brand, member_id = _get_brand(tx, context, request.brand), resolve_current_member(tx, context, request.member)
@@ -243,9 +235,9 @@ def _is_member(context: NodeContext, member: str) -> bool:
 
 
 OPERATIONS = (
-    query(ListBrands, list_brands),
-    mutation(SetBrand, set_brand),
-    mutation(RemoveBrand, remove_brand),
-    mutation(GrantBrandLicense, grant_brand_license),
-    mutation(RevokeBrandLicense, revoke_brand_license),
+    query(rpc_schemas.ListBrands, list_brands),
+    mutation(rpc_schemas.SetBrand, set_brand),
+    mutation(rpc_schemas.RemoveBrand, remove_brand),
+    mutation(rpc_schemas.GrantBrandLicense, grant_brand_license),
+    mutation(rpc_schemas.RevokeBrandLicense, revoke_brand_license),
 )

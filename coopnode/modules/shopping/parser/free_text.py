@@ -11,27 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from coopnode.modules.shopping.parser import line_splitting, table_rows
-from coopnode.modules.shopping.parser.lexicon import (
-    CLOSINGS,
-    CONJUNCTIONS,
-    CONNECTORS,
-    COOKING_IMPERATIVES,
-    FOR,
-    FORMAL_GREETING,
-    FUNCTION_WORDS,
-    GERMAN_COOKING_VERBS,
-    GREETINGS,
-    HEADER_FIELDS,
-    INSTRUCTION_HEADINGS,
-    LIST_HEADINGS,
-    NON_ITEM_WORDS,
-    RECIPE_METADATA,
-    REQUEST_ENDINGS,
-    REQUEST_PATTERN,
-    SENTENCE_OPENERS,
-    SERVING_WORDS,
-)
+from coopnode.modules.shopping.parser import lexicon, line_splitting, table_rows
 from coopnode.modules.shopping.parser.line_scanner import skip_request_phrase
 from coopnode.modules.shopping.parser.table_rows import ShoppingListEntry
 
@@ -64,8 +44,8 @@ _IMAGE_FILENAME = re.compile(r"\S+\.(?:jpe?g|png|gif|webp)", re.IGNORECASE)
 _AMOUNT = re.compile(r"\.?[0-9¼-¾⅐-⅞]")
 _NEXT_SENTENCE = re.compile(r"\w{4}[.!?] \w")
 _CLAUSE_SEPARATOR = re.compile(r"[,!]| and | und | et ")
-_CLOSING_STARTS = frozenset(phrase.split()[0] for phrase in CLOSINGS)
-_PROSE_WORDS = FUNCTION_WORDS | SENTENCE_OPENERS
+_CLOSING_STARTS = frozenset(phrase.split()[0] for phrase in lexicon.CLOSINGS)
+_PROSE_WORDS = lexicon.FUNCTION_WORDS | lexicon.SENTENCE_OPENERS
 _MAX_BULLETS = 3
 _MAX_SHORT_ITEM_WORDS = 3
 """Number of words up to which a phrase is short enough to pass as a shopping item rather than prose."""
@@ -118,12 +98,12 @@ class _TextLine:
         words = [word.strip(",") for word in _strip_decoration(_BRACKETS.sub("", self.text)).split()]
         if len(words) < _MAX_SHORT_ITEM_WORDS:
             return False
-        is_instruction = words[0] in COOKING_IMPERATIVES and (
-            not FUNCTION_WORDS.isdisjoint(words) or any(map(str.isdigit, self.text))
+        is_instruction = words[0] in lexicon.COOKING_IMPERATIVES and (
+            not lexicon.FUNCTION_WORDS.isdisjoint(words) or any(map(str.isdigit, self.text))
         )
         is_instruction = is_instruction or (words[0].endswith("ez") and len(words[0]) > _MIN_SENTENCE_WORDS)
-        if (is_instruction and words[1] not in CONNECTORS) or (
-            words[-1] in GERMAN_COOKING_VERBS and words[-2] != "zum"
+        if (is_instruction and words[1] not in lexicon.CONNECTORS) or (
+            words[-1] in lexicon.GERMAN_COOKING_VERBS and words[-2] != "zum"
         ):
             return True
         if sum(word[0].isupper() for word in self.text.split()) * 3 >= len(words) * 2:
@@ -131,7 +111,7 @@ class _TextLine:
         if len(words) > _MAX_ITEM_WORDS and _NEXT_SENTENCE.search(self.text):
             return True
         if (
-            words[0] in COOKING_IMPERATIVES
+            words[0] in lexicon.COOKING_IMPERATIVES
             and len(words) >= _MIN_SENTENCE_WORDS
             and self.text[-1] == "."
             and self.segments == [self.text]
@@ -148,7 +128,7 @@ class _TextLine:
         elif len(words) > _MAX_ITEM_WORDS:
             is_prose = has_end_mark or not _PROSE_WORDS.isdisjoint(words)
         else:
-            is_prose = len(words) >= _MIN_SENTENCE_WORDS and (has_end_mark or words[0] in SENTENCE_OPENERS)
+            is_prose = len(words) >= _MIN_SENTENCE_WORDS and (has_end_mark or words[0] in lexicon.SENTENCE_OPENERS)
         return is_prose and len(self.segments) == 1
 
 
@@ -202,28 +182,32 @@ def is_noise_line(text: str) -> bool:
     if (
         not any(map(str.isalnum, plain))
         or text.endswith(":")
-        or plain in LIST_HEADINGS
-        or plain in INSTRUCTION_HEADINGS
+        or plain in lexicon.LIST_HEADINGS
+        or plain in lexicon.INSTRUCTION_HEADINGS
         or _is_closing(text, plain)
     ):
         return True
     words = [word.strip(",:") for word in plain.split()]
     if skip_request_phrase([*words, ""]) == len(words) or _HEADING.match(text):
         return True  # "could you get", "## Dairy"
-    if plain.startswith(FORMAL_GREETING):
+    if plain.startswith(lexicon.FORMAL_GREETING):
         return True
-    if words[0] in GREETINGS and (len(words) == 1 or (len(words) < _MIN_SENTENCE_WORDS and text[-1] in ",!.")):
+    if words[0] in lexicon.GREETINGS and (len(words) == 1 or (len(words) < _MIN_SENTENCE_WORDS and text[-1] in ",!.")):
         return True
     name, colon, rest = text.partition(":")
-    if (colon and rest[:1] == " " and name.strip().casefold() in HEADER_FIELDS) or _IMAGE_FILENAME.fullmatch(text):
+    if (colon and rest[:1] == " " and name.strip().casefold() in lexicon.HEADER_FIELDS) or _IMAGE_FILENAME.fullmatch(
+        text
+    ):
         return True
     is_yield = (
-        words[0] in RECIPE_METADATA or " ".join(words[:2]) in RECIPE_METADATA or " ".join(words[:3]) in RECIPE_METADATA
+        words[0] in lexicon.RECIPE_METADATA
+        or " ".join(words[:2]) in lexicon.RECIPE_METADATA
+        or " ".join(words[:3]) in lexicon.RECIPE_METADATA
     )
     is_servings = (
-        words[-1] in SERVING_WORDS
+        words[-1] in lexicon.SERVING_WORDS
         and len(words) <= _MAX_SHORT_ITEM_WORDS
-        and (words[0] in FOR or words[0][0].isdigit())
+        and (words[0] in lexicon.FOR or words[0][0].isdigit())
     )
     return (is_yield or is_servings) and any(map(str.isdigit, text))
 
@@ -244,7 +228,7 @@ def _iter_item_lines(lines: Sequence[_TextLine], *, lenient: bool = False) -> It
     """
     headings = [_parse_heading(line.text) for line in lines]
     in_list = not any(
-        words is LIST_HEADINGS for words, _ in headings
+        words is lexicon.LIST_HEADINGS for words, _ in headings
     )  # Before a list heading, only marked lines count.
     outer_paragraphs = _find_title_and_closing(lines)
     in_instructions = is_street = False
@@ -255,11 +239,13 @@ def _iter_item_lines(lines: Sequence[_TextLine], *, lenient: bool = False) -> It
         if line.raw.rstrip() == "--" or (line is not lines[0] and _is_closing(line.text)):
             return
         if words is not None:
-            in_instructions, in_list = words is INSTRUCTION_HEADINGS, in_list or words is LIST_HEADINGS
+            in_instructions, in_list = words is lexicon.INSTRUCTION_HEADINGS, in_list or words is lexicon.LIST_HEADINGS
             if rest and not in_instructions:
                 yield replace(line, text=rest)
             continue
-        is_item = (lenient and line.text.partition(" ")[0].casefold() not in SENTENCE_OPENERS) or not line.is_sentence
+        is_item = (
+            lenient and line.text.partition(" ")[0].casefold() not in lexicon.SENTENCE_OPENERS
+        ) or not line.is_sentence
         if (
             is_item
             and not in_instructions
@@ -275,20 +261,22 @@ def _iter_item_lines(lines: Sequence[_TextLine], *, lenient: bool = False) -> It
 def _is_condition(part: str) -> bool:
     """Return whether a clause is a condition rather than an item: "and if you have time"."""
     words = part.casefold().split()
-    words = words[1:] if words[0] in CONJUNCTIONS else words
-    return len(words) > _MAX_SHORT_ITEM_WORDS and words[0] in SENTENCE_OPENERS and not any(map(str.isdigit, part))
+    words = words[1:] if words[0] in lexicon.CONJUNCTIONS else words
+    return (
+        len(words) > _MAX_SHORT_ITEM_WORDS and words[0] in lexicon.SENTENCE_OPENERS and not any(map(str.isdigit, part))
+    )
 
 
 def _iter_requested_items(text: str) -> Iterator[str]:
     """Yield the shopping list items that a prose sentence asks for."""
-    for match in REQUEST_PATTERN.finditer(text):
+    for match in lexicon.REQUEST_PATTERN.finditer(text):
         words = match[1].split()
-        while words and words[-1] in REQUEST_ENDINGS:
+        while words and words[-1] in lexicon.REQUEST_ENDINGS:
             words.pop()
         request = " ".join(words)
         if (
             request
-            and words[0].casefold() not in NON_ITEM_WORDS
+            and words[0].casefold() not in lexicon.NON_ITEM_WORDS
             and (len(words) <= _MAX_SHORT_ITEM_WORDS or len(line_splitting.split_items(request)) > 1)
         ):
             yield request
@@ -316,7 +304,9 @@ def _parse_heading(text: str) -> tuple[frozenset[str] | None, str]:
     """
     heading, _, rest = text.partition(":")
     plain = _strip_decoration(_FOR.split(_BRACKETS.sub("", heading))[0])
-    return next((words for words in (LIST_HEADINGS, INSTRUCTION_HEADINGS) if plain in words), None), rest.strip()
+    return next(
+        (words for words in (lexicon.LIST_HEADINGS, lexicon.INSTRUCTION_HEADINGS) if plain in words), None
+    ), rest.strip()
 
 
 def _parse_markers(line: str, paragraph: int = 0) -> _TextLine:
@@ -342,9 +332,9 @@ def _strip_decoration(text: str) -> str:
 
 def _is_closing(text: str, plain: str | None = None) -> bool:
     plain = _strip_decoration(text) if plain is None else plain
-    if plain in CLOSINGS:
+    if plain in lexicon.CLOSINGS:
         return True
     words = plain.split(maxsplit=_MIN_SENTENCE_WORDS)
     if len(words) > _MIN_SENTENCE_WORDS or words[:1] == [] or words[0].rstrip(",!") not in _CLOSING_STARTS:
         return False
-    return _CLAUSE_SEPARATOR.split(plain)[0].strip() in CLOSINGS or _THANKS.fullmatch(text) is not None
+    return _CLAUSE_SEPARATOR.split(plain)[0].strip() in lexicon.CLOSINGS or _THANKS.fullmatch(text) is not None

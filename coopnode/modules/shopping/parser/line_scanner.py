@@ -14,33 +14,7 @@ from functools import lru_cache
 
 from coopnode.common import units
 from coopnode.common.units import UNITS_BY_CODE, BaseUnit, UnitAlias
-from coopnode.modules.shopping.parser import quantities, remarks
-from coopnode.modules.shopping.parser.lexicon import (
-    BARE_MEASURES,
-    COMPOUND_HEADS,
-    CONNECTOR_ARTICLES,
-    CONNECTORS,
-    CONTAINERS,
-    COUNT_LABELS,
-    DASHES,
-    FASTENERS_WITH_LENGTH,
-    FASTENERS_WITHOUT_LENGTH,
-    FILLER_WORDS,
-    GERMAN_MEASURES,
-    GERMAN_PACKAGES,
-    GTIN_LABELS,
-    LIMIT_PHRASES,
-    MODEL_BRANDS,
-    MULTIPACK_WORDS,
-    MULTIPLIERS,
-    OBJECT_PRONOUNS,
-    PLUS,
-    REQUEST_PHRASES,
-    SINGULAR_PACKAGES,
-    SIZE_ADJECTIVES,
-    SPECIFICATION_UNITS,
-    VAGUE_AMOUNTS,
-)
+from coopnode.modules.shopping.parser import lexicon, quantities, remarks
 from coopnode.modules.shopping.parser.quantities import ParsedNumber
 from coopnode.modules.shopping.parser.tokens import (
     MAX_TOKEN_CHARS,
@@ -52,7 +26,7 @@ from coopnode.modules.shopping.parser.tokens import (
 from coopnode.protocol.catalog.records import is_valid_gtin
 
 _PIECE = UnitAlias(UNITS_BY_CODE["C62"])
-_REQUEST_STARTS = FILLER_WORDS.union(phrase.split()[0] for phrase in REQUEST_PHRASES)
+_REQUEST_STARTS = lexicon.FILLER_WORDS.union(phrase.split()[0] for phrase in lexicon.REQUEST_PHRASES)
 _MAX_CONNECTORS = 4
 """Limit on consecutive words such as "of", which bounds parsing time."""
 _MAX_SCANNED_TOKENS = 40
@@ -111,7 +85,7 @@ class LineScanner:
     def consume_quantity(self, end: int, *factors: QuantityFactor) -> bool:
         """Consume the tokens up to *end* as a quantity, dropping adjacent words such as "of"."""
         self.factors += factors
-        if self.words and self.words[-1].key in CONNECTORS and self.words[-1].text.islower():
+        if self.words and self.words[-1].key in lexicon.CONNECTORS and self.words[-1].text.islower():
             self.words.pop()
         if self.words and self.tokens[end - 1].text.endswith(",") and not self.words[-1].text.endswith(","):
             self.words[-1] = replace(self.words[-1], text=self.words[-1].text + ",")
@@ -122,7 +96,7 @@ class LineScanner:
         """Return the position after connectors such as "of", "de la" or "d'"."""
         start = pos
         for key in self.keys[start : start + _MAX_CONNECTORS]:
-            if key not in CONNECTORS and (pos == start or key not in CONNECTOR_ARTICLES):
+            if key not in lexicon.CONNECTORS and (pos == start or key not in lexicon.CONNECTOR_ARTICLES):
                 break
             pos += 1
         return pos
@@ -141,13 +115,15 @@ class LineScanner:
             return
         for length in (1, 2):
             limit = " ".join(self.keys[self.pos : self.pos + length])
-            if limit in LIMIT_PHRASES and quantities.parse_number_at(self.keys, self.pos + length, allow_words=False):
+            if limit in lexicon.LIMIT_PHRASES and quantities.parse_number_at(
+                self.keys, self.pos + length, allow_words=False
+            ):
                 self.pos += length
-        if not VAGUE_AMOUNTS.isdisjoint(self.keys):
+        if not lexicon.VAGUE_AMOUNTS.isdisjoint(self.keys):
             number = quantities.parse_number_at(self.keys, self.pos)
             vague = self.pos if number is None else number.end
-            vague += self.peek(vague) in SIZE_ADJECTIVES and self.peek(vague + 1) in VAGUE_AMOUNTS
-            if vague < len(self.keys) - 1 and self.keys[vague] in VAGUE_AMOUNTS:
+            vague += self.peek(vague) in lexicon.SIZE_ADJECTIVES and self.peek(vague + 1) in lexicon.VAGUE_AMOUNTS
+            if vague < len(self.keys) - 1 and self.keys[vague] in lexicon.VAGUE_AMOUNTS:
                 self.pos = self.skip_connectors(vague + 1)
                 return
         if self.peek(self.pos) == "de":
@@ -169,11 +145,13 @@ class LineScanner:
             return False
         named_unit, end = unit
         is_first = not self.words and not self.factors
-        has_connector = self.peek(end) in CONNECTORS
+        has_connector = self.peek(end) in lexicon.CONNECTORS
         if not named_unit.unit.is_package:
-            is_one = is_first and self.keys[self.pos] in (BARE_MEASURES if has_connector else GERMAN_MEASURES)
+            is_one = is_first and self.keys[self.pos] in (
+                lexicon.BARE_MEASURES if has_connector else lexicon.GERMAN_MEASURES
+            )
             return is_one and self.consume_quantity(end, QuantityFactor(Fraction(named_unit.multiplier), named_unit))
-        if not (is_first and (has_connector or self.keys[self.pos] in GERMAN_PACKAGES)):
+        if not (is_first and (has_connector or self.keys[self.pos] in lexicon.GERMAN_PACKAGES)):
             number = quantities.parse_number_at(self.keys, end + 1, allow_words=False) if has_connector else None
             if number is None or self.factors:
                 return False
@@ -190,7 +168,7 @@ class LineScanner:
 
     def match_multiplier(self) -> bool:
         """Match a trailing count such as "bolts x 50", but not a size such as "M8 x 40" or "28 x 1.75"."""
-        if self.keys[self.pos] not in MULTIPLIERS:
+        if self.keys[self.pos] not in lexicon.MULTIPLIERS:
             return False
         number = quantities.parse_number_at(self.keys, self.pos + 1, allow_words=False)
         if number is None:
@@ -206,7 +184,7 @@ class LineScanner:
 
     def match_labeled_count(self) -> bool:
         """Match a count after a label or separator: "qty 3 hammer", "eggs: 12", "eggs - 12"."""
-        has_label = self.keys[self.pos] in COUNT_LABELS
+        has_label = self.keys[self.pos] in lexicon.COUNT_LABELS
         if not has_label and not (self.words and self.words[-1].text.endswith((":", ","))):
             return False
         if not has_label and self.words[-1].text.endswith(",") and not self._is_trailing_count():
@@ -222,20 +200,24 @@ class LineScanner:
     def match_number(self) -> bool:
         """Match a number with a unit, or a count at the start of the line. Ratings such as "230 V" stay words."""
         is_first = not self.words and not self.factors
-        after_connector = self.pos > 0 and self.keys[self.pos - 1] in CONNECTORS
+        after_connector = self.pos > 0 and self.keys[self.pos - 1] in lexicon.CONNECTORS
         number = quantities.parse_number_at(self.keys, self.pos, allow_words=is_first or after_connector)
         if number is None:
             return False
-        if is_first and self.peek(number.end) in DASHES:  # "2 - cans of tomatoes"
+        if is_first and self.peek(number.end) in lexicon.DASHES:  # "2 - cans of tomatoes"
             number = replace(number, end=number.end + 1)
-        if self.peek(number.end) in MULTIPLIERS:
+        if self.peek(number.end) in lexicon.MULTIPLIERS:
             return self.parse_after_times(number)
-        if self.peek(number.end) in SPECIFICATION_UNITS and not self._is_brand(number.end):
+        if self.peek(number.end) in lexicon.SPECIFICATION_UNITS and not self._is_brand(number.end):
             return self.keep_words(number.end + 1)
         if is_first and self._is_abbreviated_size(number):
             self.notes.append(self.tokens[number.end].text)
             number = replace(number, end=number.end + 1)
-        if number.end < len(self.tokens) and self.tokens[number.end].text in MULTIPACK_WORDS and number.value > 1:
+        if (
+            number.end < len(self.tokens)
+            and self.tokens[number.end].text in lexicon.MULTIPACK_WORDS
+            and number.value > 1
+        ):
             return self.consume_quantity(
                 number.end + 1, QuantityFactor(number.value, is_pack_size=True)
             )  # In German, "2 Pack" means two packs.
@@ -243,7 +225,7 @@ class LineScanner:
         if (
             unit is None
             and is_first
-            and self.peek(number.end) in SIZE_ADJECTIVES
+            and self.peek(number.end) in lexicon.SIZE_ADJECTIVES
             and (unit := self.parse_unit(number.end + 1))
         ):
             if unit[1] < len(self.keys):  # "1 small can corn"
@@ -252,7 +234,9 @@ class LineScanner:
                 unit = None
         if unit is not None and unit[0].unit.is_package and not after_connector and self._is_model(number):
             return self.keep_words(unit[1])
-        if unit is not None and (is_first or number.value == 1 or self.peek(number.end) not in SINGULAR_PACKAGES):
+        if unit is not None and (
+            is_first or number.value == 1 or self.peek(number.end) not in lexicon.SINGULAR_PACKAGES
+        ):
             return self.parse_measure(number, unit)
         is_pack_content = bool(self.factors) and self.factors[-1].is_package and (after_connector or not self.words)
         if (is_first and number.end < len(self.keys)) or is_pack_content:
@@ -265,7 +249,7 @@ class LineScanner:
         digits = digits.replace("-", "") if digits.startswith(("978", "979")) else digits
         if self.code or not is_valid_gtin(digits):
             return False
-        if self.words and self.words[-1].key in GTIN_LABELS:
+        if self.words and self.words[-1].key in lexicon.GTIN_LABELS:
             self.words.pop()
         self.code = digits
         self.pos += 1
@@ -345,7 +329,7 @@ class LineScanner:
             if named_unit is None:
                 continue
             end = pos + length
-            compound_heads = {self.peek(end), self.peek(self.skip_connectors(end))} & COMPOUND_HEADS
+            compound_heads = {self.peek(end), self.peek(self.skip_connectors(end))} & lexicon.COMPOUND_HEADS
             has_pack_size = "à" in compound_heads and self.peek(end + 1)[:1].isdigit()  # "sacs à 25 kg"
             return None if compound_heads and not has_pack_size else (named_unit, end)
         return None
@@ -362,7 +346,7 @@ class LineScanner:
         """
         if pos >= len(self.keys):
             return None, pos
-        has_plus = self.peek(pos) in PLUS
+        has_plus = self.peek(pos) in lexicon.PLUS
         number = quantities.parse_number_at(self.keys, pos + has_plus, allow_words=False)
         unit = self.parse_unit(number.end) if number else None
         if number is None or unit is None or base_unit.unit.base_unit in (None, BaseUnit.PIECE):
@@ -381,7 +365,7 @@ class LineScanner:
         return not self.factors and self.keys[self.pos].isdecimal() and not any(map(str.isdigit, self.words[-1].key))
 
     def _is_brand(self, pos: int) -> bool:
-        return self.keys[pos] in MODEL_BRANDS and self.peek(pos + 1)[:1].isdigit()
+        return self.keys[pos] in lexicon.MODEL_BRANDS and self.peek(pos + 1)[:1].isdigit()
 
     def _is_abbreviated_size(self, number: ParsedNumber) -> bool:
         """Return whether German "gr." or "kl." means large or small ("2 gr. Zwiebeln"), not grams ("200 gr.")."""
@@ -392,7 +376,7 @@ class LineScanner:
 
     def _is_model(self, number: ParsedNumber) -> bool:
         """Return whether a number before a word such as "cases" is a model number: "2 iPhone 15 cases"."""
-        if self.words and self.words[-1].key in MODEL_BRANDS:
+        if self.words and self.words[-1].key in lexicon.MODEL_BRANDS:
             return True
         if (
             not self.words
@@ -406,46 +390,52 @@ class LineScanner:
     def _is_container(self, pos: int) -> bool:
         """Return whether the product is a container, so that a volume is its size, as in "13 gallon kitchen bags"."""
         last = self.keys[-1]
-        if len(self.keys) - pos > 1 and last in CONTAINERS and last.endswith("s"):  # "13 gallon kitchen bags"
+        if len(self.keys) - pos > 1 and last in lexicon.CONTAINERS and last.endswith("s"):  # "13 gallon kitchen bags"
             return True
         if not self.words:
             return False
         first_word, last = self.words[0].key, self.words[-1].key
         return (
-            first_word in CONTAINERS
-            or last in CONTAINERS
+            first_word in lexicon.CONTAINERS
+            or last in lexicon.CONTAINERS
             or last.endswith(("beutel", "sack", "eimer", "topf", "kanister"))
         )
 
     def _find_dimensions_end(self, pos: int) -> int:
         """Return the token index after dimensions such as "2 m x 3 m", or 0 if there are none. *pos* is at the "x"."""
         other = (
-            quantities.parse_number_at(self.keys, pos + 1, allow_words=False) if self.peek(pos) in MULTIPLIERS else None
+            quantities.parse_number_at(self.keys, pos + 1, allow_words=False)
+            if self.peek(pos) in lexicon.MULTIPLIERS
+            else None
         )
         side = units.find_unit(self.peek(other.end)) if other else None
         return other.end + 1 if other and side is not None and side.unit.base_unit is BaseUnit.METER else 0
 
     def _is_complete_size(self, number: ParsedNumber) -> bool:
         """Return whether the preceding words end in a full size ("M10 x 60", "50 mm"), making *number* a count."""
-        if self.words[-1].key[0] == "m" and not FASTENERS_WITHOUT_LENGTH.isdisjoint(self.keys):
-            return FASTENERS_WITH_LENGTH.isdisjoint(self.keys)  # "washers M8 x 100"
-        if len(self.words) >= 3 and self.words[-2].key in MULTIPLIERS:
+        if self.words[-1].key[0] == "m" and not lexicon.FASTENERS_WITHOUT_LENGTH.isdisjoint(self.keys):
+            return lexicon.FASTENERS_WITH_LENGTH.isdisjoint(self.keys)  # "washers M8 x 100"
+        if len(self.words) >= 3 and self.words[-2].key in lexicon.MULTIPLIERS:
             return self.words[-3].key.startswith("m")
         return (
             self.words[-1].has_length
             and number.value.denominator == 1
-            and self.peek(number.end) not in SPECIFICATION_UNITS
+            and self.peek(number.end) not in lexicon.SPECIFICATION_UNITS
         )
 
 
 def skip_request_phrase(keys: Sequence[str]) -> int:
     """Return where the product starts in a request such as "could you please bring us some milk"."""
     pos = 0
-    while pos < len(keys) - 1 and (keys[pos] in _REQUEST_STARTS or (pos and keys[pos] in OBJECT_PRONOUNS)):
-        length = next((length for length in (3, 2) if " ".join(keys[pos : pos + length]) in REQUEST_PHRASES), 0)
+    while pos < len(keys) - 1 and (keys[pos] in _REQUEST_STARTS or (pos and keys[pos] in lexicon.OBJECT_PRONOUNS)):
+        length = next((length for length in (3, 2) if " ".join(keys[pos : pos + length]) in lexicon.REQUEST_PHRASES), 0)
         if length and pos < len(keys) - length:
             pos += length
-        elif keys[pos] in FILLER_WORDS or keys[pos] in REQUEST_PHRASES or (pos and keys[pos] in OBJECT_PRONOUNS):
+        elif (
+            keys[pos] in lexicon.FILLER_WORDS
+            or keys[pos] in lexicon.REQUEST_PHRASES
+            or (pos and keys[pos] in lexicon.OBJECT_PRONOUNS)
+        ):
             pos += 1
         else:
             break
@@ -470,8 +460,8 @@ def _get_rules(key: str) -> tuple[Callable[[LineScanner], bool], ...]:
         (LineScanner.match_remark, is_number or remarks.can_start_remark(key)),
         (LineScanner.match_package, is_unit),
         (LineScanner.match_multipack, key[:1].isdigit()),
-        (LineScanner.match_multiplier, key in MULTIPLIERS),
-        (LineScanner.match_labeled_count, is_number or key in COUNT_LABELS or quantities.can_start_number(key)),
+        (LineScanner.match_multiplier, key in lexicon.MULTIPLIERS),
+        (LineScanner.match_labeled_count, is_number or key in lexicon.COUNT_LABELS or quantities.can_start_number(key)),
         (LineScanner.match_gtin, is_valid_gtin(key.replace("-", ""))),
         (LineScanner.match_number, is_number or quantities.can_start_number(key)),
     )

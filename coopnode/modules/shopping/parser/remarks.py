@@ -10,43 +10,24 @@ from collections.abc import Sequence
 from itertools import pairwise
 
 from coopnode.common import units
-from coopnode.modules.shopping.parser import quantities
-from coopnode.modules.shopping.parser.lexicon import (
-    APPROXIMATORS,
-    CONJUNCTIONS,
-    CURRENCIES,
-    DASHES,
-    DESCRIPTORS,
-    EACH,
-    FOR,
-    OR,
-    PER,
-    PREPARATION_ADVERBS,
-    PREPARATION_MARKERS,
-    PREPARATION_PARTICIPLES,
-    PREPARATION_PREPOSITIONS,
-    PREPARATION_WORDS,
-    PRICE_PREFIXES,
-    PURPOSES,
-    REMARK_OPENERS,
-)
+from coopnode.modules.shopping.parser import lexicon, quantities
 from coopnode.modules.shopping.parser.tokens import ListToken, is_quantity_word
 
 _REMARK_STARTS = frozenset().union(
-    PRICE_PREFIXES,
-    CURRENCIES,
-    FOR,
-    OR,
-    DASHES,
-    REMARK_OPENERS,
-    PREPARATION_ADVERBS,
-    PREPARATION_WORDS,
-    (phrase.split()[0] for phrase in PURPOSES),
+    lexicon.PRICE_PREFIXES,
+    lexicon.CURRENCIES,
+    lexicon.FOR,
+    lexicon.OR,
+    lexicon.DASHES,
+    lexicon.REMARK_OPENERS,
+    lexicon.PREPARATION_ADVERBS,
+    lexicon.PREPARATION_WORDS,
+    (phrase.split()[0] for phrase in lexicon.PURPOSES),
 )
-_AFTER_PARTICIPLE = CONJUNCTIONS.union(
-    PREPARATION_PREPOSITIONS,
-    PREPARATION_ADVERBS,
-    REMARK_OPENERS,
+_AFTER_PARTICIPLE = lexicon.CONJUNCTIONS.union(
+    lexicon.PREPARATION_PREPOSITIONS,
+    lexicon.PREPARATION_ADVERBS,
+    lexicon.REMARK_OPENERS,
     (
         "with",
         "of",
@@ -64,9 +45,9 @@ _AFTER_PARTICIPLE = CONJUNCTIONS.union(
         "out",
     ),
 )
-_MODIFIERS = PREPARATION_PARTICIPLES | PREPARATION_ADVERBS | DESCRIPTORS - {"orange"}
+_MODIFIERS = lexicon.PREPARATION_PARTICIPLES | lexicon.PREPARATION_ADVERBS | lexicon.DESCRIPTORS - {"orange"}
 _CITRUS_PARTS = frozenset({"zest", "juice", "rind", "saft", "abrieb", "schale", "zeste", "jus"})
-_CONSTRAINT_STARTS = PRICE_PREFIXES - FOR - APPROXIMATORS | {"without", "no", "ohne", "sans"}
+_CONSTRAINT_STARTS = lexicon.PRICE_PREFIXES - lexicon.FOR - lexicon.APPROXIMATORS | {"without", "no", "ohne", "sans"}
 _BRACKETS = re.compile(r"(?<!\w)(?:\(([^()]*)\)|\[([^\[\]]*)\])")
 
 
@@ -75,18 +56,20 @@ def find_remark_end(tokens: Sequence[ListToken], keys: Sequence[str], pos: int) 
     end = _find_price_end(keys, pos)
     if end > pos or pos == 0:
         return end
-    if " ".join(keys[pos : pos + 2]) in PURPOSES:  # "Fett zum Braten"
+    if " ".join(keys[pos : pos + 2]) in lexicon.PURPOSES:  # "Fett zum Braten"
         return _find_note_end(tokens, keys, pos + 1)
     if (
-        keys[pos] in FOR
+        keys[pos] in lexicon.FOR
         and pos + 3 == len(keys)
         and quantities.parse_numeral(keys[pos + 1])
         and units.find_unit(keys[-1])
     ):
         return len(keys)  # "grass seed for 50 m²"
-    if keys[pos] in OR and pos + 1 < len(keys) and quantities.parse_numeral(keys[pos + 1]):  # "3 small eggs or 2 large"
+    if (
+        keys[pos] in lexicon.OR and pos + 1 < len(keys) and quantities.parse_numeral(keys[pos + 1])
+    ):  # "3 small eggs or 2 large"
         return len(keys)
-    if keys[pos] in PREPARATION_PARTICIPLES and keys[pos].endswith("ed") and keys[0][0].isnumeric():
+    if keys[pos] in lexicon.PREPARATION_PARTICIPLES and keys[pos].endswith("ed") and keys[0][0].isnumeric():
         is_note = pos + 1 == len(keys) or keys[pos + 1] in _AFTER_PARTICIPLE  # "4 carrots peeled and cut"
         if is_note and _names_product(keys[:pos]):
             return _find_note_end(tokens, keys, pos)
@@ -120,33 +103,33 @@ def split_brackets(line: str) -> tuple[str, list[str]]:
 def _find_price_end(keys: Sequence[str], pos: int) -> int:
     """Return the token index after a price such as "max 3,50 € each", or *pos* if there is none."""
     start = pos
-    while start < len(keys) and start < pos + 2 and keys[start] in PRICE_PREFIXES:
+    while start < len(keys) and start < pos + 2 and keys[start] in lexicon.PRICE_PREFIXES:
         start += 1
     if start + 1 >= len(keys):
         return pos
     for number, currency in ((start, start + 1), (start + 1, start)):
-        if keys[currency] in CURRENCIES and quantities.parse_numeral(keys[number]) is not None:
+        if keys[currency] in lexicon.CURRENCIES and quantities.parse_numeral(keys[number]) is not None:
             return _skip_per_unit(keys, start + 2)
     return pos
 
 
 def _find_comment_end(tokens: Sequence[ListToken], keys: Sequence[str], pos: int) -> int:
     """Return the token index after a comment that follows a comma or dash: "finely chopped", "if there is any"."""
-    dash = keys[pos] in DASHES
+    dash = keys[pos] in lexicon.DASHES
     first = pos + dash
     if first >= len(keys) or not (dash or tokens[pos - 1].text.endswith(",")):
         return pos
-    if keys[first] in REMARK_OPENERS:
+    if keys[first] in lexicon.REMARK_OPENERS:
         return len(keys)
     clause = keys[first : _find_clause_end(tokens, first)]
     if not _names_product(keys[:pos]):
         return pos  # "1 cup peeled, diced apples"
     is_comment = (
-        clause[0] in PREPARATION_WORDS
-        or clause[0] in PREPARATION_ADVERBS
-        or clause[0] in OR
+        clause[0] in lexicon.PREPARATION_WORDS
+        or clause[0] in lexicon.PREPARATION_ADVERBS
+        or clause[0] in lexicon.OR
         or is_preparation_note(clause)
-        or (clause[0] in APPROXIMATORS and keys[0][0].isnumeric() and keys[0] != "1")  # "2 onions, about 300 g"
+        or (clause[0] in lexicon.APPROXIMATORS and keys[0][0].isnumeric() and keys[0] != "1")  # "2 onions, about 300 g"
     )
     return _find_note_end(tokens, keys, first) if is_comment else pos
 
@@ -158,21 +141,26 @@ def is_modifier(key: str) -> bool:
 
 def _names_product(keys: Sequence[str]) -> bool:
     return any(
-        key[0].isalpha() and not (is_modifier(key) or key in CONJUNCTIONS or units.find_unit(key)) for key in keys
+        key[0].isalpha() and not (is_modifier(key) or key in lexicon.CONJUNCTIONS or units.find_unit(key))
+        for key in keys
     )
 
 
 def is_preparation_note(keys: Sequence[str]) -> bool:
     """Return whether a clause says what to do with the preceding item: "seeds removed", "skin on", "cut in half"."""
-    if not PREPARATION_MARKERS.isdisjoint(keys) or keys[0] in PREPARATION_PREPOSITIONS or keys[-1] in ("on", "off"):
+    if (
+        not lexicon.PREPARATION_MARKERS.isdisjoint(keys)
+        or keys[0] in lexicon.PREPARATION_PREPOSITIONS
+        or keys[-1] in ("on", "off")
+    ):
         return True
     # In French, a participle follows its noun, so "persil haché" is an item.
-    if keys[-1] in PREPARATION_PARTICIPLES and (len(keys) == 1 or keys[-1].endswith(("ed", "torn", "beaten"))):
+    if keys[-1] in lexicon.PREPARATION_PARTICIPLES and (len(keys) == 1 or keys[-1].endswith(("ed", "torn", "beaten"))):
         return True
     if len(_CITRUS_PARTS.intersection(keys)) > 1:  # "zest and juice"
         return True
     return any(
-        (key in PREPARATION_PARTICIPLES or key.endswith("ed") or key in ("cut", "made"))
+        (key in lexicon.PREPARATION_PARTICIPLES or key.endswith("ed") or key in ("cut", "made"))
         and following in _AFTER_PARTICIPLE
         for key, following in pairwise(keys)
     )
@@ -192,8 +180,8 @@ def _find_clause_end(tokens: Sequence[ListToken], pos: int) -> int:
 
 
 def _skip_per_unit(keys: Sequence[str], pos: int) -> int:
-    if pos < len(keys) and (keys[pos] in EACH or keys[pos].startswith("/")):
+    if pos < len(keys) and (keys[pos] in lexicon.EACH or keys[pos].startswith("/")):
         return pos + 1
-    if pos + 1 < len(keys) and keys[pos] in PER and units.find_unit(keys[pos + 1]) is not None:
+    if pos + 1 < len(keys) and keys[pos] in lexicon.PER and units.find_unit(keys[pos + 1]) is not None:
         return pos + 2
     return pos
