@@ -114,6 +114,12 @@ def with_examples(*lines: str) -> Callable[[F], F]:
     return decorate
 
 
+def define_command(name: str, *examples: str, **settings: Any) -> Callable[[Callable[..., None]], click.Command]:
+    """Like `add_command`, without a group. The examples are whole command lines, and *settings* go to click."""
+    create = click.command(name, **settings)
+    return lambda function: json_option(create(with_examples(*examples)(pass_state(function))))
+
+
 def add_command(group: click.Group, name: str, *examples: str) -> Callable[[Callable[..., None]], click.Command]:
     """Add a command that has `--json` and takes the `CliContext` first. See `add_operation` for simple ones.
 

@@ -9,9 +9,10 @@ from __future__ import annotations
 import json
 import sys
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any, Protocol
+from functools import partial
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -119,82 +120,46 @@ def _print_plain_table(columns: Sequence[str], rows: list[list[str]]) -> None:
         click.echo("  ".join(padded).rstrip())
 
 
-class ProgressCounter(Protocol):
-    """Receives incremental progress updates."""
-
-    def advance(self, count: int = 1) -> None:
-        """Record that `count` more items are done."""
-
-
-class _NullProgressCounter:
-    def advance(self, count: int = 1) -> None: ...
-
-
-class _RichProgressCounter:
-    def __init__(self, progress: Any, task: Any) -> None:
-        self._progress, self._task = progress, task
-
-    def advance(self, count: int = 1) -> None:
-        self._progress.advance(self._task, count)
-
-
 @contextmanager
-def show_progress(label: str, total: int | None) -> Iterator[ProgressCounter]:
-    """Show a progress bar if standard error is a terminal."""
+def show_progress(label: str, total: int | None) -> Iterator[Callable[[int], None]]:
+    """Show a progress bar if standard error is a terminal. Yields a function that takes how many more are done."""
     if not sys.stderr.isatty():
-        yield _NullProgressCounter()
+        yield lambda _count: None
         return
     from rich.console import Console
     from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
     columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
     with Progress(*columns, console=Console(stderr=True), transient=True) as display:
-        yield _RichProgressCounter(display, display.add_task(sanitize_text(label).replace("[", "("), total=total))
-
-
-class ProgressMonitor(Protocol):
-    """Receives progress updates for work whose total may change."""
-
-    def update(self, done: int, total: int, text: str) -> None:
-        """Report `done` of `total`, with a description."""
-
-
-class _LineProgressMonitor:
-    """Prints a line every few seconds, for logs and pipes."""
-
-    def __init__(self) -> None:
-        self._next_at = 0.0
-
-    def update(self, done: int, total: int, text: str) -> None:
-        if time.monotonic() >= self._next_at:
-            self._next_at = time.monotonic() + PROGRESS_LINE_INTERVAL_S
-            print_note(text)
-
-
-class _RichProgressMonitor:
-    """Updates a progress bar in place."""
-
-    def __init__(self, progress: Any, task: Any) -> None:
-        self._progress, self._task = progress, task
-
-    def update(self, done: int, total: int, text: str) -> None:
-        self._progress.update(
-            self._task, completed=done, total=total or None, text=sanitize_text(text).replace("[", "(")
-        )
+        yield partial(display.advance, display.add_task(sanitize_text(label).replace("[", "("), total=total))
 
 
 @contextmanager
-def monitor_progress(label: str) -> Iterator[ProgressMonitor]:
-    """Show a progress bar on a terminal, or periodic lines on standard error otherwise."""
+def monitor_progress(label: str) -> Iterator[Callable[[int, int, str], None]]:
+    """Show a progress bar on a terminal, or periodic lines on standard error otherwise.
+
+    Yields a function that takes how many items are done, their total, which may change, and a description.
+    """
+    next_line_at = 0.0
+
+    def print_periodically(_done: int, _total: int, text: str) -> None:
+        nonlocal next_line_at
+        if time.monotonic() >= next_line_at:
+            next_line_at = time.monotonic() + PROGRESS_LINE_INTERVAL_S
+            print_note(text)
+
     if not sys.stderr.isatty():
-        yield _LineProgressMonitor()
+        yield print_periodically
         return
     from rich.console import Console
     from rich.progress import BarColumn, Progress, TextColumn
 
     columns = (TextColumn("{task.description}"), BarColumn(), TextColumn("{task.fields[text]}"))
     with Progress(*columns, console=Console(stderr=True), transient=True) as display:
-        yield _RichProgressMonitor(display, display.add_task(label, total=None, text=""))
+        task = display.add_task(label, total=None, text="")
+        yield lambda done, total, text: display.update(
+            task, completed=done, total=total or None, text=sanitize_text(text).replace("[", "(")
+        )
 
 
 def print_fields(fields: Mapping[str, object]) -> None:

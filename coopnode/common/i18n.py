@@ -260,3 +260,8 @@ def _load_translations(language: str) -> gettext.NullTranslations:
     if language == ENGLISH:
         return gettext.NullTranslations()
     return gettext.translation(DOMAIN, LOCALE_DIR, [language], fallback=True)
+
+
+def format_month(month: int) -> str:
+    """Format a YYYYMM number: "2026-12"."""
+    return f"{month // 100}-{month % 100:02}"

@@ -386,10 +386,10 @@ class DemoScenario:
         """Wait until each of `checks` has returned True once."""
         deadline = time.monotonic() + STEP_TIMEOUT_S
         pending = list(checks)
-        with output.show_progress(label, len(checks)) as progress_bar:
+        with output.show_progress(label, len(checks)) as advance:
             while True:
                 remaining = [condition for condition in pending if not condition()]
-                progress_bar.advance(len(pending) - len(remaining))
+                advance(len(pending) - len(remaining))
                 pending = remaining
                 if not pending:
                     return

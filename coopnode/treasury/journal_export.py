@@ -7,6 +7,7 @@ import io
 from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC, datetime
 
+from coopnode.common.i18n import format_month
 from coopnode.common.money import format_amount, format_minor
 from coopnode.common.text import escape_csv_formula
 from coopnode.protocol.treasury.journal import JournalEntry, JournalEntryKind
@@ -51,7 +52,7 @@ def export_journal(
 
 
 def _iter_postings(entry: JournalEntry) -> Iterator[tuple[bytes, int, str]]:
-    month = f"{entry.month // 100}-{entry.month % 100:02}" if entry.month else ""
+    month = format_month(entry.month) if entry.month else ""
     yield entry.entry_id, entry.signed_minor, entry.record.get("description", month)
     if (reversal := entry.reversal) is not None:
         yield reversal.entry_id, -entry.signed_minor, f"Reversal of {entry.entry_id.hex()}: {reversal.reason}"

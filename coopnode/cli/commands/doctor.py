@@ -11,10 +11,8 @@ from coopnode.cli import output
 from coopnode.cli.context import (
     PASSPHRASE_ENV_VAR,
     CliContext,
+    define_command,
     get_key_passphrase,
-    json_option,
-    pass_state,
-    with_examples,
 )
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
@@ -31,12 +29,9 @@ STATUS_LABELS = {"error": "ERROR", "note": "note", "ok": "ok"}
 """Labels by check status, most severe first."""
 
 
-@click.command()
+@define_command("doctor", "coopnode doctor", "coopnode doctor --repair")
 @click.option("--repair", is_flag=True, help="Repair what can be repaired. The node must be stopped.")
 @click.option("--full", is_flag=True, help="Check the whole database, with no time limit.")
-@json_option
-@with_examples("coopnode doctor", "coopnode doctor --repair")
-@pass_state
 def doctor(state: CliContext, *, repair: bool, full: bool) -> None:
     """Check this node for problems and suggest fixes.
 

@@ -19,8 +19,7 @@ from coopnode.cli.context import (
     PASSPHRASE_ENV_VAR,
     CliContext,
     add_command,
-    json_option,
-    pass_state,
+    define_command,
     read_passphrase_from_env,
     with_examples,
 )
@@ -35,7 +34,12 @@ if TYPE_CHECKING:
     pass
 
 
-@click.command()
+@define_command(
+    "init",
+    "coopnode init --name 'Mill Street Bakery' --currency EUR",
+    "coopnode init --passphrase --sheet recovery.html",
+    "coopnode init --from mill.coopnode",
+)
 @click.option("--name", default="A member", show_default=True, help="Public name of your business.")
 @click.option("--host", default="127.0.0.1", show_default=True, help="Listen address.")
 @click.option(
@@ -60,13 +64,6 @@ if TYPE_CHECKING:
 )
 @click.option("--code", help="Code that decrypts the archive. Prompted for if omitted.")
 @sheet_option
-@json_option
-@with_examples(
-    "coopnode init --name 'Mill Street Bakery' --currency EUR",
-    "coopnode init --passphrase --sheet recovery.html",
-    "coopnode init --from mill.coopnode",
-)
-@pass_state
 def init(
     state: CliContext,
     /,

@@ -7,11 +7,13 @@ from pathlib import Path
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, define_command
 from coopnode.inventory.rpc_schemas import ExportInventory
 
 
-@click.command()
+@define_command(
+    "export", "coopnode stock export stock.csv", "coopnode stock export feed.xml", "coopnode stock export hub.jsonld"
+)
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
 @click.option(
     "--format",
@@ -20,9 +22,6 @@ from coopnode.inventory.rpc_schemas import ExportInventory
     show_default=True,
     help="auto (by file extension), csv, ndjson, google, google-tsv, dfc or ubl.",
 )
-@json_option
-@with_examples("coopnode stock export stock.csv", "coopnode stock export feed.xml", "coopnode stock export hub.jsonld")
-@pass_state
 def export(state: CliContext, file: Path, format_name: str) -> None:
     """Export all your products, including unpublished ones.
 

@@ -12,7 +12,7 @@ import click
 from msgspec.structs import asdict
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, define_command
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.inventory.importers import pipeline as import_pipeline
@@ -21,7 +21,7 @@ from coopnode.inventory.importers.runner import ImportOptions, ImportOutcome
 from coopnode.inventory.rpc_schemas import GetLastImport, ImportPreview, ListingChange
 
 
-@click.command("import")
+@define_command("import", "coopnode stock import stock.csv", "coopnode stock import till.csv --map --dry-run")
 @click.argument("file", type=click.Path(path_type=Path, readable=False))
 @click.option(
     "--format", "format_name", default="auto", show_default=True, help="File format. Default: detected from the file."
@@ -34,9 +34,6 @@ from coopnode.inventory.rpc_schemas import GetLastImport, ImportPreview, Listing
 @click.option("--ignore-column", "ignored", multiple=True, metavar="NAME", help="Do not ask about this unread column.")
 @click.option("--yes", is_flag=True, help="Confirm unread columns and implausible changes without asking.")
 @click.option("--dry-run", is_flag=True, help="Show what would change for each product, without changing it.")
-@json_option
-@with_examples("coopnode stock import stock.csv", "coopnode stock import till.csv --map --dry-run")
-@pass_state
 def import_inventory(
     state: CliContext,
     file: Path,
@@ -71,22 +68,19 @@ def import_inventory(
             inventory_columns.choose_column_mapping(state.data_dir, file, changes, interactive=interactive)
         options = ImportOptions(currency_code, format_name, keep_going, complete, dry_run, ignored)
         with ExitStack() as display:
-            progress = display.enter_context(output.show_progress(file.name, _estimate_row_count(file)))
+            advance = display.enter_context(output.show_progress(file.name, _estimate_row_count(file)))
 
             def confirm(pending: ImportOutcome) -> bool:
                 display.close()
                 _print_questions(pending)
                 return yes or (_can_prompt() and _prompt(pending))
 
-            outcome = runner.run_import(client.execute, state.data_dir, file, options, confirm, progress.advance)
+            outcome = runner.run_import(client.execute, state.data_dir, file, options, confirm, advance)
     _print_outcome(outcome, options)
 
 
-@click.command("undo-import")
+@define_command("undo-import", "coopnode stock undo-import --dry-run", "coopnode stock undo-import")
 @click.option("--dry-run", is_flag=True, help="Only show which import would be undone.")
-@json_option
-@with_examples("coopnode stock undo-import --dry-run", "coopnode stock undo-import")
-@pass_state
 def undo_import(state: CliContext, *, dry_run: bool) -> None:
     """Undo the last import that changed anything.
 

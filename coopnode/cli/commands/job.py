@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import click
 
 from coopnode.cli import output
@@ -24,14 +26,6 @@ def _print_jobs(listed: FailedJobList) -> None:
     )
 
 
-def _print_changed_jobs(result: ChangedJobs) -> None:
-    _print_changed(result, "Queued")
-
-
-def _print_discarded(result: ChangedJobs) -> None:
-    _print_changed(result, "Discarded")
-
-
 def _format_job(view: FailedJobView) -> tuple[object, ...]:
     next_ms = view.next_attempt_ms
     next_attempt = "none" if next_ms is None else output.format_time(next_ms) if next_ms else "now"
@@ -39,10 +33,9 @@ def _format_job(view: FailedJobView) -> tuple[object, ...]:
 
 
 def _print_changed(changed: ChangedJobs, verb: str) -> None:
-    output.exit_if_json(changed)
     output.print_line(f"{verb} {output.pluralize(changed.count, 'job')}.")
 
 
 add_operation(job, ListFailedJobs, _print_jobs)
-add_operation(job, RetryJobs, _print_changed_jobs, "12", "webhook")
-add_operation(job, DiscardJobs, _print_discarded, "12")
+add_operation(job, RetryJobs, partial(_print_changed, verb="Queued"), "12", "webhook")
+add_operation(job, DiscardJobs, partial(_print_changed, verb="Discarded"), "12")

@@ -6,15 +6,12 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.commands.run import print_setup_links
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, define_command
 from coopnode.node.rpc_schemas import CreateLoginLink, LoginLink
 
 
-@click.command()
+@define_command("login", "coopnode login", "coopnode login ben")
 @click.argument("username", default="")
-@json_option
-@with_examples("coopnode login", "coopnode login ben")
-@pass_state
 def login(state: CliContext, username: str) -> None:
     """Print a one-time login link for your dashboard.
 

@@ -9,7 +9,7 @@ import click
 import msgspec
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, define_command
 from coopnode.governance import parsing as governance_parsing
 from coopnode.governance.members.rpc_schemas import (
     AttestMember,
@@ -27,11 +27,8 @@ from coopnode.node.rpc_schemas import GetStatus
 SHORT_ID_LENGTH = 12
 
 
-@click.command("roster")
+@define_command("roster", "coopnode coop roster")
 @click.option("--all", "include_all", is_flag=True, help="Include members who left or were expelled.")
-@json_option
-@with_examples("coopnode coop roster")
-@pass_state
 def show_roster(state: CliContext, *, include_all: bool) -> None:
     """List members with their status.
 
@@ -63,10 +60,7 @@ def _format_roster_row(entry: MembershipSchema) -> tuple[str, ...]:
     return entry.name, entry.member[:SHORT_ID_LENGTH], status, since, inviter, ", ".join(entry.criteria)
 
 
-@click.command("tellers")
-@json_option
-@with_examples("coopnode coop tellers")
-@pass_state
+@define_command("tellers", "coopnode coop tellers")
 def show_tellers(state: CliContext) -> None:
     """Show the tellers, who is missing, and other office holders."""
     result, liveness = state.execute(GetTellers()), state.execute(GetStatus()).liveness
@@ -103,10 +97,7 @@ def show_tellers(state: CliContext) -> None:
         )
 
 
-@click.command("applications")
-@json_option
-@with_examples("coopnode coop applications")
-@pass_state
+@define_command("applications", "coopnode coop applications")
 def list_applications(state: CliContext) -> None:
     """List pending membership applications."""
     result = state.execute(ListApplications())
@@ -135,16 +126,13 @@ def list_applications(state: CliContext) -> None:
         output.print_line("To attest: coopnode coop attest ID CRITERION --until 1y")
 
 
-@click.command("attest")
+@define_command("attest", "coopnode coop attest 'Mill Street Bakery' local --until 1y")
 @click.argument("member")
 @click.argument("criterion")
 @click.option(
     "--until", default="1y", show_default=True, metavar="TIME", help="How long the attestation is valid; 0 revokes it."
 )
 @click.option("--reason", default="", help="Supporting details, visible to everyone.")
-@json_option
-@with_examples("coopnode coop attest 'Mill Street Bakery' local --until 1y")
-@pass_state
 def attest_member(state: CliContext, /, until: str, **fields: Any) -> None:
     """Confirm publicly that a member or applicant meets a CRITERION.
 
@@ -161,12 +149,9 @@ def attest_member(state: CliContext, /, until: str, **fields: Any) -> None:
         output.print_line(f"Revoked your attestation for {result.name}: {result.question}")
 
 
-@click.command("leave")
+@define_command("leave", "coopnode coop leave --reason 'We close the shop'")
 @click.option("--reason", default="", help="Your reason, visible to everyone.")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@json_option
-@with_examples("coopnode coop leave --reason 'We close the shop'")
-@pass_state
 def leave_coop(state: CliContext, reason: str, *, yes: bool) -> None:
     """Leave the co-op. Rejoining requires a vote."""
     name = state.execute(GetCoop()).coop
@@ -179,10 +164,7 @@ def leave_coop(state: CliContext, reason: str, *, yes: bool) -> None:
     )
 
 
-@click.command("reactivate")
-@json_option
-@with_examples("coopnode coop reactivate")
-@pass_state
+@define_command("reactivate", "coopnode coop reactivate")
 def reactivate_membership(state: CliContext) -> None:
     """Get your vote back after your membership became dormant.
 
@@ -194,11 +176,8 @@ def reactivate_membership(state: CliContext) -> None:
     output.print_line("You can vote again as soon as the co-op has recorded this, usually within seconds.")
 
 
-@click.command()
+@define_command("reconvene", "coopnode coop reconvene")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@json_option
-@with_examples("coopnode coop reconvene")
-@pass_state
 def reconvene(state: CliContext, *, yes: bool) -> None:
     """Call on the members to replace unresponsive tellers.
 

@@ -21,7 +21,7 @@ from coopnode.cli.commands.order_actions import (
     print_action_result,
     print_order,
 )
-from coopnode.cli.context import CliContext, add_command, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, define_command
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError
@@ -163,10 +163,7 @@ def save_document(
     output.print_line(f"Written to {path}.")
 
 
-@click.command("outbox")
-@json_option
-@with_examples("coopnode outbox")
-@pass_state
+@define_command("outbox", "coopnode outbox")
 def show_outbox(state: CliContext) -> None:
     """Show undelivered messages, which are being retried."""
     response = state.execute(ListOutbox())

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
 
 import click
 
@@ -14,6 +13,7 @@ from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import format_month
 from coopnode.common.money import parse_price_input, parse_tax_rate_input
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.sales.invoices.rpc_schemas import (
@@ -62,6 +62,17 @@ _EVENTS_WITH_AMOUNTS = frozenset(
     }
 )
 """Order events for which the node computes amounts, which the command then prints."""
+_DEFAULT_QUANTITIES: dict[str, Callable[[OrderLineView], Quantity]] = {
+    "accept": lambda line: line.ordered,
+    "cancel": lambda line: line.unfulfilled,
+    "shipment": lambda line: line.unfulfilled,
+    "receive": lambda line: line.in_transit,
+    "request_return": lambda line: line.returnable,
+    "receive_return": lambda line: line.unreturned,
+    "invoice": lambda line: line.uninvoiced,
+    "credit_note": lambda line: line.returned,
+}
+"""What `--line SKU` selects without a quantity, by order event."""
 
 
 @click.group()
@@ -128,9 +139,7 @@ _currency_option = click.option("--currency", type=CURRENCY, help="Currency of -
 @_text_option
 def accept_order(state: CliContext, name: str, *, lines: tuple[str, ...], text: str | None) -> None:
     """Accept an order in full or in part."""
-    _submit_action(
-        state, name, "accept", SELLER, {"text": text}, lines=_LineSelection(lines, lambda line: line.ordered)
-    )
+    _submit_action(state, name, "accept", SELLER, {"text": text}, lines=lines)
 
 
 @add_command(order, "reject", "7c1f --reason 'We are closed this week.'")
@@ -151,7 +160,7 @@ def reject_order(state: CliContext, name: str, *, reason: str) -> None:
 def ship_order(state: CliContext, name: str, *, lines: tuple[str, ...], **fields: object) -> None:
     """Mark all or part of an order as shipped."""
     data = {"status": "shipped", **fields}
-    _submit_action(state, name, "shipment", SELLER, data, lines=_LineSelection(lines, lambda line: line.unfulfilled))
+    _submit_action(state, name, "shipment", SELLER, data, lines=lines)
 
 
 @add_command(order, "ready", "2027-00012 --location 'At the back door'")
@@ -162,7 +171,7 @@ def ship_order(state: CliContext, name: str, *, lines: tuple[str, ...], **fields
 def mark_ready(state: CliContext, name: str, *, lines: tuple[str, ...], **fields: object) -> None:
     """Mark items as ready for pickup."""
     data = {"status": "ready", **fields}
-    _submit_action(state, name, "shipment", SELLER, data, lines=_LineSelection(lines, lambda line: line.unfulfilled))
+    _submit_action(state, name, "shipment", SELLER, data, lines=lines)
 
 
 @add_command(
@@ -174,14 +183,7 @@ def mark_ready(state: CliContext, name: str, *, lines: tuple[str, ...], **fields
 @_text_option
 def receive_return(state: CliContext, name: str, *, lines: tuple[str, ...], **fields: object) -> None:
     """Receive returned items, or empty containers as SKU:deposit."""
-    _submit_action(
-        state,
-        name,
-        "receive_return",
-        SELLER,
-        fields,
-        lines=_LineSelection(lines, lambda line: line.unreturned),
-    )
+    _submit_action(state, name, "receive_return", SELLER, fields, lines=lines)
 
 
 @add_command(order, "confirm-payment", "2027-00012 --amount 12.50")
@@ -252,8 +254,7 @@ def issue_invoice(
     """
     data: dict[str, object] = {"text": text} if text else {}
     if lines:
-        selection = _LineSelection(lines, lambda line: line.uninvoiced)
-        data["lines"] = list(selection.resolve(state.execute(GetOrder(name, SELLER)).lines))
+        data["lines"] = list(_select_lines(state.execute(GetOrder(name, SELLER)), "invoice", lines))
     taxes = [StatedTax(sku, parse_tax_rate_input(rate)) for sku, _, rate in (item.rpartition("=") for item in rates)]
     taxes += [StatedTax(sku, None, reason) for sku, _, reason in (item.partition("=") for item in reasons)]
     billing = BillingDetails(parse_address_options(details, "billing_") or PostalAddress(), details["vat_id"])
@@ -294,14 +295,7 @@ def issue_credit_note(
         view = state.execute_and_broadcast(VoidInvoice(name, invoice or "", text or ""))
         print_action_result(view, "credit_note")
         return
-    _submit_action(
-        state,
-        name,
-        "credit_note",
-        SELLER,
-        {"invoice": invoice, "text": text},
-        lines=_LineSelection(lines, lambda line: line.returned),
-    )
+    _submit_action(state, name, "credit_note", SELLER, {"invoice": invoice, "text": text}, lines=lines)
 
 
 # Buyer actions
@@ -314,14 +308,7 @@ def issue_credit_note(
 @_text_option
 def mark_received(state: CliContext, name: str, *, lines: tuple[str, ...], **fields: object) -> None:
     """Mark items as received."""
-    _submit_action(
-        state,
-        name,
-        "receive",
-        BUYER,
-        fields,
-        lines=_LineSelection(lines, lambda line: line.in_transit),
-    )
+    _submit_action(state, name, "receive", BUYER, fields, lines=lines)
 
 
 @add_command(order, "return", "2027-00012 --line flour-1kg=1 --reason 'The bag is open.'")
@@ -330,8 +317,7 @@ def mark_received(state: CliContext, name: str, *, lines: tuple[str, ...], **fie
 @click.option("--reason", required=True, help="Reason shown to the seller.")
 def request_return(state: CliContext, name: str, *, lines: tuple[str, ...], reason: str) -> None:
     """Request a return."""
-    selection = _LineSelection(lines, lambda line: line.returnable, is_required=True)
-    _submit_action(state, name, "request_return", BUYER, {"reason": reason}, lines=selection)
+    _submit_action(state, name, "request_return", BUYER, {"reason": reason}, lines=lines)
 
 
 @add_command(order, "report-payment", "2027-00012 --method 'bank transfer'")
@@ -367,9 +353,7 @@ def close_dispute(state: CliContext, name: str, *, text: str | None) -> None:
 @click.option("--reason", help="Reason shown to the other party.")
 def cancel_order(state: CliContext, name: str, *, lines: tuple[str, ...], reason: str | None) -> None:
     """Cancel items that have not shipped."""
-    _submit_action(
-        state, name, "cancel", "", {"reason": reason}, lines=_LineSelection(lines, lambda line: line.unfulfilled)
-    )
+    _submit_action(state, name, "cancel", "", {"reason": reason}, lines=lines)
 
 
 @add_command(order, "comment", "2027-00012 'Ready tomorrow at nine.'")
@@ -390,27 +374,20 @@ def _print_customer_erasure(response: CustomerErasure) -> None:
 # Helpers
 
 
-@dataclass(frozen=True, slots=True)
-class _LineSelection:
-    """The order lines and quantities that the user selected with `--line` options."""
+def _select_lines(view: OrderView, action: str, items: tuple[str, ...]) -> Iterable[list[int | str]]:
+    """Yield [line number, quantity] for each `--line` option (SKU or SKU=QUANTITY), or else for all applicable lines.
 
-    items: tuple[str, ...]
-    """SKU or SKU=QUANTITY"""
-    get_default_quantity: Callable[[OrderLineView], Quantity]
-    is_required: bool = False
-    """Whether the event must list its lines even if it covers all of them."""
-
-    def resolve(self, lines: list[OrderLineView]) -> Iterable[list[int | str]]:
-        """Yield [line number, quantity] for each selected order line. Raises InvalidInputError for an unknown SKU."""
-        by_sku = {line.sku + (DEPOSIT_SUFFIX if line.is_deposit else ""): line for line in lines}
-        items = self.items or [sku for sku, line in by_sku.items() if self.get_default_quantity(line)]
-        for sku, quantity in map(parse_sku_quantity, items):
-            if sku not in by_sku:
-                raise InvalidInputError(
-                    "'{sku}' is not in this order. Its SKUs are: {skus}.", sku=sku, skus=", ".join(by_sku)
-                )
-            line = by_sku[sku]
-            yield [line.line, encode_decimal(self.get_default_quantity(line) if quantity is None else quantity)]
+    Raises InvalidInputError for an unknown SKU.
+    """
+    get_default = _DEFAULT_QUANTITIES[action]
+    by_sku = {line.sku + (DEPOSIT_SUFFIX if line.is_deposit else ""): line for line in view.lines}
+    for sku, quantity in map(parse_sku_quantity, items or [sku for sku, line in by_sku.items() if get_default(line)]):
+        if sku not in by_sku:
+            raise InvalidInputError(
+                "'{sku}' is not in this order. Its SKUs are: {skus}.", sku=sku, skus=", ".join(by_sku)
+            )
+        line = by_sku[sku]
+        yield [line.line, encode_decimal(get_default(line) if quantity is None else quantity)]
 
 
 def _submit_action(
@@ -420,14 +397,14 @@ def _submit_action(
     side: str,
     options: Mapping[str, object],
     *,
-    lines: _LineSelection | None = None,
+    lines: tuple[str, ...] = (),
     amount: str | None = None,
     keep_price: bool = False,
 ) -> None:
     """Submit an action, such as shipping, on an order and print the result. *options* become the action's fields."""
     data = {field: value for field, value in options.items() if value is not None}
-    if lines is not None and (lines.items or lines.is_required):
-        data["lines"] = list(lines.resolve(state.execute(GetOrder(name, side)).lines))
+    if lines or action == "request_return":  # which must list its lines even if it covers all of them
+        data["lines"] = list(_select_lines(state.execute(GetOrder(name, side)), action, lines))
     if amount is not None:
         currency = str(data.get("currency") or state.execute(GetOrder(name, side)).currency)
         data["amount_minor"] = parse_price_input(amount, currency, is_signed=True)
@@ -536,7 +513,7 @@ def _print_amounts(view: OrderView) -> None:
         _print_quote(view, view.quote)
     if view.on_statement:
         month = view.statement_month
-        period = f"{month // 100}-{month % 100:02}" if month else "the month of delivery"
+        period = format_month(month) if month else "the month of delivery"
         output.print_line(f"Settled through the co-op's statement for {period}; no separate payment is needed.")
     if fee := view.coop_fee:
         label = f"Co-op fee paid by {fee.payer_name}" if fee.payer_name else "Your co-op fee"

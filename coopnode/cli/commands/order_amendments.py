@@ -12,7 +12,7 @@ from coopnode.cli.commands.order_actions import (
     print_action_result,
     print_amendment,
 )
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, define_command
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.money import parse_price_input
 from coopnode.protocol.decimals import Quantity
@@ -21,7 +21,12 @@ from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.sales.schemas import AmendmentSchema
 
 
-@click.command("amend")
+@define_command(
+    "amend",
+    "coopnode order amend 2027-00012 --line cheese=0.372",
+    "coopnode order amend 2027-00012 --line flour-1kg=0 --line rye-1kg=4 --reason 'Wheat is sold out.'",
+    "coopnode order amend 2027-00012 --discount 10% --dry-run",
+)
 @click.argument("name", metavar="ORDER")
 @click.option(
     "--line",
@@ -37,13 +42,6 @@ from coopnode.sales.schemas import AmendmentSchema
 @click.option("--remove-discounts", is_flag=True, help="Withdraw earlier discounts.")
 @click.option("--reason", default="", help="Reason shown to the buyer, and next to a discount on the invoice.")
 @click.option("--dry-run", is_flag=True, help="Show the result without changing the order.")
-@json_option
-@with_examples(
-    "coopnode order amend 2027-00012 --line cheese=0.372",
-    "coopnode order amend 2027-00012 --line flour-1kg=0 --line rye-1kg=4 --reason 'Wheat is sold out.'",
-    "coopnode order amend 2027-00012 --discount 10% --dry-run",
-)
-@pass_state
 def amend_order(
     state: CliContext,
     /,
@@ -85,12 +83,9 @@ def amend_order(
         output.print_json(preview)
 
 
-@click.command("accept-amendment")
+@define_command("accept-amendment", "coopnode order accept-amendment 2027-00012")
 @click.argument("name", metavar="ORDER")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@json_option
-@with_examples("coopnode order accept-amendment 2027-00012")
-@pass_state
 def accept_amendment(state: CliContext, name: str, *, yes: bool) -> None:
     """Accept the change that the seller has proposed."""
     amendment = _get_pending(state, name, BUYER)
@@ -102,12 +97,9 @@ def accept_amendment(state: CliContext, name: str, *, yes: bool) -> None:
     print_action_result(view, "accept_amendment")
 
 
-@click.command("reject-amendment")
+@define_command("reject-amendment", "coopnode order reject-amendment 2027-00012")
 @click.argument("name", metavar="ORDER")
 @click.option("--text", help="Message to the other party.")
-@json_option
-@with_examples("coopnode order reject-amendment 2027-00012")
-@pass_state
 def reject_amendment(state: CliContext, name: str, *, text: str | None) -> None:
     """Decline a proposed change, or withdraw your own. The order stays as it is."""
     data = {"amendment": _get_pending(state, name, "").id} | ({"text": text} if text else {})

@@ -5,20 +5,17 @@ from __future__ import annotations
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, define_command
 from coopnode.governance.rpc_schemas import GetPolicyParameter, ListPolicy, PolicyList, PolicyParameterView
 
 QUOTA_PREFIX = "quota_"
 BASIS_POINTS_SUFFIX = ", in basis points (0.01%)"
 
 
-@click.command()
+@define_command("policy", "coopnode policy", "coopnode policy fee --history")
 @click.argument("name", required=False)
 @click.option("--history", is_flag=True, help="With NAME: show all past values.")
 @click.option("--all", "include_all", is_flag=True, help="Include quotas that have their default value.")
-@json_option
-@with_examples("coopnode policy", "coopnode policy fee --history")
-@pass_state
 def policy(state: CliContext, name: str | None, *, history: bool, include_all: bool) -> None:
     """Show the co-op's current policies and decision rules.
 

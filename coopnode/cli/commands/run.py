@@ -18,8 +18,8 @@ import click
 from coopnode.cli import output
 from coopnode.cli.context import (
     CliContext,
+    define_command,
     get_key_passphrase,
-    json_option,
     pass_state,
     read_passphrase_from_env,
     with_examples,
@@ -190,10 +190,7 @@ def _stop_on_stdin_eof() -> None:
     os.kill(os.getpid(), signal.SIGTERM)
 
 
-@click.command()
-@json_option
-@with_examples("coopnode stop")
-@pass_state
+@define_command("stop", "coopnode stop")
 def stop(state: CliContext) -> None:
     """Stop the running node and wait for it to exit."""
     state.data_dir.check_exists()
@@ -206,10 +203,7 @@ def stop(state: CliContext) -> None:
     output.print_line("The node has stopped.")
 
 
-@click.command()
-@json_option
-@with_examples("coopnode restart")
-@pass_state
+@define_command("restart", "coopnode restart")
 def restart(state: CliContext) -> None:
     """Restart the node with the current version and settings.
 

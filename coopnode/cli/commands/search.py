@@ -7,10 +7,10 @@ import click
 from coopnode.catalog.rpc_schemas import SearchListings
 from coopnode.catalog.schemas import CoverageSchema, ListingSchema, ListingSearchResponse
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, define_command
 
 
-@click.command()
+@define_command("search", "coopnode search rye bread", "coopnode search --limit 5 4006381333931")
 @click.argument("terms", nargs=-1)
 @click.option(
     "--limit", default=20, show_default=True, type=click.IntRange(1, 1_000), help="Maximum number of results."
@@ -18,9 +18,6 @@ from coopnode.cli.context import CliContext, json_option, pass_state, with_examp
 @click.option(
     "--offset", default=0, show_default=True, type=click.IntRange(0, 10_000), help="Number of results to skip."
 )
-@json_option
-@with_examples("coopnode search rye bread", "coopnode search --limit 5 4006381333931")
-@pass_state
 def search(state: CliContext, terms: tuple[str, ...], limit: int, offset: int) -> None:
     """Search all members' catalogs.
 

@@ -8,7 +8,7 @@ from coopnode.catalog.rpc_schemas import AuthorFault, PublishResult, Replication
 from coopnode.cli import output
 from coopnode.cli.commands import status_watch
 from coopnode.cli.commands.sync import print_transfers
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, define_command
 from coopnode.common.errors import NodeError
 from coopnode.common.safe_text import sanitize_text
 from coopnode.node.rpc_schemas import (
@@ -28,11 +28,8 @@ ORDINARY_REJECTIONS = frozenset({"address", "same_node", "timed_out"})
 """Reasons that occur on any healthy network. They appear only in the JSON output and the metrics."""
 
 
-@click.command()
+@define_command("status", "coopnode status", "coopnode status --json", "coopnode status --watch")
 @click.option("--watch", "is_live", is_flag=True, help="Show a live view of the running node until Ctrl-C.")
-@json_option
-@with_examples("coopnode status", "coopnode status --json", "coopnode status --watch")
-@pass_state
 def status(state: CliContext, *, is_live: bool) -> None:
     """Show the status of this node."""
     with state.open_client() as client:
@@ -122,10 +119,7 @@ def _print_restrictions(restrictions: PeerRestrictions) -> None:
         output.print_line(peer.text)
 
 
-@click.command()
-@json_option
-@with_examples("coopnode peers")
-@pass_state
+@define_command("peers", "coopnode peers")
 def peers(state: CliContext) -> None:
     """List the connected peers."""
     result = state.execute(ListPeers())
@@ -146,10 +140,7 @@ def _format_peer_row(peer: ConnectedPeer) -> tuple[str, ...]:
     return peer.name, peer.member[:12], stores, peer.url or "", since, received, sent
 
 
-@click.command()
-@json_option
-@with_examples("coopnode takeover")
-@pass_state
+@define_command("takeover", "coopnode takeover")
 def takeover(state: CliContext) -> None:
     """Resume publishing here after two nodes used your keys.
 
@@ -159,10 +150,7 @@ def takeover(state: CliContext) -> None:
     _print_publish_result(state.execute(TakeOverPublishing()), "This node is publishing for the member again.")
 
 
-@click.command()
-@json_option
-@with_examples("coopnode notify")
-@pass_state
+@define_command("notify", "coopnode notify")
 def notify(state: CliContext) -> None:
     """Send a test email."""
     report = state.execute(SendTestNotification())
@@ -176,11 +164,8 @@ def notify(state: CliContext) -> None:
         raise click.exceptions.Exit(1)
 
 
-@click.command()
+@define_command("publish", "coopnode publish --force")
 @click.option("--force", is_flag=True, required=True, help="Confirm the override.")
-@json_option
-@with_examples("coopnode publish --force")
-@pass_state
 def publish(state: CliContext, *, force: bool) -> None:
     """Publish pending changes without waiting for peers.
 

@@ -8,7 +8,7 @@ import click
 import msgspec
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, define_command
 from coopnode.cli.rpc_client import RpcClient
 from coopnode.common.errors import NodeError
 from coopnode.node.rpc_schemas import (
@@ -28,7 +28,7 @@ MAX_TRANSFER_LINES = 10
 """Maximum number of syncing catalogs listed individually."""
 
 
-@click.command()
+@define_command("sync", "coopnode sync", "coopnode sync --wait 30 --json")
 @click.option(
     "--wait",
     "wait_s",
@@ -38,9 +38,6 @@ MAX_TRANSFER_LINES = 10
     metavar="SECONDS",
     help="Maximum time to wait.",
 )
-@json_option
-@with_examples("coopnode sync", "coopnode sync --wait 30 --json")
-@pass_state
 def sync(state: CliContext, *, wait_s: float) -> None:
     """Catch up with connected peers and wait until in sync.
 
@@ -74,14 +71,14 @@ def _start_sync(client: RpcClient, deadline: float) -> StartSyncResult:
 
 def _wait_for_sync(client: RpcClient, deadline: float) -> SyncReport:
     """Show progress until the sync completes, stalls or times out. Return the last report."""
-    with output.monitor_progress("Fetching") as monitor:
+    with output.monitor_progress("Fetching") as update_progress:
         while True:
             report = client.execute(GetSyncReport())
             is_stalled = report.is_catch_up_finished and not report.transfers.streams
             if report.is_in_sync or is_stalled or time.monotonic() >= deadline:
                 return report
             total = report.records_in + report.transfers.totals.missing_records
-            monitor.update(report.records_in, total, _describe_progress(report, total))
+            update_progress(report.records_in, total, _describe_progress(report, total))
             time.sleep(POLL_INTERVAL_S)
 
 

@@ -9,6 +9,7 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, pass_state, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
+from coopnode.common.i18n import format_month
 from coopnode.common.money import format_minor
 from coopnode.treasury.rpc_schemas import (
     CurrencyReportView,
@@ -89,11 +90,7 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
         return
     response = state.execute(GetStatement(period=period, member=member))
     output.exit_if_json(response)
-    month = (
-        f"{response.last_month // 100}-{response.last_month % 100:02}"
-        if response.first_month == response.last_month
-        else period
-    )
+    month = format_month(response.last_month) if response.first_month == response.last_month else period
     output.print_line(f"Statement for {response.member_name}, {month}")
     if not response.is_central_billing_enabled:
         output.print_line("Central billing is not enabled: new orders are paid individually.")
@@ -159,7 +156,7 @@ def _print_treasury(response: TreasuryReportView) -> None:
 
 
 def _print_dispute(trade: DisputedTradeView) -> None:
-    month = f"{trade.month // 100}-{trade.month % 100:02}"
+    month = format_month(trade.month)
     output.print_line(f"Disputed: sales by {trade.seller_name} to {trade.buyer_name} in {month}")
     for name, amount, fee in (
         (trade.seller_name, trade.sold, trade.sold_fee),

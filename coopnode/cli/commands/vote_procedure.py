@@ -7,7 +7,7 @@ import click
 from coopnode.cli import output
 from coopnode.cli.commands.vote_output import describe_stage, print_procedure
 from coopnode.cli.commands.vote_propose import ProposeCommand
-from coopnode.cli.context import CliContext, add_command, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, define_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.governance import parsing as governance_parsing
 from coopnode.governance.procedure.rpc_schemas import (
@@ -25,11 +25,8 @@ from coopnode.governance.procedure.rpc_schemas import (
 from coopnode.governance.rpc_schemas import ProposalView
 
 
-@click.command()
+@define_command("withdraw", "coopnode vote withdraw 3f2a91c0")
 @click.argument("proposal")
-@json_option
-@with_examples("coopnode vote withdraw 3f2a91c0")
-@pass_state
 def withdraw(state: CliContext, proposal: str) -> None:
     """Withdraw your PROPOSAL.
 
@@ -38,7 +35,12 @@ def withdraw(state: CliContext, proposal: str) -> None:
     _print_update(state.execute_and_broadcast(WithdrawProposal(proposal)), "withdrawal")
 
 
-@click.command(cls=ProposeCommand)
+@define_command(
+    "amend",
+    "coopnode vote amend 3f2a91c0 --title 'Open on Tuesdays?'",
+    "coopnode vote amend 81b6e2d4 --amount 400",
+    cls=ProposeCommand,
+)
 @click.argument("proposal")
 @click.option("--title", help="New title.")
 @click.option("--text", help="New description, replacing the whole text.")
@@ -53,9 +55,6 @@ def withdraw(state: CliContext, proposal: str) -> None:
 @click.option("--quorum", metavar="SHARE", help="For a rule change: the new quorum.")
 @click.option("--threshold", metavar="SHARE", help="For a rule change: the new share of yes votes.")
 @click.option("--timelock", metavar="TIME", help="For a rule change: the new delay before taking effect.")
-@json_option
-@with_examples("coopnode vote amend 3f2a91c0 --title 'Open on Tuesdays?'", "coopnode vote amend 81b6e2d4 --amount 400")
-@pass_state
 def amend(
     state: CliContext,
     /,
@@ -76,11 +75,8 @@ def amend(
     _print_update(state.execute_and_broadcast(request), "amendment")
 
 
-@click.command()
+@define_command("endorse", "coopnode vote endorse 7c41d0e9")
 @click.argument("amendment")
-@json_option
-@with_examples("coopnode vote endorse 7c41d0e9")
-@pass_state
 def endorse(state: CliContext, amendment: str) -> None:
     """Support an AMENDMENT that `coopnode vote show` lists.
 
@@ -89,42 +85,30 @@ def endorse(state: CliContext, amendment: str) -> None:
     _print_update(state.execute_and_broadcast(EndorseAmendment(amendment)), "endorsement")
 
 
-@click.command()
+@define_command("nominate", "coopnode vote nominate c07d15aa Carl")
 @click.argument("proposal")
 @click.argument("member")
-@json_option
-@with_examples("coopnode vote nominate c07d15aa Carl")
-@pass_state
 def nominate(state: CliContext, proposal: str, member: str) -> None:
     """Nominate MEMBER, or yourself, in an election before voting opens."""
     _print_update(state.execute_and_broadcast(NominateCandidate(proposal, member)), "nomination")
 
 
-@click.command()
+@define_command("accept", "coopnode vote accept c07d15aa")
 @click.argument("proposal")
-@json_option
-@with_examples("coopnode vote accept c07d15aa")
-@pass_state
 def accept(state: CliContext, proposal: str) -> None:
     """Accept your nomination. Without this, you cannot be elected."""
     _print_update(state.execute_and_broadcast(AnswerNomination(proposal, accept=True)), "acceptance")
 
 
-@click.command()
+@define_command("decline", "coopnode vote decline c07d15aa")
 @click.argument("proposal")
-@json_option
-@with_examples("coopnode vote decline c07d15aa")
-@pass_state
 def decline(state: CliContext, proposal: str) -> None:
     """Decline your nomination. This is final."""
     _print_update(state.execute_and_broadcast(AnswerNomination(proposal, accept=False)), "refusal")
 
 
-@click.command()
+@define_command("resign", "coopnode coop resign", "coopnode coop resign treasurer")
 @click.argument("office", required=False)
-@json_option
-@with_examples("coopnode coop resign", "coopnode coop resign treasurer")
-@pass_state
 def resign(state: CliContext, office: str | None) -> None:
     """Resign from an elected OFFICE, such as treasurer or tellers."""
     result = state.execute_and_broadcast(ResignOffice(office))

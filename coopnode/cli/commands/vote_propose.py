@@ -11,7 +11,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.commands.vote_output import print_effect, print_poll_status, print_procedure, print_warnings
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, define_command
 from coopnode.common.errors import InvalidInputError
 from coopnode.governance import parsing as governance_parsing
 from coopnode.governance.rpc_schemas import (
@@ -93,7 +93,15 @@ class ProposeCommand(click.Command):
         return super().parse_args(ctx, args)
 
 
-@click.command(cls=ProposeCommand)
+@define_command(
+    "propose",
+    "coopnode vote propose 'Open on Mondays?'",
+    "coopnode vote propose 'Our fee for next year' --median fee --secret",
+    "coopnode vote propose 'New board' --elect board --candidate Anna --candidate Bert --seats 1",
+    "coopnode vote propose 'Van' --spend 500.00 EUR --to 'Valley Garage'",
+    "coopnode vote propose 'Logo' --option Tree --option Bridge --method approval",
+    cls=ProposeCommand,
+)
 @click.argument("title")
 @click.option("--text", default="", help="Full description.")
 @click.option(
@@ -167,15 +175,6 @@ class ProposeCommand(click.Command):
 )
 @click.option("--hidden", is_flag=True, help="Hide results until the poll closes.")
 @click.option("--review", metavar="TIME", help="Time until the decision should be reviewed, such as 1y.")
-@json_option
-@with_examples(
-    "coopnode vote propose 'Open on Mondays?'",
-    "coopnode vote propose 'Our fee for next year' --median fee --secret",
-    "coopnode vote propose 'New board' --elect board --candidate Anna --candidate Bert --seats 1",
-    "coopnode vote propose 'Van' --spend 500.00 EUR --to 'Valley Garage'",
-    "coopnode vote propose 'Logo' --option Tree --option Bridge --method approval",
-)
-@pass_state
 def propose(
     state: CliContext,
     /,

@@ -95,8 +95,8 @@ def migrate_database(data_dir: DataDirectory, target_url: str, *, replace: bool)
         try:
             if replace:
                 clear_database(target)
-            with output.show_progress("Copying rows", None) as progress_bar:
-                rows = transfer_database(source, target, lambda _, count: progress_bar.advance(count))
+            with output.show_progress("Copying rows", None) as advance:
+                rows = transfer_database(source, target, lambda _, count: advance(count))
         finally:
             target.close()
     finally:

@@ -13,6 +13,7 @@ from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import COUNTRY
 from coopnode.common.data_dir import read_runtime_info
+from coopnode.common.i18n import format_month
 from coopnode.common.inputs import parse_percentage
 from coopnode.modules.storefronts import rpc_schemas
 from coopnode.modules.storefronts.schemas import StorefrontListResponse
@@ -106,7 +107,7 @@ def _print_storefront(result: rpc_schemas.StorefrontView) -> None:
             ("month", ">visits", ">embed views", ">orders", ">commission"),
             [
                 (
-                    f"{row.month // 100}-{row.month % 100:02}",
+                    format_month(row.month),
                     str(row.visits),
                     str(row.embed_views),
                     str(row.orders),
@@ -253,7 +254,7 @@ def _format_license_row(terms: rpc_schemas.LicenseView) -> tuple[str, ...]:
 
 def _format_commission_row(row: rpc_schemas.CommissionSummary) -> tuple[str, ...]:
     amounts = (amount.text for amount in (row.pending, row.due, row.on_statement, row.paid, row.outstanding))
-    return f"{row.month // 100}-{row.month % 100:02}", row.member_name, str(row.order_count), *amounts
+    return format_month(row.month), row.member_name, str(row.order_count), *amounts
 
 
 add_operation(storefront, rpc_schemas.ListStorefronts, _print_storefronts)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from coopnode.common import i18n
+from coopnode.common.i18n import format_month
 from coopnode.common.schemas import Json
 from coopnode.protocol.treasury.journal import JournalEntryKind
 from coopnode.treasury.rpc_schemas import TreasuryMonthView
@@ -41,11 +42,6 @@ def build_monthly_chart(months: Sequence[TreasuryMonthView], line_minor: int) ->
             bars.append({"series": series, "x": x, "y": HEIGHT - height, "height": height})
     line_y = HEIGHT - HEIGHT * line_minor // max_minor
     return {"bars": bars, "bar_width": slot_width * 4 // 10, "line_y": line_y, "max_minor": max_minor}
-
-
-def format_month(month: int) -> str:
-    """Format a YYYYMM number: "2026-12"."""
-    return f"{month // 100}-{month % 100:02}"
 
 
 FILTERS: dict[str, Callable[..., Any]] = {

@@ -73,9 +73,9 @@ def test_progress_is_drawn_only_on_a_terminal(monkeypatch: pytest.MonkeyPatch) -
     terminal, pipe = FakeTerminal(), io.StringIO()
     for stream in (terminal, pipe):
         monkeypatch.setattr(sys, "stderr", stream)
-        with output.show_progress("stock[1].csv", 10) as steps:
-            steps.advance()
-            steps.advance(9)
+        with output.show_progress("stock[1].csv", 10) as advance:
+            advance(1)
+            advance(9)
     assert "stock(1].csv" in terminal.getvalue()
     assert pipe.getvalue() == ""
 

@@ -84,9 +84,9 @@ def test_size_formatting(count: int, text: str) -> None:
 
 
 def test_piped_progress_is_throttled(capsys: pytest.CaptureFixture[str]) -> None:
-    with output.monitor_progress("Fetching") as progress:
+    with output.monitor_progress("Fetching") as update:
         for done in range(100):
-            progress.update(done, 100, f"{done} of 100")
+            update(done, 100, f"{done} of 100")
     printed = capsys.readouterr()
     assert printed.out == ""
     assert printed.err == "0 of 100\n"
@@ -94,9 +94,9 @@ def test_piped_progress_is_throttled(capsys: pytest.CaptureFixture[str]) -> None
 
 def test_terminal_progress_draws_a_bar(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
-    with output.monitor_progress("Fetching") as progress:
-        progress.update(0, 0, "1 of 2 nodes [have] told")
-        progress.update(30, 100, "30 of 100 records")
+    with output.monitor_progress("Fetching") as update:
+        update(0, 0, "1 of 2 nodes [have] told")
+        update(30, 100, "30 of 100 records")
     assert capsys.readouterr().out == ""
 
 

@@ -10,6 +10,7 @@ import click
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
+from coopnode.common.i18n import format_month
 from coopnode.modules.bank.direct_debits.rpc_schemas import (
     MIN_NOTICE_DAYS,
     CollectStatements,
@@ -127,7 +128,7 @@ def _print_mandates(result: OwnMandates) -> None:
     if result.debits:
         rows = [
             (
-                f"{debit.month // 100}-{debit.month % 100:02}",
+                format_month(debit.month),
                 debit.amount.text,
                 _format_day(debit.due_ms),
                 debit.mandate_id,
