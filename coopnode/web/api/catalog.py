@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from base64 import b64encode
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import cast
 
 from aiohttp import ETag, web
@@ -56,6 +57,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the catalog API routes."""
     node, cache = services.node, services.cache
     proofs = ProofService(node)
+    respond = partial(respond_from_snapshot, node, cache)
 
     async def search_listings(request: web.Request) -> web.Response:
         """Search the co-op's catalog. Query parameters: `q`, `limit`, `offset`."""
@@ -161,18 +163,6 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
         return web.Response(body=openapi.encode_openapi(coopnode.__version__), content_type="application/json")
 
-    async def respond(
-        request: web.Request,
-        build: PayloadBuilder,
-        *,
-        etag_suffix: str = "",
-        to_json_ld: JsonLdConverter | None = None,
-        cacheable: bool = False,
-    ) -> web.Response:
-        return await respond_from_snapshot(
-            node, cache, request, build, etag_suffix=etag_suffix, to_json_ld=to_json_ld, cacheable=cacheable
-        )
-
     yield from bind_operation(endpoints.LISTINGS, search_listings)
     yield from bind_operation(endpoints.LISTING, get_listing)
     yield from bind_operation(endpoints.PROVED_LISTINGS, search_with_proofs)
@@ -199,7 +189,7 @@ async def respond_from_snapshot(
     Set `varies_by_polls` if the payload changes when a poll opens or closes. Set `cacheable` if it depends only on the
     database. `to_json_ld` converts the payload for clients that prefer JSON-LD.
     """
-    content_type = endpoints.JSON_LD if to_json_ld is not None and prefers_json_ld(request) else ""
+    is_linked = to_json_ld is not None and prefers_type(request, endpoints.JSON_LD, endpoints.JSON)
 
     def read_snapshot(tx: Transaction) -> tuple[str, str | None, str, list[int]]:
         catalog = CatalogReader(tx, node.context, cache)
@@ -210,14 +200,14 @@ async def respond_from_snapshot(
             etag = f"{etag}.{etag_suffix}"
         if varies_by_polls:
             etag = f"{etag}.{GovernanceView(tx, node.context, catalog).count_elapsed_deadlines()}"
-        if content_type:
+        if is_linked:
             etag = f"{etag}.linked"
         if matches_etag(request, etag, allow_wildcard=False):
             return etag, None, "", []
         value = build(tx, catalog)
         if matches_etag(request, etag):  # "*" matches only if the resource exists, which is now known
             return etag, None, "", []
-        if to_json_ld is not None and content_type:
+        if to_json_ld is not None and is_linked:
             return etag, to_json(to_json_ld(value)), "", []
         text, ages_s = response_cache.insert_age_placeholders(to_json(value)) if cacheable else (to_json(value), [])
         return etag, text, build_link_header(request, value), ages_s
@@ -226,7 +216,7 @@ async def respond_from_snapshot(
     if text is None:
         response = web.Response(status=304)
     else:
-        response = web.Response(text=text, content_type=content_type or endpoints.JSON)
+        response = web.Response(text=text, content_type=endpoints.JSON_LD if is_linked else endpoints.JSON)
         if to_json_ld is not None:
             response.headers["Vary"] = "Accept"
         if link_header:
@@ -237,11 +227,6 @@ async def respond_from_snapshot(
     response.etag = ETag(etag, is_weak=True)
     response.headers["Cache-Control"] = "no-cache"
     return response
-
-
-def prefers_json_ld(request: web.Request) -> bool:
-    """Return whether the client prefers schema.org JSON-LD."""
-    return prefers_type(request, endpoints.JSON_LD, endpoints.JSON)
 
 
 def build_link_header(request: web.Request, value: Json) -> str:
@@ -283,6 +268,12 @@ def parse_listing_path(request: web.Request) -> tuple[bytes, str]:
     because the SKUs "." and ".." cannot appear in a path.
     """
     return parse_member_id(request.match_info["member"]), request.match_info["sku"] or request.query.get("sku", "")
+
+
+def parse_product_id(request: web.Request) -> int | None:
+    """Return the product ID from the URL, or None if it is malformed or too large."""
+    text = request.match_info["product_id"]
+    return int(text) if text.isascii() and text.isdigit() and len(text) <= 20 and int(text) < 2**64 else None
 
 
 def msgpack_response(body: bytes) -> web.Response:

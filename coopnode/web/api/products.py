@@ -7,7 +7,7 @@ supplies their current data; offers deleted since indexing are omitted.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import cache
+from functools import partial
 
 import msgspec
 from aiohttp import web
@@ -42,22 +42,18 @@ from coopnode.storage import Transaction
 from coopnode.web.api import endpoints
 from coopnode.web.api.catalog import (
     get_site_url,
+    parse_product_id,
     respond_from_snapshot,
 )
 from coopnode.web.api.routing import bind_operation, parse_query
 from coopnode.web.services import listing_lookup
 from coopnode.web.services.container import WebServices
 
-INVALID_PRODUCT_ID = 2**64
-
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the product API routes."""
-    node, catalog_cache = services.node, services.cache
-
-    @cache
-    def get_search_service() -> SearchService:
-        return SearchService(node.indexer, node.context)
+    node = services.node
+    respond = partial(respond_from_snapshot, node, services.cache, cacheable=True)
 
     async def search_products(request: web.Request) -> web.Response:
         """Search for products."""
@@ -65,21 +61,19 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         query = to_search_query(params)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            payload = format_results(catalog, get_search_service().search(tx, query))
+            payload = format_results(catalog, services.search.search(tx, query))
             return payload | {"note": listing_lookup.get_outage_note(node)}
 
-        return await respond_from_snapshot(
-            node, catalog_cache, request, build, etag_suffix=_get_hourly_etag_suffix(node), cacheable=True
-        )
+        return await respond(request, build, etag_suffix=_get_hourly_etag_suffix(node))
 
     async def suggest_texts(request: web.Request) -> web.Response:
         """Complete a search text."""
         params = parse_query(request, SuggestionRequest)
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
-            return {"suggestions": get_search_service().suggest(tx, params.q, params.limit)}
+            return {"suggestions": services.search.suggest(tx, params.q, params.limit)}
 
-        return await respond_from_snapshot(node, catalog_cache, request, build, cacheable=True)
+        return await respond(request, build)
 
     async def get_product(request: web.Request) -> web.Response:
         """Return all offers of a product."""
@@ -87,31 +81,19 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         query = SearchQuery(**_get_offer_filters(params))
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            service, seller = get_search_service(), bytes.fromhex(params.described_by)
-            comparison = (
-                service.compare_offers(tx, product_id, query, seller=seller)
-                if product_id < INVALID_PRODUCT_ID
-                else None
-            )
+            service, seller = services.search, bytes.fromhex(params.described_by)
+            comparison = None if product_id is None else service.compare_offers(tx, product_id, query, seller=seller)
             origin = {"note": listing_lookup.get_outage_note(node)}
             product = _format_comparison(service, tx, catalog, comparison)
             return {"id": str(product_id), **product, "coverage": catalog.get_coverage(), **origin}
 
-        return await respond_from_snapshot(
-            node,
-            catalog_cache,
-            request,
-            build,
-            etag_suffix=_get_hourly_etag_suffix(node),
-            to_json_ld=to_json_ld,
-            cacheable=True,
-        )
+        return await respond(request, build, etag_suffix=_get_hourly_etag_suffix(node), to_json_ld=to_json_ld)
 
     async def list_categories(request: web.Request) -> web.Response:
         """Return the co-op's category tree."""
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            counts = get_search_service().count_by_category(tx, catalog.categories)
+            counts = services.search.count_by_category(tx, catalog.categories)
             categories = [
                 {
                     "id": category.id,
@@ -122,9 +104,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             ]
             return {"categories": categories}
 
-        return await respond_from_snapshot(
-            node, catalog_cache, request, build, etag_suffix=_get_hourly_etag_suffix(node), cacheable=True
-        )
+        return await respond(request, build, etag_suffix=_get_hourly_etag_suffix(node))
 
     def to_json_ld(value: Json) -> Json:
         from coopnode.web.shop import json_ld
@@ -135,16 +115,6 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     yield from bind_operation(endpoints.SUGGESTIONS, suggest_texts)
     yield from bind_operation(endpoints.PRODUCT, get_product)
     yield from bind_operation(endpoints.CATEGORIES, list_categories)
-
-
-def parse_product_id(request: web.Request) -> int:
-    """Return the product ID from the URL, or `INVALID_PRODUCT_ID` if it is malformed or too large."""
-    text = request.match_info["product_id"]
-    return (
-        min(int(text), INVALID_PRODUCT_ID)
-        if text.isascii() and text.isdigit() and len(text) <= 20
-        else INVALID_PRODUCT_ID
-    )
 
 
 def to_search_query(params: ProductSearchRequest) -> SearchQuery:

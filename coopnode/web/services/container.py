@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from coopnode.node.runtime import NodeRuntime
 
 if TYPE_CHECKING:
+    from coopnode.catalog.search_service import SearchService
     from coopnode.web.services import checkout as checkout_service
 
 T = TypeVar("T")
@@ -31,6 +32,13 @@ class WebServices:
                 self._services[create] = create(self)
             service: T = self._services[create]
             return service
+
+    @cached_property
+    def search(self) -> SearchService:
+        """Searches the co-op's catalogs."""
+        from coopnode.catalog.search_service import SearchService
+
+        return SearchService(self.node.indexer, self.node.context)
 
     @cached_property
     def checkout(self) -> checkout_service.CheckoutService:

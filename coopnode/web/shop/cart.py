@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from functools import cache
 
 from aiohttp import web
 
 from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import translate_message
 from coopnode.common.money import parse_quantity_input
@@ -53,10 +51,6 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the cart routes."""
     node, catalog_cache, checkout = services.node, services.cache, services.checkout
 
-    @cache
-    def get_search_service() -> SearchService:
-        return SearchService(node.indexer, node.context)
-
     async def locate(request: web.Request, cart: ShoppingCart) -> LocationLookup:
         return await look_up_location(node, catalog_cache, cart.near, get_client_key(request))
 
@@ -98,7 +92,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             (part.member, line.sku) for part in parts for line in part.lines if line.quantity < line.requested_quantity
         ]
         return {
-            key: filter_in_stock(find_alternative_offers(get_search_service(), tx, catalog, *key))
+            key: filter_in_stock(find_alternative_offers(services.search, tx, catalog, *key))
             for key in unavailable[:MAX_ALTERNATIVE_LOOKUPS]
         }
 

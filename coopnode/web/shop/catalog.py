@@ -6,7 +6,6 @@ Images are never loaded from sellers' servers, which would reveal visitors to th
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from functools import cache
 from urllib.parse import urlencode
 
 from aiohttp import web
@@ -54,10 +53,6 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the catalog page routes."""
     node, catalog_cache = services.node, services.cache
 
-    @cache
-    def get_search_service() -> SearchService:
-        return SearchService(node.indexer, node.context)
-
     async def show_home(request: web.Request) -> web.Response:
         """Show the home page, or search results if there is a query string."""
         if HOME_PAGE_KEY in request and (show_page := HOME_PAGES.find(request[HOME_PAGE_KEY])):
@@ -66,13 +61,13 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             return await show_search(request)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            featured = get_search_service().search(tx, SearchQuery(group_variants=True, limit=HOME_FEATURED))
+            featured = services.search.search(tx, SearchQuery(group_variants=True, limit=HOME_FEATURED))
             members = sorted(catalog.list_members(), key=lambda member: -member["listings"])
             return {
                 "total": featured.total,
                 "listing_count": sum(member["listings"] for member in members),
                 "categories": [
-                    (category, _find_pictured_listing(get_search_service(), tx, catalog, category.id))
+                    (category, _find_pictured_listing(services.search, tx, catalog, category.id))
                     for category in list_result_categories(catalog.categories, featured)[:HOME_CATEGORIES]
                 ],
                 "featured": format_products(catalog, featured),
@@ -92,9 +87,9 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         near = location.to_location(params.within_m)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            results = get_search_service().search(tx, params.to_query(PRODUCTS_PER_PAGE, near))
+            results = services.search.search(tx, params.to_query(PRODUCTS_PER_PAGE, near))
             cards = format_products(catalog, results, params.near if near else "")
-            include_contract_offers(tx, node.context, catalog, get_search_service(), cards)
+            include_contract_offers(tx, node.context, catalog, services.search, cards)
 
             def get_name(member: str) -> str:
                 return catalog.get_member_name(bytes.fromhex(member))
@@ -114,25 +109,24 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "note": listing_service.get_outage_note(node),
                 "categories": ()
                 if results.products
-                else list_result_categories(catalog.categories, get_search_service().search(tx, SearchQuery(limit=1))),
+                else list_result_categories(catalog.categories, services.search.search(tx, SearchQuery(limit=1))),
             }
 
         return await render_page(node, catalog_cache, request, "shop/search.html", build, cacheable=True)
 
     async def show_product(request: web.Request) -> web.Response:
         """Compare all offers of one product."""
-        text = request.match_info["product_id"]
+        product_id = catalog_api.parse_product_id(request)
         location = await look_up_location(node, catalog_cache, request.query.get("near", ""), get_client_key(request))
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            product_id = int(text) if text.isascii() and text.isdigit() and len(text) <= 20 else -1
             query = SearchQuery(near=location.to_location())
             seller = request.query.get("described_by", "")
             comparison = (
-                get_search_service().compare_offers(
+                services.search.compare_offers(
                     tx, product_id, query, seller=bytes.fromhex(seller) if is_member_id(seller) else None
                 )
-                if 0 <= product_id < 2**64
+                if product_id is not None
                 else None
             )
             listings = [] if comparison is None else _load_listings(catalog, comparison.offers)
@@ -152,7 +146,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             listing = listing_service.require_listing(catalog, member_id, sku)
             # A storefront shows only what its owner has chosen, and so no other sellers' offers.
-            comparison = None if referral else _compare_listing(get_search_service(), tx, listing)
+            comparison = None if referral else _compare_listing(services.search, tx, listing)
             selection = ShoppingCart().add_items([CartItem(member_id, sku, 1)], referrer=referral)
             alternatives = _load_alternatives(catalog, comparison, listing["member"])
             return _build_offer_context(tx, catalog, [listing, *alternatives], comparison) | {
@@ -191,7 +185,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         holder_id = node.context.get_trading_names(tx).find_holder(offer.get("brand", ""), member_id)
         hits, similar = ((), ()) if comparison is None else (comparison.offers, comparison.similar)
         distances = {hit.member_id.hex(): hit.distance_m for hit in hits}
-        family = product_details.load_variants(get_search_service(), tx, catalog, offer)
+        family = product_details.load_variants(services.search, tx, catalog, offer)
         return {
             "offer": offer,
             "variant_options": variants.build_options(offer, family),

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-from functools import cache
-
 from aiohttp import web
 
 from coopnode.catalog import shipping_terms, testimonials
 from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.search_service import SearchService
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.storage import Transaction
@@ -24,10 +21,6 @@ MEMBERS_PER_PAGE, SHOWCASE_SIZE = 100, 12
 def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the member page routes."""
     node, catalog_cache = services.node, services.cache
-
-    @cache
-    def get_search_service() -> SearchService:
-        return SearchService(node.indexer, node.context)
 
     async def list_members(request: web.Request) -> web.Response:
         """Show the co-op's members."""
@@ -66,7 +59,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "testimonials": published,
                 "membership": membership.roster.members[member_id],
                 "shipping_methods": shipping_terms.list_shipping_terms(tx, member_id),
-                **get_seller_showcase(get_search_service(), tx, catalog, member_id, SHOWCASE_SIZE),
+                **get_seller_showcase(services.search, tx, catalog, member_id, SHOWCASE_SIZE),
             }
 
         return await render_page(node, catalog_cache, request, "shop/member.html", build)

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from functools import cache
 from typing import Any
 
 from aiohttp import web
@@ -16,7 +15,6 @@ from aiohttp import web
 from coopnode.accounts import audit
 from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import translate_message
 from coopnode.common.money import parse_quantity_input
@@ -74,10 +72,6 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the order page routes."""
     node, catalog_cache = services.node, services.cache
     auth, buyer_auth = AdminAuth(node, catalog_cache), BuyerAuth(node, catalog_cache)
-
-    @cache
-    def get_search_service() -> SearchService:
-        return SearchService(node.indexer, node.context)
 
     async def show_orders(request: web.Request) -> web.Response:
         """Show the status of a checkout's orders, or at `/pay` only how to pay them."""
@@ -139,7 +133,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Return other sellers' offers for items that a seller cannot supply."""
         unavailable = [(order.member, sku) for order in orders for sku in _list_unavailable_skus(order)]
         return {
-            key: filter_in_stock(find_alternative_offers(get_search_service(), tx, catalog, *key))
+            key: filter_in_stock(find_alternative_offers(services.search, tx, catalog, *key))
             for key in unavailable[:MAX_ALTERNATIVE_LOOKUPS]
         }
 
