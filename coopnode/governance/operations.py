@@ -48,6 +48,7 @@ from coopnode.governance.rpc_schemas import (
     VoteCalendar,
 )
 from coopnode.governance.views import GovernanceView
+from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.effect_types import (
     get_parameter_name,
 )
@@ -75,7 +76,8 @@ def second_proposal(tx: Transaction, context: NodeContext, request: SecondPropos
         raise NodeError("This proposal has been withdrawn.")
     if stage != "proposed":
         raise NodeError("Voting on this proposal has already started. Use `coopnode vote cast`.")
-    service.second_proposal(tx, context, statement.statement_id)
+    service.require_voting_rights(context)
+    context.sign_statement(tx, statements.SECOND, {"proposal": statement.statement_id})
     context.process_pending(tx)
     return serialize_proposal(tx, context, statement)
 
@@ -116,7 +118,9 @@ def comment_on_proposal(tx: Transaction, context: NodeContext, request: CommentO
 def conclude_proposal(tx: Transaction, context: NodeContext, request: ConcludeProposal) -> ProposalView:
     """Publish the proposer's summary of the outcome of a vote."""
     statement = find_proposal(tx, context, request.proposal)
-    service.publish_outcome(tx, context, statement, request.text)
+    if statement.member_id != context.member_id:
+        raise NodeError("Only the proposer can publish the outcome. Use `coopnode vote comment` instead.")
+    context.sign_statement(tx, statements.OUTCOME, {"proposal": statement.statement_id, "text": request.text})
     return serialize_proposal(tx, context, statement)
 
 

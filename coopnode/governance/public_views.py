@@ -6,7 +6,7 @@ reader is this node's member; see `redaction`.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 
 from msgspec.structs import asdict, replace
 
@@ -62,7 +62,7 @@ class PublicGovernanceView:
         details = self.redact(self.governance.serialize_detail(self.governance.require_proposal(proposal_id)))
         entries = tuple(
             DatedMinutesEntrySchema(**asdict(entry), block=block.slot, time_ms=block.time_ms)
-            for block in self._get_blocks()
+            for block in self.governance.chain.blocks
             if any(change.poll is not None and change.poll.poll_id == proposal_id for change in block.changes)
             for entry in self._serialize_block(block).entries
             if entry.poll == proposal_id.hex()
@@ -71,7 +71,7 @@ class PublicGovernanceView:
 
     def list_minutes(self, limit: int, offset: int) -> MinutesResponse:
         """Return one page of the minutes (the co-op's record of decisions), newest block first."""
-        summaries = self._get_blocks()
+        summaries = self.governance.chain.blocks
         selected = summaries[::-1][offset : offset + limit]
         blocks = tuple(self._serialize_block(block, all_voters=False) for block in selected)
         return MinutesResponse(
@@ -80,7 +80,7 @@ class PublicGovernanceView:
 
     def get_block(self, slot: str) -> MinutesBlockSchema:
         """Return one block of the minutes with the full list of voters. Raises NotFoundError."""
-        block = next((candidate for candidate in self._get_blocks() if str(candidate.slot) == slot), None)
+        block = next((candidate for candidate in self.governance.chain.blocks if str(candidate.slot) == slot), None)
         if block is None:
             raise NotFoundError("The minutes have no block with this number. Some numbers are skipped.")
         return self._serialize_block(block)
@@ -104,9 +104,6 @@ class PublicGovernanceView:
     def redact(self, proposal: ProposalT) -> ProposalT:
         """Return as much of a proposal as the reader may see."""
         return proposal if self.is_member else redaction.redact_proposal(proposal, self.governance.chain)
-
-    def _get_blocks(self) -> Sequence[BlockSummary]:
-        return self.governance.chain.blocks
 
     def _serialize_block(self, block: BlockSummary, *, all_voters: bool = True) -> MinutesBlockSchema:
         chain = self.governance.chain

@@ -1,4 +1,4 @@
-"""Governance actions of this member: propose, second, vote, comment, attest, leave and so on.
+"""Governance actions of this member: propose, vote, comment, leave and so on.
 
 Each action is a signed statement. Functions run in a write transaction and return their statements for broadcast.
 Protocol rules are checked up front so that the user gets a useful error.
@@ -105,12 +105,6 @@ def require_voting_rights(context: NodeContext) -> None:
     raise NodeError("You are a non-voting associate. Ask a member to propose full membership (`--reinstate`).")
 
 
-def second_proposal(tx: Transaction, context: NodeContext, proposal_id: bytes) -> None:
-    """Second a proposal."""
-    require_voting_rights(context)
-    context.sign_statement(tx, statements.SECOND, {"proposal": proposal_id})
-
-
 def cast_ballot(
     tx: Transaction, context: NodeContext, poll: PollState, choice: Any, reason: str = ""
 ) -> SignedStatement:
@@ -180,21 +174,6 @@ def add_comment(tx: Transaction, context: NodeContext, proposal_id: bytes, text:
     ]
     fields = {"proposal": proposal_id, "number": max(numbers, default=-1) + 1, "text": text}
     context.sign_statement(tx, statements.COMMENT, fields)
-
-
-def publish_outcome(tx: Transaction, context: NodeContext, proposal: SignedStatement, text: str) -> None:
-    """Publish the proposer's summary of the outcome of a poll."""
-    if proposal.member_id != context.member_id:
-        raise NodeError("Only the proposer can publish the outcome. Use `coopnode vote comment` instead.")
-    context.sign_statement(tx, statements.OUTCOME, {"proposal": proposal.statement_id, "text": text})
-
-
-def attest_member(
-    tx: Transaction, context: NodeContext, subject_id: bytes, criterion: str, until_ms: int, reason: str
-) -> None:
-    """Attest that a member meets a criterion. An `until_ms` of 0 revokes the attestation."""
-    fields = {"about": subject_id, "criterion": criterion, "until_ms": until_ms, "reason": reason}
-    context.sign_statement(tx, statements.ATTESTATION, fields)
 
 
 def leave_coop(tx: Transaction, context: NodeContext, reason: str) -> None:

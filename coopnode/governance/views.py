@@ -354,9 +354,7 @@ class GovernanceView:
     def _get_decision_class(
         self, proposal: SignedStatement, poll: PollState | None, outcome: PollOutcome | None
     ) -> str | None:
-        if poll is not None or outcome is not None:
-            source = poll or outcome
-            assert source is not None
+        if source := poll or outcome:
             return source.decision
         try:
             return effects.check_effect(proposal, self._state)

@@ -73,7 +73,7 @@ def list_applications(tx: Transaction, context: NodeContext, request: ListApplic
 
 
 def attest_member(tx: Transaction, context: NodeContext, request: AttestMember) -> AttestationView:
-    """Attest that a member or applicant meets a membership criterion."""
+    """Attest that a member or applicant meets a membership criterion. An `until_ms` of 0 revokes that."""
     criteria, criterion = parameters.get_criteria(context.require_membership().roster.policy), request.criterion
     if criterion not in criteria:
         raise InvalidInputError(
@@ -84,7 +84,8 @@ def attest_member(tx: Transaction, context: NodeContext, request: AttestMember) 
     subject_id = proposal_builder.resolve_member_or_applicant(tx, context, request.member)
     if subject_id == context.member_id:
         raise InvalidInputError("You cannot attest for yourself. Ask another member.")
-    governance_service.attest_member(tx, context, subject_id, criterion, request.until_ms, request.reason)
+    fields = {"about": subject_id, "criterion": criterion, "until_ms": request.until_ms, "reason": request.reason}
+    context.sign_statement(tx, statements.ATTESTATION, fields)
     context.process_pending(tx)
     name = proposal_builder.get_display_name(tx, context, subject_id)
     return AttestationView(subject_id.hex(), name, criterion, criteria[criterion], request.until_ms)
