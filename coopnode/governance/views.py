@@ -16,26 +16,16 @@ from coopnode.catalog.visibility import get_holds_in_force
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.statement_rules import list_withdrawals
-from coopnode.governance import labels, minutes, operator_alerts, parameter_history, proposal_warnings, secret_polls
-from coopnode.governance.procedure.history import load_final_proposals
-from coopnode.governance.schemas import (
-    BallotSchema,
-    BallotSecrecySchema,
-    CharterRuleSchema,
-    MembershipSchema,
-    MembershipStatusName,
-    OfficeHolderSchema,
-    PolicyHistoryResponse,
-    PolicyParameterSchema,
-    ProposalCommentSchema,
-    ProposalDetailSchema,
-    ProposalSchema,
-    ProposalStateName,
-    TallySchema,
-    TellerSchema,
-    TellersResponse,
-    VotingRuleSchema,
+from coopnode.governance import (
+    labels,
+    minutes,
+    operator_alerts,
+    parameter_history,
+    proposal_warnings,
+    schemas,
+    secret_polls,
 )
+from coopnode.governance.procedure.history import load_final_proposals
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects, parameters, statements, visibility
 from coopnode.protocol.governance.actions import poll_lifecycle
@@ -74,7 +64,7 @@ class GovernanceView:
 
     # Polls
 
-    def list_polls(self) -> list[ProposalSchema]:
+    def list_polls(self) -> list[schemas.ProposalSchema]:
         """Return summaries of all proposals: active ones first, then newest first."""
         summaries = [self.serialize_summary(item) for item in self.list_proposals()]
         return sorted(summaries, key=lambda item: (item.state not in ACTIVE_STATES, -item.updated_at_ms))
@@ -101,16 +91,16 @@ class GovernanceView:
                 return proposal
         raise NotFoundError("Proposal not found.")
 
-    def serialize_summary(self, proposal: SignedStatement) -> ProposalSchema:
+    def serialize_summary(self, proposal: SignedStatement) -> schemas.ProposalSchema:
         """Return a proposal with its state and tally."""
         fields, poll_id = proposal.fields, proposal.statement_id
         poll, outcome = self._state.polls.get(poll_id), self._state.outcomes.get(poll_id)
         if poll is not None and poll.enact_at_ms is None:
-            tally: TallySchema | None = self._serialize_provisional_tally(poll)
+            tally: schemas.TallySchema | None = self._serialize_provisional_tally(poll)
         else:
             tally = None if poll is None and outcome is None else self._serialize_final_tally(poll_id)
         known_poll = self._find_poll(proposal)
-        return ProposalSchema(
+        return schemas.ProposalSchema(
             id=poll_id.hex(),
             title=fields["title"],
             proposer=proposal.member_id.hex(),
@@ -135,7 +125,7 @@ class GovernanceView:
             superseded_by=() if outcome is None else minutes.serialize_successors(self.chain.decisions, poll_id),
         )
 
-    def serialize_detail(self, proposal: SignedStatement) -> ProposalDetailSchema:
+    def serialize_detail(self, proposal: SignedStatement) -> schemas.ProposalDetailSchema:
         """Return a proposal with its text, rule, ballots and comments."""
         fields, poll_id = proposal.fields, proposal.statement_id
         poll = self._state.polls.get(poll_id)
@@ -148,7 +138,7 @@ class GovernanceView:
         all_statements = {item.statement_id: item for item in (*archived, *items)}.values()
         is_pending = self.get_state(poll_id) == "proposed"
         rule = self._serialize_rule(proposal, poll)
-        return ProposalDetailSchema(
+        return schemas.ProposalDetailSchema(
             **asdict(self.serialize_summary(proposal)),
             text=fields["text"],
             options=tuple(self.get_fields(proposal)["options"]),
@@ -168,7 +158,7 @@ class GovernanceView:
         """Return a proposal's fields. For an election, `options` holds the candidates' current names."""
         return labels.with_candidate_names(proposal.fields, self.get_member_name)
 
-    def get_state(self, poll_id: bytes) -> ProposalStateName:
+    def get_state(self, poll_id: bytes) -> schemas.ProposalStateName:
         """Return a proposal's current state."""
         outcome = self._state.outcomes.get(poll_id)
         if outcome is not None and outcome.result is PollResult.PASSED:
@@ -186,7 +176,7 @@ class GovernanceView:
             return "notice"
         return "open" if self._now_ms < poll.closes_at_ms else "counting"
 
-    def list_awaiting_ballot(self) -> list[ProposalSchema]:
+    def list_awaiting_ballot(self) -> list[schemas.ProposalSchema]:
         """Return the open polls in which this member is eligible and has not voted."""
         member_id = self._context.member_id
         open_polls = [poll for poll in self._state.polls.values() if self.get_state(poll.poll_id) == "open"]
@@ -202,56 +192,58 @@ class GovernanceView:
 
     # Policy and membership
 
-    def list_policy(self) -> tuple[PolicyParameterSchema, ...]:
+    def list_policy(self) -> tuple[schemas.PolicyParameterSchema, ...]:
         """Return every policy parameter with its bounds and the block that set it."""
         names = dict.fromkeys([*parameters.PARAMETERS, *sorted(self._state.policy_entries)])
         return tuple(map(self._serialize_parameter, names))
 
-    def get_policy_parameter(self, name: str) -> PolicyHistoryResponse | None:
+    def get_policy_parameter(self, name: str) -> schemas.PolicyHistoryResponse | None:
         """Return a policy parameter with its history, or None if it does not exist."""
         if name not in parameters.PARAMETERS and name not in self._state.policy_entries:
             return None
         history = parameter_history.get_parameter_history(self._tx, self._context.require_membership(), name)
-        return PolicyHistoryResponse(**asdict(self._serialize_parameter(name)), history=history)
+        return schemas.PolicyHistoryResponse(**asdict(self._serialize_parameter(name)), history=history)
 
-    def list_charter_rules(self, *, is_yes_no: bool = True) -> tuple[CharterRuleSchema, ...]:
+    def list_charter_rules(self, *, is_yes_no: bool = True) -> tuple[schemas.CharterRuleSchema, ...]:
         """Return the voting rule for each type of decision, described for a yes/no vote or for another method."""
         return tuple(
-            CharterRuleSchema(**asdict(labels.serialize_rule(rule, is_yes_no=is_yes_no)), decision=name)
+            schemas.CharterRuleSchema(**asdict(labels.serialize_rule(rule, is_yes_no=is_yes_no)), decision=name)
             for name, rule in self._state.charter.items()
         )
 
-    def get_tellers(self) -> TellersResponse:
+    def get_tellers(self) -> schemas.TellersResponse:
         """Return the tellers, their quorum and the holders of other elected offices."""
         state, get_name = self._state, self.get_member_name
         quorum = quorum_size(len(state.tellers))
-        return TellersResponse(
+        return schemas.TellersResponse(
             teller_epoch=state.teller_epoch,
             elected_until_ms=state.elected_until_ms or None,
             warning=operator_alerts.get_term_end_warning(state, self._now_ms),
             quorum=quorum,
             max_offline=len(state.tellers) - quorum,
             tellers=tuple(
-                TellerSchema(member=member_id.hex(), name=get_name(member_id), elected=member_id in state.elected)
+                schemas.TellerSchema(
+                    member=member_id.hex(), name=get_name(member_id), elected=member_id in state.elected
+                )
                 for member_id in state.tellers
             ),
             offices={
                 office: tuple(
-                    OfficeHolderSchema(member=member_id.hex(), name=get_name(member_id), until_ms=until_ms)
+                    schemas.OfficeHolderSchema(member=member_id.hex(), name=get_name(member_id), until_ms=until_ms)
                     for member_id, until_ms in holders
                 )
                 for office, holders in state.offices.items()
             },
         )
 
-    def list_roster(self) -> list[MembershipSchema]:
+    def list_roster(self) -> list[schemas.MembershipSchema]:
         """Return all current and former members with their status and attested criteria."""
         criteria = parameters.get_criteria(self._state.policy)
         return [
-            MembershipSchema(
+            schemas.MembershipSchema(
                 member=entry.member_id.hex(),
                 name=self.get_member_name(entry.member_id),
-                status="suspended" if entry.suspended_until_ms else cast(MembershipStatusName, entry.status),
+                status="suspended" if entry.suspended_until_ms else cast(schemas.MembershipStatusName, entry.status),
                 since_ms=entry.since_ms,
                 invited_by=None if entry.sponsor is None else self.get_member_name(entry.sponsor),
                 absent_since_ms=entry.absent_since_ms or None,
@@ -293,13 +285,13 @@ class GovernanceView:
             return None if count is None else count.poll
         return self._state.polls.get(poll_id) or secret_polls.preview_poll(proposal, self._state)
 
-    def _serialize_secrecy(self, proposal: SignedStatement) -> BallotSecrecySchema:
+    def _serialize_secrecy(self, proposal: SignedStatement) -> schemas.BallotSecrecySchema:
         poll = self._find_poll(proposal)
         if poll is None:
-            return BallotSecrecySchema(is_secret=False, text="")
+            return schemas.BallotSecrecySchema(is_secret=False, text="")
         return secret_polls.serialize_secrecy(self._tx, poll, self._state, self.get_member_name)
 
-    def _serialize_parameter(self, name: str) -> PolicyParameterSchema:
+    def _serialize_parameter(self, name: str) -> schemas.PolicyParameterSchema:
         parameter, current = parameters.PARAMETERS.get(name), self._state.policy_entries.get(name)
         value = parameters.PARAMETERS[name].default if current is None else current.value
         allowed_range = bounds = None
@@ -307,7 +299,7 @@ class GovernanceView:
             allowed_range = parameters.get_allowed_range(self._state.policy, name)
             bounds = parameter.low, parameter.high
         format_value = partial(labels.format_policy_value, name)
-        return PolicyParameterSchema(
+        return schemas.PolicyParameterSchema(
             name=name,
             value=value,
             text=format_value(value),
@@ -322,7 +314,7 @@ class GovernanceView:
             since_ms=None if current is None else current.since_ms,
         )
 
-    def _serialize_rule(self, proposal: SignedStatement, poll: PollState | None) -> VotingRuleSchema | None:
+    def _serialize_rule(self, proposal: SignedStatement, poll: PollState | None) -> schemas.VotingRuleSchema | None:
         """Return a proposal's decision rule; for a pending proposal, the one that would apply now."""
         if poll is not None:
             fields = proposal.fields
@@ -338,7 +330,7 @@ class GovernanceView:
             fields = {**fields, "window_ms": max(fields["closes_ms"] - opens_ms, rule.window_ms)}
         return labels.serialize_poll_rule(rule, fields, len(self._state.active))
 
-    def _list_warnings(self, proposal: SignedStatement, rule: VotingRuleSchema | None) -> tuple[str, ...]:
+    def _list_warnings(self, proposal: SignedStatement, rule: schemas.VotingRuleSchema | None) -> tuple[str, ...]:
         ended_ids = self._withdrawn_ids.union(self._state.outcomes)
         if proposal.statement_id in ended_ids:
             return ()
@@ -361,21 +353,21 @@ class GovernanceView:
         except ProtocolError:
             return None
 
-    def _serialize_final_tally(self, poll_id: bytes) -> TallySchema | None:
+    def _serialize_final_tally(self, poll_id: bytes) -> schemas.TallySchema | None:
         """Return the count that decided a poll, or None while the state is a block ahead of this snapshot."""
         _, change = self.chain.last_tallies.get(poll_id, (None, None))
         if change is None or not change.is_decisive:
             return None
         return minutes.serialize_recorded_tally(change, self.get_member_name)
 
-    def _serialize_provisional_tally(self, poll: PollState) -> TallySchema:
+    def _serialize_provisional_tally(self, poll: PollState) -> schemas.TallySchema:
         """Return this node's own tally of an undecided poll, or only the turnout if it is secret or hidden."""
         if poll.secret is not None or (poll.proposal.fields["hidden"] and self._now_ms < poll.closes_at_ms):
             voters = self._get_voters(poll) & poll.electorate
             voted = len(voters) + len(poll.get_represented(voters))
             voted = poll.require_secret().voter_count if poll.has_closed else voted
             turnout = labels.format_turnout(voted, len(poll.voters), poll.quorum)
-            return TallySchema(eligible=len(poll.voters), voters=voted, quorum=poll.quorum, turnout=turnout)
+            return schemas.TallySchema(eligible=len(poll.voters), voters=voted, quorum=poll.quorum, turnout=turnout)
         tally = poll_lifecycle.tally_provisional(poll, self._load_ballots(poll), self._state)
         return labels.serialize_tally(tally, self.get_fields(poll.proposal))
 
@@ -390,13 +382,13 @@ class GovernanceView:
 
     def _serialize_ballots(
         self, proposal: SignedStatement, items: Iterable[SignedStatement]
-    ) -> tuple[BallotSchema, ...]:
+    ) -> tuple[schemas.BallotSchema, ...]:
         if proposal.fields["hidden"] and self.get_state(proposal.statement_id) in ("notice", "open"):
             return ()
         fields, get_name = self.get_fields(proposal), self.get_member_name
         cast_ballots = [item for item in items if item.kind == statements.BALLOT and "election" not in item.fields]
         ballots = [
-            BallotSchema(
+            schemas.BallotSchema(
                 member=ballot.member_id.hex(),
                 name=get_name(ballot.member_id),
                 choice=labels.format_choice(ballot.fields["choice"], fields),
@@ -408,7 +400,7 @@ class GovernanceView:
         for giver_id, holder_id in self._get_represented(proposal.statement_id, cast_ballots).items():
             if holder := by_member.get(holder_id.hex()):  # This node may not have fetched every counted ballot.
                 giver = {"member": giver_id.hex(), "name": get_name(giver_id)}
-                ballots.append(BallotSchema(**giver, choice=holder.choice, reason="", proxy_holder=holder.name))
+                ballots.append(schemas.BallotSchema(**giver, choice=holder.choice, reason="", proxy_holder=holder.name))
         return tuple(sorted(ballots, key=lambda ballot: (ballot.name.casefold(), ballot.member)))
 
     def _get_represented(self, poll_id: bytes, ballots: Iterable[SignedStatement]) -> dict[bytes, bytes]:
@@ -420,13 +412,15 @@ class GovernanceView:
         _, count = self.chain.last_tallies.get(poll_id, (None, None))
         return {} if count is None or count.poll is None else count.poll.get_represented(count.voted)
 
-    def _serialize_comments(self, items: Iterable[SignedStatement], kind: str) -> tuple[ProposalCommentSchema, ...]:
+    def _serialize_comments(
+        self, items: Iterable[SignedStatement], kind: str
+    ) -> tuple[schemas.ProposalCommentSchema, ...]:
         comments = sorted(
             (comment for comment in items if comment.kind == kind),
             key=lambda comment: (comment.revision, comment.statement_id),
         )
         return tuple(
-            ProposalCommentSchema(
+            schemas.ProposalCommentSchema(
                 member=comment.member_id.hex(),
                 name=self.get_member_name(comment.member_id),
                 text=comment.fields["text"],

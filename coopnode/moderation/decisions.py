@@ -18,17 +18,7 @@ from coopnode.governance import proposal_checks, service
 from coopnode.governance.operations import serialize_proposal
 from coopnode.governance.proposal_builder import resolve_member
 from coopnode.governance.rpc_schemas import ProposalView
-from coopnode.moderation import reports
-from coopnode.moderation.rpc_schemas import (
-    GetModerationLog,
-    HideTarget,
-    HidingResult,
-    HidingView,
-    HoldView,
-    ModerationLog,
-    ProposeHold,
-    UnhideTarget,
-)
+from coopnode.moderation import reports, rpc_schemas
 from coopnode.p2p import remote_catalogs
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
@@ -52,7 +42,7 @@ MAX_RECORDS_PER_SITE = 1_000
 """Limits what one member can make the others read, and the size of the filter in every search."""
 
 
-def hide_target(tx: Transaction, context: NodeContext, request: HideTarget) -> HidingResult:
+def hide_target(tx: Transaction, context: NodeContext, request: rpc_schemas.HideTarget) -> rpc_schemas.HidingResult:
     """Hide a listing or member, or change the reason. Raises InvalidInputError or NotFoundError."""
     reason = reports.parse_text(request.reason, "reason", is_required=True)
     target, now_ms = _resolve_target(tx, context, request.member, request.sku), context.env.now_ms()
@@ -73,7 +63,7 @@ def hide_target(tx: Transaction, context: NodeContext, request: HideTarget) -> H
     return result
 
 
-def unhide_target(tx: Transaction, context: NodeContext, request: UnhideTarget) -> HidingResult:
+def unhide_target(tx: Transaction, context: NodeContext, request: rpc_schemas.UnhideTarget) -> rpc_schemas.HidingResult:
     """End one of this operator's decisions. Raises NotFoundError."""
     subject = resolve_member(tx, context, request.member), request.sku
     for record in visibility.list_own_hiding_records(tx, context):
@@ -82,15 +72,15 @@ def unhide_target(tx: Transaction, context: NodeContext, request: UnhideTarget) 
     raise NotFoundError("You have not hidden this. Only a vote can lift a hold or a suspension.")
 
 
-def _publish(tx: Transaction, context: NodeContext, record: HidingRecord) -> HidingResult:
+def _publish(tx: Transaction, context: NodeContext, record: HidingRecord) -> rpc_schemas.HidingResult:
     key = record.target.record_key
     own_records.publish_records(tx, context, [(HIDDEN, key, record.to_fields())])
     visibility.invalidate_visibility(tx, context)
     view = _serialize_record(CatalogReader(tx, context), context.member_id, record)
-    return HidingResult(view, is_published=not tx.pending_edits.get(HIDDEN, key)[0])
+    return rpc_schemas.HidingResult(view, is_published=not tx.pending_edits.get(HIDDEN, key)[0])
 
 
-def propose_hold(tx: Transaction, context: NodeContext, request: ProposeHold) -> ProposalView:
+def propose_hold(tx: Transaction, context: NodeContext, request: rpc_schemas.ProposeHold) -> ProposalView:
     """Submit a hold. An interim hold applies with the next block. Raises NodeError."""
     reason, roster = reports.parse_text(request.reason, "reason", is_required=True), context.require_membership().roster
     target = _resolve_target(tx, context, request.member, request.sku)
@@ -137,10 +127,12 @@ def _load_listing(tx: Transaction, member_id: bytes, sku: str) -> ListingRecord:
         return {}
 
 
-def get_moderation_log(tx: Transaction, context: NodeContext, _request: GetModerationLog) -> ModerationLog:
+def get_moderation_log(
+    tx: Transaction, context: NodeContext, _request: rpc_schemas.GetModerationLog
+) -> rpc_schemas.ModerationLog:
     """Return the holds in force and the decisions of all current members."""
     catalog, roster = CatalogReader(tx, context), context.require_membership().roster
-    return ModerationLog(
+    return rpc_schemas.ModerationLog(
         holds=[
             _serialize_hold(tx, catalog, poll_id, hold)
             for poll_id, hold in sorted(visibility.get_holds_in_force(context).items())
@@ -183,10 +175,10 @@ def _iter_records(tx: Transaction, context: NodeContext) -> Iterator[tuple[bytes
                 yield site_id, record
 
 
-def _serialize_hold(tx: Transaction, catalog: CatalogReader, poll_id: bytes, hold: HoldEntry) -> HoldView:
+def _serialize_hold(tx: Transaction, catalog: CatalogReader, poll_id: bytes, hold: HoldEntry) -> rpc_schemas.HoldView:
     member_id, sku, _fingerprints = hold.target
     listing = _load_listing(tx, member_id, sku)
-    return HoldView(
+    return rpc_schemas.HoldView(
         proposal=poll_id.hex(),
         member=member_id.hex(),
         member_name=catalog.get_member_name(member_id),
@@ -198,9 +190,9 @@ def _serialize_hold(tx: Transaction, catalog: CatalogReader, poll_id: bytes, hol
     )
 
 
-def _serialize_record(catalog: CatalogReader, site_id: bytes, record: HidingRecord) -> HidingView:
+def _serialize_record(catalog: CatalogReader, site_id: bytes, record: HidingRecord) -> rpc_schemas.HidingView:
     member_id = record.target.member_id
-    return HidingView(
+    return rpc_schemas.HidingView(
         site=site_id.hex(),
         site_name=catalog.get_member_name(site_id),
         member=member_id.hex(),
@@ -213,8 +205,8 @@ def _serialize_record(catalog: CatalogReader, site_id: bytes, record: HidingReco
 
 
 OPERATIONS = (
-    mutation(HideTarget, hide_target),
-    mutation(UnhideTarget, unhide_target),
-    mutation(ProposeHold, propose_hold),
-    query(GetModerationLog, get_moderation_log),
+    mutation(rpc_schemas.HideTarget, hide_target),
+    mutation(rpc_schemas.UnhideTarget, unhide_target),
+    mutation(rpc_schemas.ProposeHold, propose_hold),
+    query(rpc_schemas.GetModerationLog, get_moderation_log),
 )

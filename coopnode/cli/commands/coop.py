@@ -10,16 +10,7 @@ from coopnode.cli.commands import members, successor
 from coopnode.cli.commands.vote_procedure import resign
 from coopnode.cli.context import CliContext, add_command, json_option, pass_state, with_examples
 from coopnode.cli.operations import add_operation
-from coopnode.governance.members.rpc_schemas import (
-    CoopView,
-    CreateCoop,
-    CreateInvitation,
-    GetCoop,
-    JoinCoop,
-    JoinResult,
-    ListInvitations,
-    RevokeInvitation,
-)
+from coopnode.governance.members import rpc_schemas
 
 CHARTERS = {
     "worker": "businesses that know each other; every member votes",
@@ -57,7 +48,7 @@ def create_coop(state: CliContext, name: str, charter: str) -> None:
     The charter is the co-op's set of voting rules: how long polls last, how many members must take part and what
     majority is needed. Choose a preset with --charter; members can change the rules later by vote.
     """
-    result = state.execute(CreateCoop(name=name, charter=charter))
+    result = state.execute(rpc_schemas.CreateCoop(name=name, charter=charter))
     output.exit_if_json(result)
     output.print_line(f"Created the co-op '{result.coop}' with ID {result.coop_id}.")
     output.print_line(
@@ -74,7 +65,7 @@ def create_coop(state: CliContext, name: str, charter: str) -> None:
 def create_invitation(state: CliContext, uses: int, days: int) -> None:
     """Create an invitation to send to a new member."""
     with state.open_client() as client:
-        result, is_running = client.execute(CreateInvitation(uses=uses, days=days)), client.is_running
+        result, is_running = client.execute(rpc_schemas.CreateInvitation(uses=uses, days=days)), client.is_running
     output.exit_if_json(result)
     audience = "one business" if uses == 1 else f"{uses} businesses"
     output.print_note(
@@ -97,8 +88,8 @@ def create_invitation(state: CliContext, uses: int, days: int) -> None:
 def list_invitations(state: CliContext, revoke: str | None) -> None:
     """List your open invitations, or revoke one."""
     if revoke is not None:
-        state.execute_and_broadcast(RevokeInvitation(revoke))
-    invitations = state.execute(ListInvitations(endpoints=[])).invitations
+        state.execute_and_broadcast(rpc_schemas.RevokeInvitation(revoke))
+    invitations = state.execute(rpc_schemas.ListInvitations(endpoints=[])).invitations
     output.exit_if_json(
         {
             "invitations": [
@@ -117,7 +108,7 @@ def list_invitations(state: CliContext, revoke: str | None) -> None:
     output.print_table(("id", "used", "expires"), rows, empty="You have no open invitations.")
 
 
-def _print_joined(result: JoinResult) -> None:
+def _print_joined(result: rpc_schemas.JoinResult) -> None:
     output.print_line(f"Found the co-op '{result.coop}' with {output.pluralize(result.member_count, 'member')}.")
     if result.state == "member":
         output.print_line("This node is a member.")
@@ -127,7 +118,7 @@ def _print_joined(result: JoinResult) -> None:
         output.print_line("Next: `coopnode run`. `coopnode status` shows when you have been admitted.")
 
 
-def _print_coop(result: CoopView) -> None:
+def _print_coop(result: rpc_schemas.CoopView) -> None:
     output.print_line(f"{result.coop} ({result.coop_id}), latest block {result.block}")
     output.print_members(result.members)
 
@@ -146,5 +137,5 @@ for command in (
     coop.add_command(command)
 
 
-add_operation(coop, JoinCoop, _print_joined, "coopnode:...")
-add_operation(coop, GetCoop, _print_coop)
+add_operation(coop, rpc_schemas.JoinCoop, _print_joined, "coopnode:...")
+add_operation(coop, rpc_schemas.GetCoop, _print_coop)

@@ -12,16 +12,7 @@ from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError, ParseError, parsing_input
-from coopnode.inventory.rpc_schemas import (
-    AddListing,
-    GetInventoryItem,
-    InventoryItem,
-    InventoryItemDetails,
-    ListInventory,
-    LookUpBarcode,
-    RemoveListing,
-    SetStock,
-)
+from coopnode.inventory import rpc_schemas
 
 
 @click.group("stock")
@@ -36,10 +27,10 @@ def inventory() -> None:
 def set_stock(state: CliContext, sku: str, quantity: str) -> None:
     """Set a product's stock: a quantity, `in` or `out`."""
     if quantity in ("in", "out"):
-        request = SetStock(sku, available=quantity == "in")
+        request = rpc_schemas.SetStock(sku, available=quantity == "in")
         label = "in stock" if request.available else "out of stock"
     else:
-        request, label = SetStock(sku, parse_quantity_option(quantity)), quantity
+        request, label = rpc_schemas.SetStock(sku, parse_quantity_option(quantity)), quantity
     output.print_published(state.execute(request), f"{sku}: {label}")
 
 
@@ -94,7 +85,7 @@ def add_product(state: CliContext, /, sku: str, title: str, *, quantity: str | N
     --gtin.
     """
     quantity_milli = None if quantity is None else parse_quantity_option(quantity)
-    result = state.execute(AddListing(sku, _build_listing(state, title, options), quantity_milli))
+    result = state.execute(rpc_schemas.AddListing(sku, _build_listing(state, title, options), quantity_milli))
     output.print_published(result, f"Saved {sku}.")
 
 
@@ -105,7 +96,7 @@ def add_product(state: CliContext, /, sku: str, title: str, *, quantity: str | N
 @click.option("--offset", default=0, show_default=True, type=click.IntRange(0), help="Number of products to skip.")
 def list_stock(state: CliContext, limit: int, offset: int) -> None:
     """List your products. Unpublished changes are marked with +."""
-    result = state.execute(ListInventory(limit, offset))
+    result = state.execute(rpc_schemas.ListInventory(limit, offset))
     output.exit_if_json(result)
     products = result.listings
     if products:
@@ -115,7 +106,7 @@ def list_stock(state: CliContext, limit: int, offset: int) -> None:
     output.print_publication_status(result.publication)
 
 
-def _print_product(item: InventoryItemDetails) -> None:
+def _print_product(item: rpc_schemas.InventoryItemDetails) -> None:
     from coopnode.common.money import format_tax_rate
     from coopnode.inventory.importers.detail_fields import DETAIL_FIELDS
 
@@ -145,7 +136,7 @@ def _print_product(item: InventoryItemDetails) -> None:
         output.print_note("This product has changes that are still to be published.")
 
 
-def _format_row(item: InventoryItem) -> tuple[str, str, str, str, str]:
+def _format_row(item: rpc_schemas.InventoryItem) -> tuple[str, str, str, str, str]:
     stock = output.format_stock(item.quantity, is_available=item.available)
     if not item.is_published:
         stock = f"{stock} (not for sale)".lstrip()
@@ -195,7 +186,7 @@ def _fetch_product_data(state: CliContext, gtin: str | None) -> dict[str, Any]:
     """Return the product data that other members list for a GTIN, and print which sellers it came from."""
     if gtin is None:
         raise InvalidInputError("Enter a title, or the --gtin of a product that other members sell.")
-    result = state.execute(LookUpBarcode(gtin))
+    result = state.execute(rpc_schemas.LookUpBarcode(gtin))
     if not result.listing:
         raise InvalidInputError("No member sells {gtin} yet. Enter a title.", gtin=gtin)
     output.print_note(
@@ -214,5 +205,5 @@ inventory.add_command(inventory_import.undo_import)
 inventory.add_command(inventory_export.export)
 
 
-add_operation(inventory, RemoveListing, "Removed {sku}.", "RYE-1KG")
-add_operation(inventory, GetInventoryItem, _print_product, "RYE-1KG")
+add_operation(inventory, rpc_schemas.RemoveListing, "Removed {sku}.", "RYE-1KG")
+add_operation(inventory, rpc_schemas.GetInventoryItem, _print_product, "RYE-1KG")

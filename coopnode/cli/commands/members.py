@@ -11,16 +11,7 @@ import msgspec
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, define_command
 from coopnode.governance import parsing as governance_parsing
-from coopnode.governance.members.rpc_schemas import (
-    AttestMember,
-    CallToReconvene,
-    GetCoop,
-    GetRoster,
-    GetTellers,
-    LeaveCoop,
-    ListApplications,
-    ReactivateMembership,
-)
+from coopnode.governance.members import rpc_schemas
 from coopnode.governance.schemas import MembershipSchema
 from coopnode.node.rpc_schemas import GetStatus
 
@@ -34,7 +25,7 @@ def show_roster(state: CliContext, *, include_all: bool) -> None:
 
     The last column has the membership criteria that other members have confirmed for them with `coopnode coop attest`.
     """
-    result = state.execute(GetRoster())
+    result = state.execute(rpc_schemas.GetRoster())
     output.exit_if_json(result)
     former = [entry for entry in result.members if entry.status in ("left", "expelled")]
     visible = [entry for entry in result.members if include_all or entry not in former]
@@ -63,7 +54,7 @@ def _format_roster_row(entry: MembershipSchema) -> tuple[str, ...]:
 @define_command("tellers", "coopnode coop tellers")
 def show_tellers(state: CliContext) -> None:
     """Show the tellers, who is missing, and other office holders."""
-    result, liveness = state.execute(GetTellers()), state.execute(GetStatus()).liveness
+    result, liveness = state.execute(rpc_schemas.GetTellers()), state.execute(GetStatus()).liveness
     output.exit_if_json({**msgspec.to_builtins(result), "liveness": liveness})
     missing = set() if liveness.tellers is None else {teller.member for teller in liveness.tellers.missing}
     rows = [
@@ -100,7 +91,7 @@ def show_tellers(state: CliContext) -> None:
 @define_command("applications", "coopnode coop applications")
 def list_applications(state: CliContext) -> None:
     """List pending membership applications."""
-    result = state.execute(ListApplications())
+    result = state.execute(rpc_schemas.ListApplications())
     output.exit_if_json(result)
     pending = result.applications
     rows = [
@@ -141,7 +132,7 @@ def attest_member(state: CliContext, /, until: str, **fields: Any) -> None:
     """
     duration_ms = governance_parsing.parse_duration(until)
     until_ms = int(time.time() * 1_000) + duration_ms if duration_ms else 0
-    result = state.execute_and_broadcast(AttestMember(until_ms=until_ms, **fields))
+    result = state.execute_and_broadcast(rpc_schemas.AttestMember(until_ms=until_ms, **fields))
     output.exit_if_json(result)
     if until_ms:
         output.print_line(f"Attested for {result.name} until {output.format_time(until_ms)}: {result.question}")
@@ -154,10 +145,10 @@ def attest_member(state: CliContext, /, until: str, **fields: Any) -> None:
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 def leave_coop(state: CliContext, reason: str, *, yes: bool) -> None:
     """Leave the co-op. Rejoining requires a vote."""
-    name = state.execute(GetCoop()).coop
+    name = state.execute(rpc_schemas.GetCoop()).coop
     if not yes:
         click.confirm(f"Leave '{name}'? Rejoining requires a vote", abort=True, err=True)
-    result = state.execute_and_broadcast(LeaveCoop(reason))
+    result = state.execute_and_broadcast(rpc_schemas.LeaveCoop(reason))
     output.exit_if_json(result)
     output.print_line(
         f"You will leave '{name}' as soon as the co-op has recorded it. Keep the node running until then."
@@ -171,7 +162,7 @@ def reactivate_membership(state: CliContext) -> None:
     A member becomes dormant, and cannot vote, after not voting for a long time. A member who is dormant only because
     their node was offline is reactivated automatically when it runs again.
     """
-    result = state.execute_and_broadcast(ReactivateMembership())
+    result = state.execute_and_broadcast(rpc_schemas.ReactivateMembership())
     output.exit_if_json(result)
     output.print_line("You can vote again as soon as the co-op has recorded this, usually within seconds.")
 
@@ -192,7 +183,7 @@ def reconvene(state: CliContext, *, yes: bool) -> None:
             abort=True,
             err=True,
         )
-    state.execute_and_broadcast(CallToReconvene())
+    state.execute_and_broadcast(rpc_schemas.CallToReconvene())
     liveness = state.execute(GetStatus()).liveness
     output.exit_if_json(liveness.reconvene)
     from coopnode.node.liveness import findings

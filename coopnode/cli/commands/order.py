@@ -30,17 +30,7 @@ from coopnode.common.money import parse_price_input
 from coopnode.sales.invoices.rpc_schemas import (
     ExportOrderDocument,
 )
-from coopnode.sales.orders.rpc_schemas import (
-    BuyItems,
-    CustomerDetails,
-    ExportOrders,
-    GetOrder,
-    GetPickList,
-    ListOrders,
-    ListOutbox,
-    OrderPriceLimit,
-    SubmitOrderAction,
-)
+from coopnode.sales.orders import rpc_schemas
 from coopnode.sales.schemas import PostalAddress
 
 ORDER_FILTERS = ("all", "placed", "open", "closed", "quotes", "unpaid", "partly_paid", "overdue", "paid", "refund_due")
@@ -63,7 +53,7 @@ for command in order_amendments.COMMANDS:
 def list_orders(state: CliContext, *, purchases: bool, needs_action: bool, status: str, query: str, limit: int) -> None:
     """List orders, starting with those that need your action."""
     side = "buyer" if purchases else "seller"
-    response = state.execute(ListOrders(side, needs_action, status, query, limit))
+    response = state.execute(rpc_schemas.ListOrders(side, needs_action, status, query, limit))
     output.exit_if_json(response)
     if not response.orders:
         output.print_line("No orders need your action." if needs_action else "No orders found.")
@@ -94,7 +84,7 @@ def list_orders(state: CliContext, *, purchases: bool, needs_action: bool, statu
 @click.option("--date", type=click.DateTime(["%Y-%m-%d"]), help="Only orders for this delivery or pickup day.")
 def show_pick_list(state: CliContext, *, date: datetime | None) -> None:
     """Show the pick list for all accepted orders."""
-    response = state.execute(GetPickList("" if date is None else str(date.date())))
+    response = state.execute(rpc_schemas.GetPickList("" if date is None else str(date.date())))
     output.exit_if_json(response)
     if response.items:
         rows = []
@@ -122,7 +112,7 @@ def export_orders(state: CliContext, file: Path, *, purchases: bool, status: str
     written = 0
     with state.open_client() as client, file.open("w", encoding="utf-8", newline="") as stream:
         while True:
-            batch = client.execute(ExportOrders(side, status, query, offset=written, accounting=accounting))
+            batch = client.execute(rpc_schemas.ExportOrders(side, status, query, offset=written, accounting=accounting))
             stream.write(batch.csv)
             written += batch.order_count
             if not batch.order_count:
@@ -166,7 +156,7 @@ def save_document(
 @define_command("outbox", "coopnode outbox")
 def show_outbox(state: CliContext) -> None:
     """Show undelivered messages, which are being retried."""
-    response = state.execute(ListOutbox())
+    response = state.execute(rpc_schemas.ListOutbox())
     output.exit_if_json(response)
     for entry in response.messages:
         output.print_line(str(entry.description))
@@ -220,7 +210,7 @@ def buy_items(
     `coopnode order place`. Both addresses default to the one in your invoice settings.
     """
     shipping_address = parse_address_options(details, "")
-    customer = CustomerDetails(
+    customer = rpc_schemas.CustomerDetails(
         details["name"],
         details["email"],
         details["phone"],
@@ -230,9 +220,11 @@ def buy_items(
     price_limit = None
     if max_total is not None:
         currency = currency or state.load_config().currency
-        price_limit = OrderPriceLimit(parse_price_input(max_total, currency, is_signed=True), currency, shipping_method)
+        price_limit = rpc_schemas.OrderPriceLimit(
+            parse_price_input(max_total, currency, is_signed=True), currency, shipping_method
+        )
     response = state.execute_and_broadcast(
-        BuyItems(
+        rpc_schemas.BuyItems(
             member,
             [(sku, 1 if quantity is None else quantity) for sku, quantity in map(parse_sku_quantity, items)],
             {"delivery_date": details["date"]} if details["date"] else {},
@@ -261,7 +253,7 @@ def place_order(
     state: CliContext, name: str, *, shipping_method: str, payment_method: str, date: str, purchase_order: str | None
 ) -> None:
     """Accept a seller's quote and place the order."""
-    quote = state.execute(GetOrder(name, "buyer")).quote
+    quote = state.execute(rpc_schemas.GetOrder(name, "buyer")).quote
     methods = [] if quote is None else [method.name for method in quote.shipping_methods]
     if shipping_method and shipping_method not in methods:
         raise InvalidInputError(
@@ -283,8 +275,8 @@ def place_order(
         data["delivery_date"] = date
     if purchase_order:
         data["purchase_order_number"] = purchase_order
-    view = state.execute_and_broadcast(SubmitOrderAction(name, "place_order", data, "buyer"))
+    view = state.execute_and_broadcast(rpc_schemas.SubmitOrderAction(name, "place_order", data, "buyer"))
     print_action_result(view, "place_order")
 
 
-add_operation(order, GetOrder, print_order, "2027-00012")
+add_operation(order, rpc_schemas.GetOrder, print_order, "2027-00012")

@@ -11,16 +11,7 @@ from coopnode.cli.commands.sync import print_transfers
 from coopnode.cli.context import CliContext, define_command
 from coopnode.common.errors import NodeError
 from coopnode.common.safe_text import sanitize_text
-from coopnode.node.rpc_schemas import (
-    ConnectedPeer,
-    ForcePublish,
-    GetStatus,
-    ListPeers,
-    NodeStatus,
-    PeerRestrictions,
-    SendTestNotification,
-    TakeOverPublishing,
-)
+from coopnode.node import rpc_schemas
 
 MEMBERSHIP_LABELS = {None: "not admitted yet", "left": "left", "expelled": "expelled", "dormant": "dormant member"}
 REPLICA_LABELS = {"full": "all catalogs", "scoped": "some catalogs", "light": "own catalog"}
@@ -38,12 +29,12 @@ def status(state: CliContext, *, is_live: bool) -> None:
         if is_live:
             status_watch.watch_status(client)
             return
-        node_status = client.execute(GetStatus())
+        node_status = client.execute(rpc_schemas.GetStatus())
     output.exit_if_json(node_status)
     _print_status(node_status)
 
 
-def _print_status(node: NodeStatus) -> None:
+def _print_status(node: rpc_schemas.NodeStatus) -> None:
     for alert in node.alerts:
         click.secho(sanitize_text(f"!!! {alert.text}"), fg="red", bold=True)
         output.print_line()
@@ -112,7 +103,7 @@ def _print_fault(fault: AuthorFault) -> None:
     )
 
 
-def _print_restrictions(restrictions: PeerRestrictions) -> None:
+def _print_restrictions(restrictions: rpc_schemas.PeerRestrictions) -> None:
     for member in restrictions.throttled:
         output.print_line(member.text)
     for peer in restrictions.banned:
@@ -122,7 +113,7 @@ def _print_restrictions(restrictions: PeerRestrictions) -> None:
 @define_command("peers", "coopnode peers")
 def peers(state: CliContext) -> None:
     """List the connected peers."""
-    result = state.execute(ListPeers())
+    result = state.execute(rpc_schemas.ListPeers())
     output.exit_if_json(result)
     columns = ("peer", "member", "stores", "url", "since", ">received", ">sent")
     output.print_table(columns, [_format_peer_row(peer) for peer in result.peers])
@@ -133,7 +124,7 @@ def peers(state: CliContext) -> None:
     _print_restrictions(result.restrictions)
 
 
-def _format_peer_row(peer: ConnectedPeer) -> tuple[str, ...]:
+def _format_peer_row(peer: rpc_schemas.ConnectedPeer) -> tuple[str, ...]:
     since = output.format_time(peer.connected_at_ms) if peer.connected_at_ms else ""
     received, sent = output.format_size(peer.bytes_in), output.format_size(peer.bytes_out)
     stores = REPLICA_LABELS.get(peer.replica, peer.replica)
@@ -147,13 +138,15 @@ def takeover(state: CliContext) -> None:
     If a copy of your node runs elsewhere, such as a restored backup, both stop publishing. This command makes this node
     take over. Stop the other one first, or both will halt again.
     """
-    _print_publish_result(state.execute(TakeOverPublishing()), "This node is publishing for the member again.")
+    _print_publish_result(
+        state.execute(rpc_schemas.TakeOverPublishing()), "This node is publishing for the member again."
+    )
 
 
 @define_command("notify", "coopnode notify")
 def notify(state: CliContext) -> None:
     """Send a test email."""
-    report = state.execute(SendTestNotification())
+    report = state.execute(rpc_schemas.SendTestNotification())
     if output.wants_json():
         output.print_json(report)
     elif not report.channels:
@@ -172,7 +165,7 @@ def publish(state: CliContext, *, force: bool) -> None:
     After a restore, other nodes may hold a newer version of your catalog. This node cannot detect that until enough of
     them respond.
     """
-    _print_publish_result(state.execute(ForcePublish()), "Published without waiting for more peers.")
+    _print_publish_result(state.execute(rpc_schemas.ForcePublish()), "Published without waiting for more peers.")
 
 
 def _print_publish_result(result: PublishResult, message: str) -> None:

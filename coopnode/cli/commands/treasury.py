@@ -11,23 +11,7 @@ from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.i18n import format_month
 from coopnode.common.money import format_minor
-from coopnode.treasury.rpc_schemas import (
-    CurrencyReportView,
-    DetailedStatementView,
-    DisputedTradeView,
-    ExportJournal,
-    ExportStatements,
-    GetStatement,
-    GetTreasuryReport,
-    MarkStatementPaid,
-    RecordJournalEntry,
-    RequestProof,
-    ReverseJournalEntry,
-    SetNodeCost,
-    SetTreasuryAccount,
-    TreasuryBankAccount,
-    TreasuryReportView,
-)
+from coopnode.treasury import rpc_schemas
 
 
 @click.group("treasury")
@@ -62,7 +46,7 @@ def _format_report(amount: PriceSchema | None) -> str:
 @click.option("--allow-excess", is_flag=True, help="Record a payment that exceeds what was approved or is due.")
 def record_entry(state: CliContext, /, *, allow_excess: bool, **fields: str) -> None:
     """Record a journal entry (treasurer only)."""
-    response = state.execute(RecordJournalEntry(**fields, allow_excess=allow_excess))
+    response = state.execute(rpc_schemas.RecordJournalEntry(**fields, allow_excess=allow_excess))
     output.print_published(response, f"Recorded as {response.id}, visible to all members.")
 
 
@@ -72,7 +56,7 @@ def record_entry(state: CliContext, /, *, allow_excess: bool, **fields: str) -> 
 @click.option("--bic", default="", help="BIC, if the bank needs one.")
 def set_account(state: CliContext, iban: str, *, name: str, bic: str) -> None:
     """Set the bank account on all statements (treasurer only)."""
-    response = state.execute(SetTreasuryAccount(TreasuryBankAccount(name, iban, bic)))
+    response = state.execute(rpc_schemas.SetTreasuryAccount(rpc_schemas.TreasuryBankAccount(name, iban, bic)))
     output.print_published(response, "Saved. The account appears on all statements.")
 
 
@@ -86,9 +70,9 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
     PERIOD defaults to the last completed month.
     """
     if as_csv:
-        click.echo(state.execute(ExportStatements(period)).text, nl=False)
+        click.echo(state.execute(rpc_schemas.ExportStatements(period)).text, nl=False)
         return
-    response = state.execute(GetStatement(period=period, member=member))
+    response = state.execute(rpc_schemas.GetStatement(period=period, member=member))
     output.exit_if_json(response)
     month = format_month(response.last_month) if response.first_month == response.last_month else period
     output.print_line(f"Statement for {response.member_name}, {month}")
@@ -119,7 +103,7 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
 @click.option("--description", default="", help="What the amount covers.")
 def set_node_cost(state: CliContext, amount: str, *, currency: str, description: str) -> None:
     """Report your node's monthly cost; 0 removes the report."""
-    response = state.execute(SetNodeCost(amount=amount, currency=currency, description=description))
+    response = state.execute(rpc_schemas.SetNodeCost(amount=amount, currency=currency, description=description))
     message = "Saved. Only members can see it."
     if not amount.strip("0., "):
         message = "Your cost report was removed."
@@ -140,10 +124,10 @@ def set_node_cost(state: CliContext, amount: str, *, currency: str, description:
 @pass_state
 def export_journal(state: CliContext, period: str, *, export_format: str) -> None:
     """Export the journal for plain-text accounting or as CSV."""
-    click.echo(state.execute(ExportJournal(format=export_format, period=period)).text, nl=False)
+    click.echo(state.execute(rpc_schemas.ExportJournal(format=export_format, period=period)).text, nl=False)
 
 
-def _print_treasury(response: TreasuryReportView) -> None:
+def _print_treasury(response: rpc_schemas.TreasuryReportView) -> None:
     output.print_line(f"The fee is {response.fee_bp / 100:g} % of each sale.")
     if not response.currencies:
         output.print_line("No sales or journal entries in this period.")
@@ -155,7 +139,7 @@ def _print_treasury(response: TreasuryReportView) -> None:
         _print_dispute(trade)
 
 
-def _print_dispute(trade: DisputedTradeView) -> None:
+def _print_dispute(trade: rpc_schemas.DisputedTradeView) -> None:
     month = format_month(trade.month)
     output.print_line(f"Disputed: sales by {trade.seller_name} to {trade.buyer_name} in {month}")
     for name, amount, fee in (
@@ -176,7 +160,7 @@ def _print_dispute(trade: DisputedTradeView) -> None:
         )
 
 
-def _print_currency(totals: CurrencyReportView, member_count: int) -> None:
+def _print_currency(totals: rpc_schemas.CurrencyReportView, member_count: int) -> None:
     output.print_line(
         f"Balance: {totals.balance.text}. Income in this period: {totals.income.text}; expenses: "
         f"{totals.expenses.text}."
@@ -209,7 +193,7 @@ def _print_currency(totals: CurrencyReportView, member_count: int) -> None:
         output.print_line(f"Exceeds what was approved or is due: {entry.amount.text} to {entry.payee} ({entry.id})")
 
 
-def _print_statement(statement: DetailedStatementView) -> None:
+def _print_statement(statement: rpc_schemas.DetailedStatementView) -> None:
     rows = [
         (section.kind.replace("_", " "), item.order_number, item.member_name, item.amount.text)
         for section in statement.sections
@@ -223,19 +207,22 @@ def _print_statement(statement: DetailedStatementView) -> None:
         output.print_line("Nothing is outstanding.")
 
 
-add_operation(treasury, GetTreasuryReport, _print_treasury, "", "2026-12")
+add_operation(treasury, rpc_schemas.GetTreasuryReport, _print_treasury, "", "2026-12")
 add_operation(
-    treasury, ReverseJournalEntry, "Reversed by {result.id}. Both stay visible.", "5be1c09a --reason 'Wrong amount'"
+    treasury,
+    rpc_schemas.ReverseJournalEntry,
+    "Reversed by {result.id}. Both stay visible.",
+    "5be1c09a --reason 'Wrong amount'",
 )
 add_operation(
     treasury,
-    MarkStatementPaid,
+    rpc_schemas.MarkStatementPaid,
     "Recorded: {result.amount.text}. The entry is visible to all members.",
     "4d6afcfd19b20bc182f89c996e5831fe7844954b 2026-12",
 )
 add_operation(
     treasury,
-    RequestProof,
+    rpc_schemas.RequestProof,
     "Proof requested. Both nodes respond automatically; `coopnode treasury show` has the result.",
     "coopnode treasury request-proof 4d6afcfd19b20bc182f89c996e5831fe7844954b "
     "9c0e51b7a2d84f36e1b05c7d8a94f2036be1d7c5 2026-12",

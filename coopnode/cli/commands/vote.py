@@ -24,19 +24,7 @@ from coopnode.cli.commands.vote_propose import propose
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.common.errors import InvalidInputError
-from coopnode.governance.rpc_schemas import (
-    CastBallot,
-    CommentOnProposal,
-    ConcludeProposal,
-    ConfirmBallot,
-    ExportSecretPoll,
-    ExportVoteCalendar,
-    GetProposal,
-    ListProposals,
-    ProposalList,
-    ProposalView,
-    SecondProposal,
-)
+from coopnode.governance import rpc_schemas
 from coopnode.governance.schemas import ProposalSchema
 from coopnode.node.rpc_schemas import GetStatus
 
@@ -70,7 +58,7 @@ for command in (propose, *VOTE_COMMANDS):
 @click.option("--all", "include_all", is_flag=True, help="Include finished proposals.")
 def list_votes(state: CliContext, *, include_all: bool) -> None:
     """List active proposals. A star marks those awaiting you."""
-    _print_proposals(state.execute(ListProposals()), include_finished=include_all)
+    _print_proposals(state.execute(rpc_schemas.ListProposals()), include_finished=include_all)
 
 
 def _format_row(entry: ProposalSchema, awaiting_ids: set[str]) -> tuple[str, ...]:
@@ -117,9 +105,9 @@ def show_vote(state: CliContext, proposal: str | None) -> None:
     PROPOSAL is an ID prefix. Without it, this is the same as `coopnode vote list`.
     """
     if proposal is None:
-        _print_proposals(state.execute(ListProposals()), include_finished=False)
+        _print_proposals(state.execute(rpc_schemas.ListProposals()), include_finished=False)
         return
-    result = state.execute(GetProposal(proposal))
+    result = state.execute(rpc_schemas.GetProposal(proposal))
     output.exit_if_json(result)
     output.print_line(result.title)
     output.print_line(
@@ -179,11 +167,11 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
     publicity. The command waits a few seconds for the tellers to confirm yours.
     """
     if _is_interactive():
-        secrecy = state.execute(GetProposal(proposal)).secrecy
+        secrecy = state.execute(rpc_schemas.GetProposal(proposal)).secrecy
         if secrecy.text and not secrecy.is_secret:
             click.confirm(f"{secrecy.text}\nCast an open ballot?", abort=True, err=True)
-    result = state.execute_and_broadcast(CastBallot(proposal, " ".join(choice), reason))
-    result = replace(result, own_ballot=state.execute(ConfirmBallot(result.id)))
+    result = state.execute_and_broadcast(rpc_schemas.CastBallot(proposal, " ".join(choice), reason))
+    result = replace(result, own_ballot=state.execute(rpc_schemas.ConfirmBallot(result.id)))
     output.exit_if_json(result)
     output.print_line(f"Your ballot on '{result.title}': {result.choice_text}.")
     if result.is_secret:
@@ -219,7 +207,7 @@ def export_vote(state: CliContext, proposal: str, directory: Path | None) -> Non
     Writes the key generation, encrypted ballots and decryption of PROPOSAL as a Belenios archive, which names nobody.
     Check it with `belenios-tool election verify`, version 3.
     """
-    result = state.execute(ExportSecretPoll(proposal))
+    result = state.execute(rpc_schemas.ExportSecretPoll(proposal))
     directory = directory or Path(f"vote-{proposal[:SHORT_ID_LENGTH]}")
     directory.mkdir(parents=True, exist_ok=True)
     path = directory / result.file_name
@@ -252,7 +240,7 @@ def remind(state: CliContext, ics: str | None) -> None:
     if ics is not None:
         _write_calendar(state, ics)
         return
-    awaiting = state.execute(ListProposals()).awaiting_ballot
+    awaiting = state.execute(rpc_schemas.ListProposals()).awaiting_ballot
     if output.wants_json():
         output.print_json({"awaiting_ballot": awaiting})
     elif awaiting:
@@ -267,7 +255,7 @@ def remind(state: CliContext, ics: str | None) -> None:
         raise click.exceptions.Exit(1)
 
 
-def _print_proposals(result: ProposalList, *, include_finished: bool) -> None:
+def _print_proposals(result: rpc_schemas.ProposalList, *, include_finished: bool) -> None:
     output.exit_if_json(result)
     awaiting_ids = {entry.id for entry in result.awaiting_ballot}
     proposals = result.proposals
@@ -283,17 +271,17 @@ def _print_proposals(result: ProposalList, *, include_finished: bool) -> None:
     output.print_line(_format_summary(len(visible), len(proposals) - len(visible), len(awaiting_ids)))
 
 
-def _print_seconded(result: ProposalView) -> None:
+def _print_seconded(result: rpc_schemas.ProposalView) -> None:
     output.print_line(f"You have seconded '{result.title}'.")
     output.print_line(describe_stage(result))
 
 
-def _print_commented(result: ProposalView) -> None:
+def _print_commented(result: rpc_schemas.ProposalView) -> None:
     output.print_line(f"Posted comment {len(result.comments)} on '{result.title}'.")
 
 
 def _write_calendar(state: CliContext, path: str) -> None:
-    result = state.execute(ExportVoteCalendar())
+    result = state.execute(rpc_schemas.ExportVoteCalendar())
     if path == "-":
         click.echo(result.calendar.encode(), nl=False)
         return
@@ -303,11 +291,13 @@ def _write_calendar(state: CliContext, path: str) -> None:
     )
 
 
-add_operation(vote, SecondProposal, _print_seconded, "3f2a91c0", broadcast=True)
-add_operation(vote, CommentOnProposal, _print_commented, "3f2a91c0 'Who would open the shop?'", broadcast=True)
+add_operation(vote, rpc_schemas.SecondProposal, _print_seconded, "3f2a91c0", broadcast=True)
+add_operation(
+    vote, rpc_schemas.CommentOnProposal, _print_commented, "3f2a91c0 'Who would open the shop?'", broadcast=True
+)
 add_operation(
     vote,
-    ConcludeProposal,
+    rpc_schemas.ConcludeProposal,
     "Published the outcome of '{result.title}'.",
     "3f2a91c0 'We open on Mondays from May on; Anna has the key.'",
     broadcast=True,

@@ -10,18 +10,7 @@ from coopnode.cli.commands.vote_propose import ProposeCommand
 from coopnode.cli.context import CliContext, add_command, define_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.governance import parsing as governance_parsing
-from coopnode.governance.procedure.rpc_schemas import (
-    AmendProposal,
-    AnswerNomination,
-    EndorseAmendment,
-    GetProxies,
-    GiveProxy,
-    NominateCandidate,
-    ProxyOverview,
-    ResignOffice,
-    RevokeProxy,
-    WithdrawProposal,
-)
+from coopnode.governance.procedure import rpc_schemas
 from coopnode.governance.rpc_schemas import ProposalView
 
 
@@ -32,7 +21,7 @@ def withdraw(state: CliContext, proposal: str) -> None:
 
     This is possible until voting opens, unless a majority has amended the proposal.
     """
-    _print_update(state.execute_and_broadcast(WithdrawProposal(proposal)), "withdrawal")
+    _print_update(state.execute_and_broadcast(rpc_schemas.WithdrawProposal(proposal)), "withdrawal")
 
 
 @define_command(
@@ -71,7 +60,7 @@ def amend(
     It is adopted once the proposer or more than half of the voters support it. The discussion period then starts again.
     """
     changed = {name: value for name, value in values.items() if value is not None}
-    request = AmendProposal(proposal, title, text, options or None, seats, changed)
+    request = rpc_schemas.AmendProposal(proposal, title, text, options or None, seats, changed)
     _print_update(state.execute_and_broadcast(request), "amendment")
 
 
@@ -82,7 +71,7 @@ def endorse(state: CliContext, amendment: str) -> None:
 
     This cannot be undone, but does not commit you to vote for the proposal.
     """
-    _print_update(state.execute_and_broadcast(EndorseAmendment(amendment)), "endorsement")
+    _print_update(state.execute_and_broadcast(rpc_schemas.EndorseAmendment(amendment)), "endorsement")
 
 
 @define_command("nominate", "coopnode vote nominate c07d15aa Carl")
@@ -90,28 +79,28 @@ def endorse(state: CliContext, amendment: str) -> None:
 @click.argument("member")
 def nominate(state: CliContext, proposal: str, member: str) -> None:
     """Nominate MEMBER, or yourself, in an election before voting opens."""
-    _print_update(state.execute_and_broadcast(NominateCandidate(proposal, member)), "nomination")
+    _print_update(state.execute_and_broadcast(rpc_schemas.NominateCandidate(proposal, member)), "nomination")
 
 
 @define_command("accept", "coopnode vote accept c07d15aa")
 @click.argument("proposal")
 def accept(state: CliContext, proposal: str) -> None:
     """Accept your nomination. Without this, you cannot be elected."""
-    _print_update(state.execute_and_broadcast(AnswerNomination(proposal, accept=True)), "acceptance")
+    _print_update(state.execute_and_broadcast(rpc_schemas.AnswerNomination(proposal, accept=True)), "acceptance")
 
 
 @define_command("decline", "coopnode vote decline c07d15aa")
 @click.argument("proposal")
 def decline(state: CliContext, proposal: str) -> None:
     """Decline your nomination. This is final."""
-    _print_update(state.execute_and_broadcast(AnswerNomination(proposal, accept=False)), "refusal")
+    _print_update(state.execute_and_broadcast(rpc_schemas.AnswerNomination(proposal, accept=False)), "refusal")
 
 
 @define_command("resign", "coopnode coop resign", "coopnode coop resign treasurer")
 @click.argument("office", required=False)
 def resign(state: CliContext, office: str | None) -> None:
     """Resign from an elected OFFICE, such as treasurer or tellers."""
-    result = state.execute_and_broadcast(ResignOffice(office))
+    result = state.execute_and_broadcast(rpc_schemas.ResignOffice(office))
     output.exit_if_json(result)
     output.print_line(result.text)
 
@@ -131,7 +120,7 @@ def give_proxy(state: CliContext, member: str, duration: str) -> None:
     In every poll that closes within the duration and is not secret, their ballot also counts for you, unless you vote
     yourself.
     """
-    request = GiveProxy(member, governance_parsing.parse_duration(duration))
+    request = rpc_schemas.GiveProxy(member, governance_parsing.parse_duration(duration))
     _print_proxies(state.execute_and_broadcast(request))
 
 
@@ -144,7 +133,7 @@ def _print_update(result: ProposalView, action: str) -> None:
         print_procedure(result)
 
 
-def _print_proxies(result: ProxyOverview) -> None:
+def _print_proxies(result: rpc_schemas.ProxyOverview) -> None:
     output.exit_if_json(result)
     for line in result.lines:
         output.print_line(line)
@@ -153,5 +142,5 @@ def _print_proxies(result: ProxyOverview) -> None:
 VOTE_COMMANDS = (withdraw, amend, endorse, nominate, accept, decline, proxy)
 
 
-add_operation(proxy, GetProxies, _print_proxies, "coopnode vote proxy show")
-add_operation(proxy, RevokeProxy, _print_proxies, "coopnode vote proxy revoke", broadcast=True)
+add_operation(proxy, rpc_schemas.GetProxies, _print_proxies, "coopnode vote proxy show")
+add_operation(proxy, rpc_schemas.RevokeProxy, _print_proxies, "coopnode vote proxy revoke", broadcast=True)

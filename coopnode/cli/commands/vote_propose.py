@@ -14,24 +14,7 @@ from coopnode.cli.commands.vote_output import print_effect, print_poll_status, p
 from coopnode.cli.context import CliContext, define_command
 from coopnode.common.errors import InvalidInputError
 from coopnode.governance import parsing as governance_parsing
-from coopnode.governance.rpc_schemas import (
-    AdmitEffect,
-    AppealEffect,
-    CreateProposal,
-    ElectEffect,
-    ExpelEffect,
-    MedianEffect,
-    ProposalEffect,
-    RecallEffect,
-    ReinstateEffect,
-    RekeyEffect,
-    ResolveEffect,
-    RuleChanges,
-    RuleEffect,
-    SetPolicyEffect,
-    SpendEffect,
-    SuspendEffect,
-)
+from coopnode.governance import rpc_schemas
 
 DECISION_CLASSES = (
     "ordinary",
@@ -200,7 +183,7 @@ def propose(
     if not title.strip():
         raise InvalidInputError("A proposal needs a title: the question that members vote on.")
     effect = _build_effect(EffectOptions(**effect_options))
-    request = CreateProposal(
+    request = rpc_schemas.CreateProposal(
         title=title,
         text=text,
         effect=effect,
@@ -218,7 +201,7 @@ def propose(
     output.exit_if_json(result)
     output.print_line(f"Proposed: {result.title}")
     print_effect(result)
-    if isinstance(effect, RekeyEffect):
+    if isinstance(effect, rpc_schemas.RekeyEffect):
         output.print_line(
             "The creator of this line will control that member's listings, orders and vote. Do not trust a "
             "message: visit or call the member and have them read the fingerprint to you."
@@ -230,7 +213,7 @@ def propose(
     output.print_line(result.id)
 
 
-def _build_effect(options: EffectOptions) -> ProposalEffect:
+def _build_effect(options: EffectOptions) -> rpc_schemas.ProposalEffect:
     """Build what a proposal does if it passes. Raises InvalidInputError for conflicting or incomplete options."""
     effects = list(_iter_effects(options))
     if len(effects) > 1:
@@ -240,7 +223,7 @@ def _build_effect(options: EffectOptions) -> ProposalEffect:
             if getattr(options, name) and getattr(options, required) is None:
                 option = name.strip("_").removesuffix("s")
                 raise InvalidInputError("--{option} requires --{required}.", option=option, required=required)
-    return effects[0] if effects else ResolveEffect()
+    return effects[0] if effects else rpc_schemas.ResolveEffect()
 
 
 DEPENDENT_OPTIONS = {
@@ -253,42 +236,42 @@ DEPENDENT_OPTIONS = {
 """Options that are only valid together with another."""
 
 
-def _iter_effects(options: EffectOptions) -> Iterable[ProposalEffect]:
+def _iter_effects(options: EffectOptions) -> Iterable[rpc_schemas.ProposalEffect]:
     if options.set_ is not None:
         name, separator, value = options.set_.partition("=")
         if not separator or not name.strip():
             raise InvalidInputError("Use --set NAME=VALUE, such as --set fee=1.5%. `coopnode policy` lists the names.")
-        yield SetPolicyEffect(name.strip(), value.strip())
+        yield rpc_schemas.SetPolicyEffect(name.strip(), value.strip())
     if options.median is not None:
-        yield MedianEffect(options.median)
+        yield rpc_schemas.MedianEffect(options.median)
     if options.elect is not None:
         if not options.candidates:
             raise InvalidInputError("An election needs candidates: add --candidate NAME for each.")
         term_ms = governance_parsing.parse_duration(options.term or DEFAULT_TERM)
-        yield ElectEffect(options.elect, list(options.candidates), term_ms)
+        yield rpc_schemas.ElectEffect(options.elect, list(options.candidates), term_ms)
     if options.recall is not None:
-        yield RecallEffect(options.recall, options.office or None)
+        yield rpc_schemas.RecallEffect(options.recall, options.office or None)
     if options.spend is not None:
         yield _build_spend_effect(options.spend, options.to or options.payee, options.payee)
     if options.admit is not None:
-        yield AdmitEffect(options.admit)
+        yield rpc_schemas.AdmitEffect(options.admit)
     if options.suspend is not None:
         if options.for_ is None:
             raise InvalidInputError("--suspend requires a duration of up to 180 days, such as --for 30d.")
-        yield SuspendEffect(options.suspend, governance_parsing.parse_duration(options.for_))
+        yield rpc_schemas.SuspendEffect(options.suspend, governance_parsing.parse_duration(options.for_))
     if options.expel is not None:
-        yield ExpelEffect(options.expel)
+        yield rpc_schemas.ExpelEffect(options.expel)
     if options.appeal:
-        yield AppealEffect()
+        yield rpc_schemas.AppealEffect()
     if options.reinstate is not None:
-        yield ReinstateEffect(options.reinstate)
+        yield rpc_schemas.ReinstateEffect(options.reinstate)
     if options.rekey is not None:
-        yield RekeyEffect(options.rekey)
+        yield rpc_schemas.RekeyEffect(options.rekey)
     if options.rule is not None:
-        yield RuleEffect(options.rule, _parse_rule_changes(options))
+        yield rpc_schemas.RuleEffect(options.rule, _parse_rule_changes(options))
 
 
-def _build_spend_effect(money: tuple[str, str], recipient: str | None, payee: str | None) -> SpendEffect:
+def _build_spend_effect(money: tuple[str, str], recipient: str | None, payee: str | None) -> rpc_schemas.SpendEffect:
     from coopnode.common.money import parse_price_input
 
     amount, currency = money
@@ -298,13 +281,13 @@ def _build_spend_effect(money: tuple[str, str], recipient: str | None, payee: st
         )
     if recipient is None:
         raise InvalidInputError("--spend requires a recipient or purpose, such as --to 'Valley Garage'.")
-    return SpendEffect(parse_price_input(amount, currency.upper()), currency.upper(), recipient, payee)
+    return rpc_schemas.SpendEffect(parse_price_input(amount, currency.upper()), currency.upper(), recipient, payee)
 
 
-def _parse_rule_changes(options: EffectOptions) -> RuleChanges:
+def _parse_rule_changes(options: EffectOptions) -> rpc_schemas.RuleChanges:
     changes = governance_parsing.parse_rule_changes(asdict(options))
     if not changes:
         raise InvalidInputError(
             "--rule requires at least one of --notice, --window, --quorum, --threshold or --timelock."
         )
-    return RuleChanges(**changes)
+    return rpc_schemas.RuleChanges(**changes)

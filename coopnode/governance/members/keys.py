@@ -11,27 +11,14 @@ from coopnode.core.context import NodeContext
 from coopnode.core.publisher import PublisherPhase
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import labels as governance_labels
-from coopnode.governance.members.rpc_schemas import (
-    GetKey,
-    GetRecoverySheet,
-    KeyClaim,
-    KeyEncryption,
-    KeyState,
-    KeyStatus,
-    RecoveredIdentity,
-    RecoverKeys,
-    RecoverySheet,
-    RotatedKey,
-    RotateKey,
-    SetKeyPassphrase,
-)
+from coopnode.governance.members import rpc_schemas
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from coopnode.storage import Transaction
 
 
-def rotate_keys(tx: Transaction, context: NodeContext, request: RotateKey) -> RotatedKey:
+def rotate_keys(tx: Transaction, context: NodeContext, request: rpc_schemas.RotateKey) -> rpc_schemas.RotatedKey:
     """Rotate the signing key. With the recovery key, also replace the rotation and recovery keys."""
     passphrase = request.passphrase
     seed = None if request.recovery_key is None else keystore.parse_recovery_key(request.recovery_key)
@@ -53,19 +40,23 @@ def rotate_keys(tx: Transaction, context: NodeContext, request: RotateKey) -> Ro
     context.rotate_key(tx, new_keys)
     current = new_keys.identity.current
     recovery_key = None if next_seed is None else keystore.format_recovery_key(next_seed)
-    return RotatedKey(current.epoch, current.key.hex(), recovery_key)
+    return rpc_schemas.RotatedKey(current.epoch, current.key.hex(), recovery_key)
 
 
-def set_key_passphrase(tx: Transaction, context: NodeContext, request: SetKeyPassphrase) -> KeyEncryption:
+def set_key_passphrase(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.SetKeyPassphrase
+) -> rpc_schemas.KeyEncryption:
     """Encrypt or decrypt the key file."""
     path = context.data_dir.keys
     keystore.save_keys(
         path, keystore.load_keys(path, request.passphrase), request.new_passphrase, context.env.random_bytes
     )
-    return KeyEncryption(is_encrypted=request.new_passphrase is not None)
+    return rpc_schemas.KeyEncryption(is_encrypted=request.new_passphrase is not None)
 
 
-def get_recovery_sheet(tx: Transaction, context: NodeContext, request: GetRecoverySheet) -> RecoverySheet:
+def get_recovery_sheet(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.GetRecoverySheet
+) -> rpc_schemas.RecoverySheet:
     """Verify a recovery key and return the member it belongs to. Raises NodeError if it is not current."""
     if not keystore.is_current_recovery_key(context.keys, keystore.parse_recovery_key(request.recovery_key)):
         raise NodeError(
@@ -73,7 +64,7 @@ def get_recovery_sheet(tx: Transaction, context: NodeContext, request: GetRecove
             "Use the most recent recovery sheet."
         )
     membership = context.membership
-    return RecoverySheet(
+    return rpc_schemas.RecoverySheet(
         name=context.config.name,
         member=context.member_id.hex(),
         recovery_key=request.recovery_key,
@@ -118,10 +109,10 @@ def _get_rotation_base(context: NodeContext, *, is_recovery: bool) -> keystore.M
     return replace(context.keys, identity_log=replicated_log)
 
 
-def get_key(tx: Transaction, context: NodeContext, request: GetKey) -> KeyStatus:
+def get_key(tx: Transaction, context: NodeContext, request: rpc_schemas.GetKey) -> rpc_schemas.KeyStatus:
     """Return whether the co-op accepts this node's key. If that needs a vote, include the request for one."""
     identity, current = _get_replicated_identity(context), context.keys.identity.current
-    state: KeyState = "valid"
+    state: rpc_schemas.KeyState = "valid"
     claim = own_statement = None
     if identity is not None and context.require_membership().roster.members.get(context.member_id) is not None:
         own_statement = _find_successor_statement(context)
@@ -133,11 +124,11 @@ def get_key(tx: Transaction, context: NodeContext, request: GetKey) -> KeyStatus
             state = "replaced"
     if state in ("pending", "contested") and own_statement is not None:
         claim = _build_claim(own_statement.signed.to_bytes())
-    return KeyStatus(context.member_id.hex(), current.key.hex(), current.epoch, state, claim)
+    return rpc_schemas.KeyStatus(context.member_id.hex(), current.key.hex(), current.epoch, state, claim)
 
 
-def _build_claim(statement: bytes) -> KeyClaim:
-    return KeyClaim(keystore.format_claim(statement), governance_labels.format_key_fingerprint(statement))
+def _build_claim(statement: bytes) -> rpc_schemas.KeyClaim:
+    return rpc_schemas.KeyClaim(keystore.format_claim(statement), governance_labels.format_key_fingerprint(statement))
 
 
 def _get_replicated_identity(context: NodeContext) -> MemberIdentity | None:
@@ -153,8 +144,8 @@ def _find_successor_statement(context: NodeContext) -> IdentityStatement | None:
 
 
 def recover_keys(
-    tx: Transaction, context: NodeContext, request: RecoverKeys, member_names: dict[bytes, str]
-) -> RecoveredIdentity:
+    tx: Transaction, context: NodeContext, request: rpc_schemas.RecoverKeys, member_names: dict[bytes, str]
+) -> rpc_schemas.RecoveredIdentity:
     """Create new keys in this data directory for a member who has lost their node.
 
     The co-op's roster must be fetched first. With the recovery key, the new keys are valid immediately; otherwise the
@@ -195,7 +186,7 @@ def recover_keys(
         )
     context.consensus.suspend_voting(tx)  # the lost node may have signed blocks that are unknown here
     keystore.save_keys(context.data_dir.keys, keys, passphrase, context.env.random_bytes)
-    return RecoveredIdentity(
+    return rpc_schemas.RecoveredIdentity(
         name=name,
         member=member_id.hex(),
         recovery_key=keystore.format_recovery_key(recovery_seed),
@@ -215,8 +206,8 @@ def _statement_chain(identity: MemberIdentity, last_id: bytes) -> list[IdentityS
 
 
 OPERATIONS = (
-    mutation(RotateKey, rotate_keys),
-    mutation(SetKeyPassphrase, set_key_passphrase),
-    query(GetRecoverySheet, get_recovery_sheet),
-    query(GetKey, get_key),
+    mutation(rpc_schemas.RotateKey, rotate_keys),
+    mutation(rpc_schemas.SetKeyPassphrase, set_key_passphrase),
+    query(rpc_schemas.GetRecoverySheet, get_recovery_sheet),
+    query(rpc_schemas.GetKey, get_key),
 )

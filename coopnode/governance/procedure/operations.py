@@ -16,20 +16,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import parsing, proposal_builder, proposal_checks, service
 from coopnode.governance.operations import find_proposal, serialize_proposal
-from coopnode.governance.procedure import views
-from coopnode.governance.procedure.rpc_schemas import (
-    AmendProposal,
-    AnswerNomination,
-    EndorseAmendment,
-    GetProxies,
-    GiveProxy,
-    NominateCandidate,
-    ProxyOverview,
-    ResignationResult,
-    ResignOffice,
-    RevokeProxy,
-    WithdrawProposal,
-)
+from coopnode.governance.procedure import rpc_schemas, views
 from coopnode.governance.rpc_schemas import ProposalView
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.durations import DAY_MS
@@ -75,7 +62,7 @@ def _require_notice(tx: Transaction, context: NodeContext, proposal: str) -> Pol
     return context.require_membership().roster.polls[poll_id]
 
 
-def withdraw_proposal(tx: Transaction, context: NodeContext, request: WithdrawProposal) -> ProposalView:
+def withdraw_proposal(tx: Transaction, context: NodeContext, request: rpc_schemas.WithdrawProposal) -> ProposalView:
     """Withdraw this member's proposal."""
     proposal = find_proposal(tx, context, request.proposal)
     if proposal.member_id != context.member_id:
@@ -89,7 +76,7 @@ def withdraw_proposal(tx: Transaction, context: NodeContext, request: WithdrawPr
 # Amendments
 
 
-def amend_proposal(tx: Transaction, context: NodeContext, request: AmendProposal) -> ProposalView:
+def amend_proposal(tx: Transaction, context: NodeContext, request: rpc_schemas.AmendProposal) -> ProposalView:
     """Move an amendment."""
     poll = _require_notice(tx, context, request.proposal)
     # An amendment does not repeat the nominees.
@@ -128,7 +115,7 @@ def _amend_effect(effect: Effect, values: Mapping[str, str]) -> Effect:
     return amended
 
 
-def endorse_amendment(tx: Transaction, context: NodeContext, request: EndorseAmendment) -> ProposalView:
+def endorse_amendment(tx: Transaction, context: NodeContext, request: rpc_schemas.EndorseAmendment) -> ProposalView:
     """Support a pending amendment."""
     prefix, pending = request.amendment.strip().lower(), views.list_pending(tx, statements.AMENDMENT)
     matches = [amendment for amendment in pending if prefix and amendment.statement_id.hex().startswith(prefix)]
@@ -148,14 +135,14 @@ def endorse_amendment(tx: Transaction, context: NodeContext, request: EndorseAme
 # Elections and offices
 
 
-def nominate_candidate(tx: Transaction, context: NodeContext, request: NominateCandidate) -> ProposalView:
+def nominate_candidate(tx: Transaction, context: NodeContext, request: rpc_schemas.NominateCandidate) -> ProposalView:
     """Add a candidate to an election."""
     poll = _require_notice(tx, context, request.proposal)
     candidate_id = proposal_builder.resolve_candidate(tx, context, request.candidate)
     return _publish_about(tx, context, statements.NOMINATION, poll.poll_id, candidate=candidate_id)
 
 
-def answer_nomination(tx: Transaction, context: NodeContext, request: AnswerNomination) -> ProposalView:
+def answer_nomination(tx: Transaction, context: NodeContext, request: rpc_schemas.AnswerNomination) -> ProposalView:
     """Accept or decline this member's nomination. This is possible even before the proposal is recorded."""
     proposal = find_proposal(tx, context, request.proposal)
     if context.member_id not in list_candidates(proposal.effect):
@@ -178,7 +165,9 @@ def list_own_offices(context: NodeContext) -> dict[str, int]:
     return {office: terms[context.member_id] for office, terms in holders.items() if context.member_id in terms}
 
 
-def resign_office(tx: Transaction, context: NodeContext, request: ResignOffice) -> ResignationResult:
+def resign_office(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.ResignOffice
+) -> rpc_schemas.ResignationResult:
     """Resign from an elected office."""
     state, offices = context.require_membership().roster, list_own_offices(context)
     if not offices:
@@ -190,13 +179,13 @@ def resign_office(tx: Transaction, context: NodeContext, request: ResignOffice) 
     if office == effects.TELLERS_OFFICE and context.member_id in state.without_elected(context.member_id).tellers:
         text += " " + _("Seats without an elected teller go by seniority, so your node still serves as a teller.")
     _publish(tx, context, statements.RESIGNATION, office=office, until_ms=offices[office])
-    return ResignationResult(office, text)
+    return rpc_schemas.ResignationResult(office, text)
 
 
 # Proxies
 
 
-def give_proxy(tx: Transaction, context: NodeContext, request: GiveProxy) -> ProxyOverview:
+def give_proxy(tx: Transaction, context: NodeContext, request: rpc_schemas.GiveProxy) -> rpc_schemas.ProxyOverview:
     """Give a proxy, replacing any earlier one."""
     service.require_voting_rights(context)
     state = replace(context.require_membership().roster, time_ms=context.env.now_ms())
@@ -225,7 +214,7 @@ def give_proxy(tx: Transaction, context: NodeContext, request: GiveProxy) -> Pro
     return views.serialize_proxies(tx, context)
 
 
-def revoke_proxy(tx: Transaction, context: NodeContext, request: RevokeProxy) -> ProxyOverview:
+def revoke_proxy(tx: Transaction, context: NodeContext, request: rpc_schemas.RevokeProxy) -> rpc_schemas.ProxyOverview:
     """Revoke this member's proxy, even one that is not recorded yet."""
     entry = context.require_membership().roster.proxies.get(context.member_id)
     is_pending = any(item.member_id == context.member_id for item in views.list_pending(tx, statements.PROXY))
@@ -235,19 +224,19 @@ def revoke_proxy(tx: Transaction, context: NodeContext, request: RevokeProxy) ->
     return views.serialize_proxies(tx, context)
 
 
-def get_proxies(tx: Transaction, context: NodeContext, request: GetProxies) -> ProxyOverview:
+def get_proxies(tx: Transaction, context: NodeContext, request: rpc_schemas.GetProxies) -> rpc_schemas.ProxyOverview:
     """Return the proxies that this member has given or holds."""
     return views.serialize_proxies(tx, context)
 
 
 OPERATIONS = (
-    mutation(WithdrawProposal, withdraw_proposal),
-    mutation(AmendProposal, amend_proposal),
-    mutation(EndorseAmendment, endorse_amendment),
-    mutation(NominateCandidate, nominate_candidate),
-    mutation(AnswerNomination, answer_nomination),
-    mutation(ResignOffice, resign_office),
-    mutation(GiveProxy, give_proxy),
-    mutation(RevokeProxy, revoke_proxy),
-    query(GetProxies, get_proxies),
+    mutation(rpc_schemas.WithdrawProposal, withdraw_proposal),
+    mutation(rpc_schemas.AmendProposal, amend_proposal),
+    mutation(rpc_schemas.EndorseAmendment, endorse_amendment),
+    mutation(rpc_schemas.NominateCandidate, nominate_candidate),
+    mutation(rpc_schemas.AnswerNomination, answer_nomination),
+    mutation(rpc_schemas.ResignOffice, resign_office),
+    mutation(rpc_schemas.GiveProxy, give_proxy),
+    mutation(rpc_schemas.RevokeProxy, revoke_proxy),
+    query(rpc_schemas.GetProxies, get_proxies),
 )

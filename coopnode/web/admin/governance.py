@@ -14,24 +14,13 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import format_scaled
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.governance import ballot_status
+from coopnode.governance import ballot_status, rpc_schemas
 from coopnode.governance import parsing as governance_parsing
 from coopnode.governance.members.rpc_schemas import CallToReconvene, ListApplications
 from coopnode.governance.parsing import BallotChoice
 from coopnode.governance.procedure.schemas import ProposalProcedure
 from coopnode.governance.procedure.views import serialize_procedure
 from coopnode.governance.proposal_builder import list_own_expulsions
-from coopnode.governance.rpc_schemas import (
-    BallotStatus,
-    CastBallot,
-    CommentOnProposal,
-    ConcludeProposal,
-    CreateProposal,
-    ExportSecretPoll,
-    GetProposal,
-    ProposalView,
-    SecondProposal,
-)
 from coopnode.governance.views import GovernanceView
 from coopnode.node.secret_polls import fetch_export_records
 from coopnode.p2p.ballot_confirmation import confirm_ballots
@@ -60,7 +49,7 @@ _RECONVENE_CALLED = flash("reconvene_called", "You have called to reconvene. Kee
 class BallotForm:
     """The data that the ballot form shows for this member and one proposal."""
 
-    status: BallotStatus
+    status: rpc_schemas.BallotStatus
     is_proposer: bool
     has_seconded: bool
     parameter: str
@@ -82,26 +71,26 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def cast_ballot(request: web.Request, form: Form) -> web.StreamResponse:
         """Cast or change the member's ballot."""
         proposal_id = request.match_info["id"]
-        proposal = await admin.execute(request, GetProposal(proposal_id))
+        proposal = await admin.execute(request, rpc_schemas.GetProposal(proposal_id))
         choice = _parse_ballot(proposal, form)
         if form.get("against"):
             chosen = choice if isinstance(choice, list) else []
             choice = governance_parsing.reject_other_candidates(chosen, proposal.method, len(proposal.options))
-        await admin.execute(request, CastBallot(proposal_id, choice, form.get("reason", "").strip()))
+        await admin.execute(request, rpc_schemas.CastBallot(proposal_id, choice, form.get("reason", "").strip()))
         await confirm_ballots(admin.node)
         return see_other(f"/votes/{proposal_id}")  # no flash message: the page says whether the ballot has arrived
 
     async def export_secret_poll(request: web.Request) -> web.StreamResponse:
         """Download a secret poll as a Belenios archive."""
         await fetch_export_records(admin.node, admin.node.forwarder, request.match_info["id"])
-        export = await admin.execute(request, ExportSecretPoll(request.match_info["id"]))
+        export = await admin.execute(request, rpc_schemas.ExportSecretPoll(request.match_info["id"]))
         return download_response(export.archive, export.file_name, "application/x-tar")
 
     async def post_comment(request: web.Request, form: Form) -> web.StreamResponse:
         """Comment on a proposal."""
         text = form.get("text", "").strip().replace("\r\n", "\n")
         if text:
-            await admin.execute(request, CommentOnProposal(request.match_info["id"], text))
+            await admin.execute(request, rpc_schemas.CommentOnProposal(request.match_info["id"], text))
         return see_other(f"/votes/{request.match_info['id']}", done=_COMMENTED)
 
     async def load(request: web.Request, form: Form) -> PageValues:
@@ -143,7 +132,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             proposal = await admin.execute(
                 request,
                 parse_form(
-                    CreateProposal,
+                    rpc_schemas.CreateProposal,
                     form,
                     effect=question.effect,
                     method=question.method,
@@ -158,16 +147,18 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             raise InvalidInputError(str(error)) from error
         return see_other(f"/votes/{proposal.id}", done=PROPOSED)
 
-    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/ballot", cast_ballot, CastBallot)
+    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/ballot", cast_ballot, rpc_schemas.CastBallot)
     path, to = "/admin/votes/{proposal:[0-9a-f]+}", "/votes/{proposal}"
-    yield operation_route(admin, f"{path}/second", SecondProposal, to, flash("seconded", "You seconded the proposal."))
-    yield operation_route(admin, f"{path}/outcome", ConcludeProposal, to, _COMMENTED)
+    yield operation_route(
+        admin, f"{path}/second", rpc_schemas.SecondProposal, to, flash("seconded", "You seconded the proposal.")
+    )
+    yield operation_route(admin, f"{path}/outcome", rpc_schemas.ConcludeProposal, to, _COMMENTED)
     yield operation_route(admin, "/admin/reconvene", CallToReconvene, "/admin", _RECONVENE_CALLED)
     page = AdminPage(admin, "/admin/propose", "admin/new_proposal.html", load)
-    yield page.route(CreateProposal)
-    yield page.form("", submit_proposal, CreateProposal)
-    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/comment", post_comment, CommentOnProposal)
-    yield admin.page_route("/admin/votes/{id:[0-9a-f]+}/export", export_secret_poll, ExportSecretPoll)
+    yield page.route(rpc_schemas.CreateProposal)
+    yield page.form("", submit_proposal, rpc_schemas.CreateProposal)
+    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/comment", post_comment, rpc_schemas.CommentOnProposal)
+    yield admin.page_route("/admin/votes/{id:[0-9a-f]+}/export", export_secret_poll, rpc_schemas.ExportSecretPoll)
 
 
 def build_ballot_form(
@@ -212,7 +203,7 @@ def _format_option_values(choice: BallotChoice | None, method: str, option_count
     return [str(score) for score in choice] if len(choice) == option_count else [""] * option_count
 
 
-def _parse_ballot(proposal: ProposalView, form: Form) -> BallotChoice:
+def _parse_ballot(proposal: rpc_schemas.ProposalView, form: Form) -> BallotChoice:
     """Parse the ballot form. Raises NodeError."""
     method, options, text = proposal.method, proposal.options, form.get("choice", "").strip()
     if method == "approval":

@@ -11,19 +11,7 @@ from functools import partial
 from aiohttp import web
 
 from coopnode.common.errors import NotFoundError
-from coopnode.integrations.rpc_schemas import (
-    AddApiToken,
-    AddWebhook,
-    ListApiTokens,
-    ListWebhookDeliveries,
-    ListWebhooks,
-    RedeliverWebhooks,
-    RemoveWebhook,
-    RevokeApiToken,
-    RotateWebhookSecret,
-    SendTestWebhook,
-    SetWebhook,
-)
+from coopnode.integrations import rpc_schemas
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues
@@ -40,54 +28,54 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load_tokens(request: web.Request, _form: Form) -> PageValues:
         """List the API tokens, with a form to create one."""
-        return {"tokens": (await admin.execute(request, ListApiTokens())).tokens, "issued": None}
+        return {"tokens": (await admin.execute(request, rpc_schemas.ListApiTokens())).tokens, "issued": None}
 
     async def add_token(request: web.Request, form: Form) -> web.StreamResponse:
         """Create an API token and show it."""
-        issued = await admin.execute(request, parse_form(AddApiToken, form))
+        issued = await admin.execute(request, parse_form(rpc_schemas.AddApiToken, form))
         return await tokens.render(request, issued=issued)
 
     async def load_webhooks(request: web.Request, form: Form) -> PageValues:
         """List the webhooks and their latest deliveries, with a form to add one or to change the one in `edit`."""
-        listed, only_failed = await admin.execute(request, ListWebhooks()), "failed" in request.query
+        listed, only_failed = await admin.execute(request, rpc_schemas.ListWebhooks()), "failed" in request.query
         if name := request.query.get("edit"):
             edited = next((endpoint for endpoint in listed.endpoints if endpoint.name == name), None)
             if edited is None:
                 raise NotFoundError("Page not found.")
             form = {"edit": "1", "name": name, "url": edited.url, "events": "\n".join(edited.events)}
-        log = await admin.execute(request, ListWebhookDeliveries(only_failed=only_failed))
+        log = await admin.execute(request, rpc_schemas.ListWebhookDeliveries(only_failed=only_failed))
         values = {"listed": listed, "deliveries": log.deliveries, "only_failed": only_failed, "issued": None}
         return {**values, "form": form or {"events": "order.*"}}
 
     async def save_webhook(request: web.Request, form: Form) -> web.StreamResponse:
         """Add a webhook and show its secret or, with `edit`, change one."""
-        webhook = parse_form(AddWebhook, form)
+        webhook = parse_form(rpc_schemas.AddWebhook, form)
         if not form.get("edit"):
             issued = await admin.execute(request, webhook)
             return await webhooks.render(request, issued=issued)
-        await admin.execute(request, SetWebhook(webhook.name, webhook.url, webhook.events))
+        await admin.execute(request, rpc_schemas.SetWebhook(webhook.name, webhook.url, webhook.events))
         return see_other(WEBHOOKS_PATH, done=_WEBHOOK_SAVED)
 
     async def rotate_secret(request: web.Request, form: Form) -> web.StreamResponse:
         """Replace a webhook's secret and show the new one."""
-        issued = await admin.execute(request, parse_form(RotateWebhookSecret, form))
+        issued = await admin.execute(request, parse_form(rpc_schemas.RotateWebhookSecret, form))
         return await webhooks.render(request, issued=issued)
 
     tokens = AdminPage(admin, TOKENS_PATH, "admin/tokens.html", load_tokens)
-    yield tokens.route(ListApiTokens)
-    yield tokens.form("", add_token, AddApiToken)
-    yield tokens.button("/revoke", RevokeApiToken, REMOVED)
+    yield tokens.route(rpc_schemas.ListApiTokens)
+    yield tokens.form("", add_token, rpc_schemas.AddApiToken)
+    yield tokens.button("/revoke", rpc_schemas.RevokeApiToken, REMOVED)
     webhooks = AdminPage(admin, WEBHOOKS_PATH, "admin/webhooks.html", load_webhooks)
-    yield webhooks.route(ListWebhooks)
-    yield webhooks.form("", save_webhook, AddWebhook)
-    yield webhooks.form("/rotate", rotate_secret, RotateWebhookSecret, refill=False)
+    yield webhooks.route(rpc_schemas.ListWebhooks)
+    yield webhooks.form("", save_webhook, rpc_schemas.AddWebhook)
+    yield webhooks.form("/rotate", rotate_secret, rpc_schemas.RotateWebhookSecret, refill=False)
     for suffix, is_paused in (("/pause", True), ("/resume", False)):
-        parse = partial(parse_form, SetWebhook, is_paused=is_paused)
-        yield webhooks.action(suffix, SetWebhook, _WEBHOOK_SAVED, parse, refill=False)
-    yield webhooks.action("/remove", RemoveWebhook, REMOVED, refill=False)
-    yield webhooks.action("/test", SendTestWebhook, _WEBHOOK_QUEUED, refill=False)
-    yield webhooks.action("/redeliver", RedeliverWebhooks, _WEBHOOK_QUEUED, _parse_redelivery, refill=False)
+        parse = partial(parse_form, rpc_schemas.SetWebhook, is_paused=is_paused)
+        yield webhooks.action(suffix, rpc_schemas.SetWebhook, _WEBHOOK_SAVED, parse, refill=False)
+    yield webhooks.action("/remove", rpc_schemas.RemoveWebhook, REMOVED, refill=False)
+    yield webhooks.action("/test", rpc_schemas.SendTestWebhook, _WEBHOOK_QUEUED, refill=False)
+    yield webhooks.action("/redeliver", rpc_schemas.RedeliverWebhooks, _WEBHOOK_QUEUED, _parse_redelivery, refill=False)
 
 
-def _parse_redelivery(form: Form) -> RedeliverWebhooks:
-    return RedeliverWebhooks(form.get("name", ""), form.get("id", ""))
+def _parse_redelivery(form: Form) -> rpc_schemas.RedeliverWebhooks:
+    return rpc_schemas.RedeliverWebhooks(form.get("name", ""), form.get("id", ""))
