@@ -116,7 +116,7 @@ def with_examples(*lines: str) -> Callable[[F], F]:
 
 def define_command(name: str, *examples: str, **settings: Any) -> Callable[[Callable[..., None]], click.Command]:
     """Like `add_command`, without a group. The examples are whole command lines, and *settings* go to click."""
-    create = click.command(name, **settings)
+    create: Callable[[Callable[..., None]], click.Command] = click.command(name, **settings)
     return lambda function: json_option(create(with_examples(*examples)(pass_state(function))))
 
 

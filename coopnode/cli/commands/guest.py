@@ -24,18 +24,6 @@ def guest() -> None:
     """Limit unpaid orders, block buyers, or erase a guest's data."""
 
 
-@add_command(guest, "set", "--stock-percent 20 --pickup-days 5")
-@click.option(
-    "--stock-percent", type=int, help="Share of a product's stock or a day's places that unpaid orders may hold."
-)
-@click.option("--confirmed-percent", type=int, help="The same, for buyers who confirmed their address on your site.")
-@click.option("--payment-days", type=int, help="Days after the due date until an order not paid in advance expires.")
-@click.option("--pickup-days", type=int, help="Days until a guest's unpaid order expires if it is not picked up.")
-def set_limits(state: CliContext, /, **limits: int | None) -> None:
-    """Change your limits. They also apply to open orders."""
-    _print_settings(state.execute(SetGuestLimits(**limits)))
-
-
 @add_command(guest, "block", "'Corner Shop'", "--order 7c1f")
 @click.argument("buyer", default="")
 @click.option("--order", default="", help="Block whoever placed this order.")
@@ -75,4 +63,5 @@ for _command in Providers[click.Command]("guest_command").load_all():
 
 
 add_operation(guest, GetGuestSettings, _print_settings)
+add_operation(guest, SetGuestLimits, _print_settings, "--stock-percent 20 --pickup-days 5")
 add_operation(guest, EraseGuestData, _print_erased_guest_data, "rosa@example.org")

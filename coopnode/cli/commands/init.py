@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, BinaryIO
+from typing import Any, BinaryIO
 
 import click
 from click.core import ParameterSource
@@ -29,9 +29,6 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError
 from coopnode.governance.members.rpc_schemas import RecoverySheet
 from coopnode.node.rpc_schemas import GetProfile, ProfileInput, SetProfile
-
-if TYPE_CHECKING:
-    pass
 
 
 @define_command(

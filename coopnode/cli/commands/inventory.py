@@ -164,7 +164,7 @@ def _build_listing(state: CliContext, title: str, options: dict[str, Any]) -> di
     with parsing_input():
         listing["title"] = fields.parse_title(title)
         if options["price"] is not None:
-            currency = options["currency"] or _get_default_currency(state)
+            currency = options["currency"] or state.load_config().currency
             listing.update(price_minor=money.parse_price(options["price"], currency), currency=currency)
         listing |= detail_fields.parse_detail_fields(options, listing.get("currency", ""))
         if options["tax"] is not None:
@@ -193,11 +193,6 @@ def _fetch_product_data(state: CliContext, gtin: str | None) -> dict[str, Any]:
         f"Product data copied from {', '.join(result.sellers[:3])}. Review it with `coopnode stock list`."
     )
     return result.listing
-
-
-def _get_default_currency(state: CliContext) -> str:
-
-    return state.load_config().currency
 
 
 inventory.add_command(inventory_import.import_inventory)

@@ -14,7 +14,7 @@ from coopnode.cli.commands.order_actions import (
 )
 from coopnode.cli.context import CliContext, define_command
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.money import parse_price_input
+from coopnode.common.money import parse_discount_input, parse_price_input
 from coopnode.protocol.decimals import Quantity
 from coopnode.sales.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
 from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
@@ -57,8 +57,6 @@ def amend_order(
 
     New items, higher prices and quantities beyond the weight tolerance wait for the buyer's consent.
     """
-    from coopnode.common.money import parse_discount_input
-
     view, fee = state.execute(GetOrder(name, SELLER)), options["shipping_fee"]
     discount_minor, discount_bp = parse_discount_input(options["discount"], view.currency)
     changes = OrderChanges(

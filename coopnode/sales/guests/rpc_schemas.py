@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Annotated, Literal
 
 from msgspec import Struct
 
+from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
@@ -45,13 +46,22 @@ class GetGuestSettings(RpcRequest[GuestSettingsView], tag="guest.show"):
 
 
 class SetGuestLimits(RpcRequest[GuestSettingsView], tag="guest.set"):
-    """Change this seller's guest limits. None keeps a value."""
+    """Change your limits. They also apply to open orders."""
 
     permission = Permission.SETTINGS_WRITE
-    stock_percent: int | None = None
-    confirmed_percent: int | None = None
-    payment_days: int | None = None
-    pickup_days: int | None = None
+    # None keeps a value.
+    stock_percent: Annotated[
+        int | None, Option("Share of a product's stock or a day's places that unpaid orders may hold.")
+    ] = None
+    confirmed_percent: Annotated[
+        int | None, Option("The same, for buyers who confirmed their address on your site.")
+    ] = None
+    payment_days: Annotated[
+        int | None, Option("Days after the due date until an order not paid in advance expires.")
+    ] = None
+    pickup_days: Annotated[int | None, Option("Days until a guest's unpaid order expires if it is not picked up.")] = (
+        None
+    )
 
 
 class BlockBuyer(RpcRequest[GuestSettingsView], tag="guest.block"):

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from markupsafe import Markup
 
@@ -22,9 +22,6 @@ from coopnode.sales.orders.rpc_schemas import OrderView
 from coopnode.sales.payments import views as payment_views
 from coopnode.sales.payments.schemas import OrderPaymentSchema, PaymentOptionSchema
 from coopnode.sales.schemas import ShipmentSchema
-
-if TYPE_CHECKING:
-    pass
 
 _ = i18n._
 ngettext = i18n.ngettext
