@@ -32,9 +32,9 @@ from coopnode.web.admin.forms import FormErrors
 from coopnode.web.api.catalog import get_site_url
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.headers import mark_no_store
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services.container import WebServices
-from coopnode.web.shop.cart import mark_no_store
 
 PATH, NEW_GOAL_PATH = "/room", "/goal"
 

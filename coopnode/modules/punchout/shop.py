@@ -30,7 +30,7 @@ from coopnode.storage import StorageError, Transaction
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import filters
-from coopnode.web.rendering.headers import DEFAULT_CSP
+from coopnode.web.rendering.headers import DEFAULT_CSP, mark_no_store
 from coopnode.web.rendering.templates import CART_PATH, render_page
 from coopnode.web.request_bodies import (
     MultipartBody,
@@ -41,7 +41,7 @@ from coopnode.web.services.checkout import build_destination
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.locations import look_up_location
 from coopnode.web.shop.account.session import BuyerAuth
-from coopnode.web.shop.cart import load_cart, mark_no_store, save_cart
+from coopnode.web.shop.cart import load_cart, save_cart
 
 CXML_PATH, OCI_PATH, START_PATH, END_PATH = (f"/punchout/{name}" for name in ("cxml", "oci", "start", "end"))
 

@@ -35,6 +35,7 @@ from coopnode.web.middleware.admin_sessions import UserSession
 from coopnode.web.middleware.rate_limit import get_client_address
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
+from coopnode.web.rendering.headers import mark_no_store
 from coopnode.web.request_bodies import (
     MAX_BODY_BYTES,
     read_posted_form,
@@ -78,7 +79,7 @@ class AdminAuth:
             csrf.check_host(request, self.node.context.config.public_url)
             current = await self._find_session(request)
             if current is None:
-                return _mark_no_store(see_other("/login", next=request.rel_url.raw_path_qs))
+                return mark_no_store(see_other("/login", next=request.rel_url.raw_path_qs))
             request[_STATE_KEY] = self._create_state(request, current)
             return await self._run(request, None, partial(handler, request), access, fresh=fresh)
 
@@ -150,7 +151,7 @@ class AdminAuth:
                 self.require(request, permission)
             elif "/".join(request.path.split("/")[:3]) not in (ACCOUNT_PATH, CONFIRM_PATH, LOGOUT_PATH):
                 outcome = AuditOutcome.DENIED
-                return _mark_no_store(see_other(ACCOUNT_PATH))
+                return mark_no_store(see_other(ACCOUNT_PATH))
             if fresh:
                 self.require_fresh(request)
             response = await call()
@@ -167,7 +168,7 @@ class AdminAuth:
         finally:
             if is_audited and not state.actor.events:
                 await self._record(state, action, audit.describe_target(form or {}, request.path), outcome)
-        return _mark_no_store(response)
+        return mark_no_store(response)
 
     def _create_state(self, request: web.Request, current: UserSession) -> _AdminRequest:
         is_fresh, address = self.node.context.env.now_ms() < current.session.fresh_until_ms, get_client_address(request)
@@ -362,7 +363,7 @@ def set_session_cookie(
         samesite="Strict",
         secure=csrf.is_https(request, public_url),
     )
-    _mark_no_store(response)
+    mark_no_store(response)
 
 
 def get_challenge_purpose(session_token: str) -> str:
@@ -385,8 +386,3 @@ def _get_tenant_name(config: NodeConfig) -> str:
     parts = urlsplit(config.public_url)
     name = parts.path.strip("/").rpartition("/")[2] or (parts.hostname or "").partition(".")[0]
     return name if config.hosting_url else ""
-
-
-def _mark_no_store(response: web.StreamResponse) -> web.StreamResponse:
-    response.headers["Cache-Control"] = "no-store"
-    return response

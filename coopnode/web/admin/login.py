@@ -27,6 +27,7 @@ from coopnode.web.admin.authenticator import Authenticator
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.headers import mark_no_store
 
 ADMIN_HOME = "/admin"
 DEVICE_COOKIE_MAX_AGE_S = 365 * 86_400
@@ -60,8 +61,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             }
 
         response = await admin.render_page(request, "admin/login.html", build, status=error.status if error else 200)
-        response.headers["Cache-Control"] = "no-store"
-        return response
+        return mark_no_store(response)
 
     async def log_in(request: web.Request) -> web.StreamResponse:
         """Log in with a link token, a passkey or a password."""

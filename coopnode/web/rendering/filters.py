@@ -417,7 +417,6 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "package_size": format_package_size,
     "quantity": format_quantity,
     "quantity_step": unit_prices.get_quantity_step,
-    "score_component": format_score_component,
     "shipment_status": order_descriptions.get_shipment_status_label,
     "stacked_bar": layout_stacked_bar,
     "stock": format_stock,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TypeVar
 
 from aiohttp import web
 
@@ -19,6 +20,7 @@ DOMAIN_STOREFRONT_KEY = web.RequestKey("storefront", str)
 HOME_PAGE_KEY = web.RequestKey("home_page", str)
 """Request key for the name of one of the `web.hooks.HOME_PAGES`."""
 LANGUAGE_COOKIE = "language"
+ResponseT = TypeVar("ResponseT", bound=web.StreamResponse)
 
 
 def get_request_language(request: web.Request) -> str:
@@ -33,3 +35,15 @@ def download_response(content: str | bytes, name: str, media_type: str) -> web.R
     if isinstance(content, str):
         return web.Response(text=content, content_type=media_type, headers=headers)
     return web.Response(body=content, content_type=media_type, headers=headers)
+
+
+def mark_no_store(response: ResponseT) -> ResponseT:
+    """Forbid caching, even by the browser, which may be shared."""
+    response.headers["Cache-Control"] = "no-store"
+    return response
+
+
+def mark_private(response: ResponseT) -> ResponseT:
+    """Forbid caching, and indexing by search engines."""
+    response.headers["X-Robots-Tag"] = "noindex"
+    return mark_no_store(response)

@@ -44,7 +44,7 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import colors, filters, governance_filters, order_filters, result_lists, treasury_filters
 from coopnode.web.rendering.flash import get_flash_message
 from coopnode.web.rendering.frames import get_referral
-from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY
+from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY, mark_no_store, mark_private
 from coopnode.web.rendering.panels import PanelPage, render_panels
 from coopnode.web.shop import json_ld
 
@@ -294,7 +294,7 @@ async def render_page(
             common |= {"frame": frame, "site_name": frame.name}
         page = _render_html(visitor, status, template, **{"site_name": common["coop"], **common, **values})
         if is_logged_in or catalog.customer_id:  # any page can then show confidential data
-            page.headers.update({"Cache-Control": "no-store", "X-Robots-Tag": "noindex"})
+            mark_private(page)
         return page
 
     response = await node.read(render)
@@ -308,8 +308,7 @@ def render_standalone_page(
 ) -> web.Response:
     """Render a setup page, which needs neither the database nor a co-op."""
     response = _render_html(PageVisitor(request.path), status, template, **values)
-    response.headers["Cache-Control"] = "no-store"
-    return response
+    return mark_no_store(response)
 
 
 def render_error_page(status: int, message: i18n.Message | str) -> web.Response:

@@ -30,7 +30,7 @@ from coopnode.web.middleware import csrf
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.frames import get_referral
-from coopnode.web.rendering.headers import DOMAIN_STOREFRONT_KEY
+from coopnode.web.rendering.headers import DOMAIN_STOREFRONT_KEY, mark_no_store
 from coopnode.web.rendering.templates import CART_PATH, get_cart_cookie_name, get_return_cookie_name, render_page
 from coopnode.web.request_bodies import (
     parse_form,
@@ -40,11 +40,9 @@ from coopnode.web.services.checkout import wait_for_payment_links
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.customers import find_customer_id
 from coopnode.web.services.locations import LocationLookup, look_up_location
-from coopnode.web.shop.catalog import filter_in_stock, find_alternative_offers
+from coopnode.web.shop.catalog import find_alternatives
 
 CHECKOUT_PATH = f"{CART_PATH}/checkout"
-MAX_ALTERNATIVE_LOOKUPS = 5
-"""Number of unavailable items for which alternative sellers are looked up."""
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
@@ -63,6 +61,12 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             estimate = checkout.estimate_cart(tx, catalog, cart, location.to_location())
+            unavailable = [
+                (part.member, line.sku)
+                for part in estimate.seller_carts
+                for line in part.lines
+                if line.quantity < line.requested_quantity
+            ]
             return {
                 "seller_carts": estimate.seller_carts,
                 **_load_images(catalog, estimate.seller_carts),
@@ -71,7 +75,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "cart": cart,
                 "is_stored": bool(large_carts.get_token(_get_cookie(node, request))),
                 "location": location,
-                "alternatives": find_alternatives(tx, catalog, estimate.seller_carts),
+                "alternatives": find_alternatives(services.search, tx, catalog, unavailable),
                 "countries": list_countries(_get_seller_countries(catalog, estimate.seller_carts)),
                 "accepts_guests": checkout.accepts_guests,
                 "added": request.query.get("done") == "added",
@@ -83,18 +87,6 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 node, catalog_cache, request, "shop/cart.html", build, status=400 if error_message else 200
             )
         )
-
-    def find_alternatives(
-        tx: Transaction, catalog: CatalogReader, parts: Sequence[SellerCartSchema]
-    ) -> Mapping[tuple[str, str], list[ListingView]]:
-        """Return other sellers' offers for items that are fully or partly unavailable."""
-        unavailable = [
-            (part.member, line.sku) for part in parts for line in part.lines if line.quantity < line.requested_quantity
-        ]
-        return {
-            key: filter_in_stock(find_alternative_offers(services.search, tx, catalog, *key))
-            for key in unavailable[:MAX_ALTERNATIVE_LOOKUPS]
-        }
 
     async def add_to_cart(request: web.Request) -> web.Response:
         """Add items to the cart. Each `add` field is member:quantity:sku or "none"; `via` is the referrer."""
@@ -196,12 +188,6 @@ async def save_cart(
         secure=csrf.is_https(request, node.context.config.public_url),
     )
     return mark_no_store(response)
-
-
-def mark_no_store(response: web.Response) -> web.Response:
-    """Forbid caching, even by the browser, which may be shared."""
-    response.headers["Cache-Control"] = "no-store"
-    return response
 
 
 async def prepare_payment(node: NodeRuntime, request: web.Request, response: web.Response, access_token: str) -> None:

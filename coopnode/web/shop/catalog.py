@@ -5,7 +5,7 @@ Images are never loaded from sellers' servers, which would reveal visitors to th
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from urllib.parse import urlencode
 
 from aiohttp import web
@@ -45,6 +45,8 @@ from coopnode.web.shop.categories import list_result_categories, to_link
 from coopnode.web.shop.search_urls import WITHIN_KM, SearchParams, is_member_id
 
 PRODUCTS_PER_PAGE = 20
+MAX_ALTERNATIVE_LOOKUPS = 5
+"""Number of unavailable items for which alternative sellers are looked up."""
 HOME_CATEGORIES, HOME_FEATURED, HOME_MEMBERS = 8, 8, 6
 """Number of items in each section of the home page."""
 
@@ -223,12 +225,16 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
     ]
 
 
-def find_alternative_offers(
-    search_service: SearchService, tx: Transaction, catalog: CatalogReader, member: str, sku: str
-) -> list[ListingView]:
-    """Return other sellers' offers for the same product as this listing, cheapest first."""
-    listing = catalog.get_listing(bytes.fromhex(member), sku) if is_member_id(member) else None
-    return [] if listing is None else _load_alternatives(catalog, _compare_listing(search_service, tx, listing), member)
+def find_alternatives(
+    search_service: SearchService, tx: Transaction, catalog: CatalogReader, items: Sequence[tuple[str, str]]
+) -> dict[tuple[str, str], list[ListingView]]:
+    """Return other sellers' available offers for the same product, cheapest first, for each (seller, SKU)."""
+    offers = {}
+    for member, sku in items[:MAX_ALTERNATIVE_LOOKUPS]:
+        listing = catalog.get_listing(bytes.fromhex(member), sku) if is_member_id(member) else None
+        comparison = None if listing is None else _compare_listing(search_service, tx, listing)
+        offers[member, sku] = _filter_in_stock(_load_alternatives(catalog, comparison, member))
+    return offers
 
 
 def _compare_listing(search_service: SearchService, tx: Transaction, listing: ListingView) -> OfferComparison | None:
@@ -241,7 +247,7 @@ def _load_alternatives(catalog: CatalogReader, comparison: OfferComparison | Non
     return sorted((listing for listing in listings if listing["member"] != member), key=_price_sort_key)
 
 
-def filter_in_stock(listings: Iterable[ListingView]) -> list[ListingView]:
+def _filter_in_stock(listings: Iterable[ListingView]) -> list[ListingView]:
     """Return the listings that have a price and are not known to be out of stock."""
     return [
         listing

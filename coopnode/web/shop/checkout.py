@@ -46,6 +46,7 @@ from coopnode.web.middleware import csrf
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.filters import is_stale
+from coopnode.web.rendering.headers import mark_no_store
 from coopnode.web.rendering.templates import (
     CART_PATH,
     get_visitor,
@@ -61,14 +62,7 @@ from coopnode.web.services.locations import look_up_location
 from coopnode.web.shop import checkout_form
 from coopnode.web.shop.account.saved_pages import get_checkout_defaults
 from coopnode.web.shop.account.session import BuyerAuth
-from coopnode.web.shop.cart import (
-    CHECKOUT_PATH,
-    load_cart,
-    mark_no_store,
-    parse_shipping_methods,
-    prepare_payment,
-    save_cart,
-)
+from coopnode.web.shop.cart import CHECKOUT_PATH, load_cart, parse_shipping_methods, prepare_payment, save_cart
 from coopnode.web.shop.checkout_form import CheckoutReview, ContractPartner
 
 _ACCESS_TOKEN = re.compile("[A-Za-z0-9_-]{28}")

@@ -20,9 +20,9 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.web.hooks import find_subscription_page
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.headers import mark_no_store
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services.container import WebServices
-from coopnode.web.shop.cart import mark_no_store
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:

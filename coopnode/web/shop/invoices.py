@@ -22,7 +22,7 @@ from coopnode.sales.invoices.models import DocumentKind, Invoice
 from coopnode.sales.invoices.rpc_schemas import OrderDocumentFile
 from coopnode.sales.orders import loading
 from coopnode.storage import Transaction
-from coopnode.web.rendering.headers import download_response
+from coopnode.web.rendering.headers import download_response, mark_no_store
 from coopnode.web.rendering.templates import render_page
 
 ThreadFinder = Callable[[Transaction], bytes]
@@ -77,5 +77,4 @@ async def render_document(
         response = download_response(file.content, file.filename, file.media_type)
     else:
         response = await render_page(node, cache, request, "order_document.html", build_context)
-    response.headers["Cache-Control"] = "no-store"
-    return response
+    return mark_no_store(response)

@@ -13,7 +13,6 @@ from typing import Any
 from aiohttp import web
 
 from coopnode.accounts import audit
-from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import translate_message
@@ -38,7 +37,7 @@ from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.frames import get_referral
-from coopnode.web.rendering.headers import download_response
+from coopnode.web.rendering.headers import download_response, mark_no_store, mark_private
 from coopnode.web.rendering.templates import get_return_cookie_name, render_page
 from coopnode.web.request_bodies import (
     read_posted_form,
@@ -47,10 +46,9 @@ from coopnode.web.services.checkout import AWAITING_SELLER, respond_with_transfe
 from coopnode.web.services.container import WebServices
 from coopnode.web.shop import invoices
 from coopnode.web.shop.account.session import SIGN_IN_PATH, BuyerAuth
-from coopnode.web.shop.cart import mark_no_store, prepare_payment
-from coopnode.web.shop.catalog import filter_in_stock, find_alternative_offers
+from coopnode.web.shop.cart import prepare_payment
+from coopnode.web.shop.catalog import find_alternatives
 
-MAX_ALTERNATIVE_LOOKUPS = 5
 BUYER_EVENT_KINDS = frozenset(
     (
         OrderEventKind.PLACE_ORDER,
@@ -87,12 +85,13 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             orders = checkout.build_checkout_views(tx, node.context, catalog, access_token)
             purchase = guest_hooks.find_business_checkout.run_until_result(tx, checkout.hash_access_token(access_token))
+            unavailable = [(order.member, sku) for order in orders for sku in _list_unavailable_skus(order)]
             return {
                 "orders": orders,
                 "referral": get_referral(request, node.context)
                 or checkout.find_referral(tx, node.context, access_token),
                 "unavailable_lines": {order.id: _get_unavailable_lines(order) for order in orders},
-                "alternatives": find_alternatives(tx, catalog, orders),
+                "alternatives": find_alternatives(services.search, tx, catalog, unavailable),
                 "page_path": f"/order/{access_token}",
                 "is_pending": any(map(_is_pending, orders)),
                 "just_paid": request.query.get("paid", ""),
@@ -108,11 +107,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "errors": FormErrors.of(error_message),
             }
 
-        response = mark_no_store(
+        return mark_private(
             await render_page(node, catalog_cache, request, template, build, status=400 if error_message else 200)
         )
-        response.headers["X-Robots-Tag"] = "noindex"
-        return response
 
     async def return_from_provider(request: web.Request) -> web.Response:
         """Take a buyer who comes back from a payment provider to their payment page.
@@ -126,16 +123,6 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         return mark_no_store(
             await render_page(node, catalog_cache, request, "shop/payment_return.html", lambda *_unused: {})
         )
-
-    def find_alternatives(
-        tx: Transaction, catalog: CatalogReader, orders: list[CheckoutOrderView]
-    ) -> Mapping[tuple[str, str], list[ListingView]]:
-        """Return other sellers' offers for items that a seller cannot supply."""
-        unavailable = [(order.member, sku) for order in orders for sku in _list_unavailable_skus(order)]
-        return {
-            key: filter_in_stock(find_alternative_offers(services.search, tx, catalog, *key))
-            for key in unavailable[:MAX_ALTERNATIVE_LOOKUPS]
-        }
 
     async def post_order_event(request: web.Request) -> web.Response:
         """Add a buyer's event, such as a cancellation, to one of a checkout's orders."""
@@ -254,13 +241,11 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         def find_thread_id(tx: Transaction) -> bytes:
             return checkout.get_checkout_order(tx, access_token, order).thread_id
 
-        response = mark_no_store(
+        return mark_private(
             await invoices.render_document(
                 node, catalog_cache, request, find_thread_id, f"/order/{access_token}#{order}"
             )
         )
-        response.headers["X-Robots-Tag"] = "noindex"
-        return response
 
     async def check_access(
         request: web.Request, access_token: str, permission: Permission = Permission.PURCHASING_READ

@@ -19,6 +19,7 @@ from coopnode.sales.cart.models import MAX_CART_ITEMS, ShoppingCart
 from coopnode.sales.cart.quick_order import QuickOrderLine, QuickOrderMatcher
 from coopnode.storage import Transaction
 from coopnode.web.middleware import csrf
+from coopnode.web.rendering.headers import mark_no_store
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.request_bodies import (
     read_posted_form,
@@ -27,7 +28,6 @@ from coopnode.web.services import listing_lookup
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.customers import find_customer_id
 from coopnode.web.services.uploads import read_upload
-from coopnode.web.shop.cart import mark_no_store
 
 PATH = "/quick-order"
 MAX_UPLOAD_BYTES = 2 * 1024 * 1024

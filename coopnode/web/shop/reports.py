@@ -18,11 +18,11 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form, read_form
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.headers import mark_no_store, mark_private
 from coopnode.web.rendering.templates import render_page
 from coopnode.web.services import listing_lookup
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.guest_quota import GuestQuota
-from coopnode.web.shop.cart import mark_no_store
 
 PATH = "/report"
 MAX_REPORTS_PER_HOUR = 200
@@ -50,9 +50,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             "retention_days": config.guest_retention_days,
             "inactive_days": max(config.guest_retention_days, guest_retention.INACTIVE_DAYS),
         }
-        response = await render_page(node, cache, request, template, lambda *_unused: values, status=status)
-        response.headers["X-Robots-Tag"] = "noindex"
-        return mark_no_store(response)
+        return mark_private(await render_page(node, cache, request, template, lambda *_unused: values, status=status))
 
     async def show_form(request: web.Request) -> web.Response:
         """Show the form for reporting the listing that `member` and `sku` name."""

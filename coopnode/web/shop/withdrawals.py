@@ -31,6 +31,7 @@ from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_key
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.headers import mark_private
 from coopnode.web.rendering.templates import CART_PATH, render_page
 from coopnode.web.request_bodies import (
     read_posted_form,
@@ -131,9 +132,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def render(
         request: web.Request, template: str, build: Callable[[Transaction, CatalogReader], Json], status: int
     ) -> web.Response:
-        response = await render_page(node, cache, request, template, build, status=status)
-        response.headers.update({"Cache-Control": "no-store", "X-Robots-Tag": "noindex"})
-        return response
+        return mark_private(await render_page(node, cache, request, template, build, status=status))
 
     async def read_statement(request: web.Request) -> dict[str, str]:
         csrf.check_origin(request, node.context.config.public_url)

@@ -1211,7 +1211,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/web/admin/auth.py",
         (
-            '                return _mark_no_store(see_other("/login", next=request.rel_url.raw_path_qs))',
+            '                return mark_no_store(see_other("/login", next=request.rel_url.raw_path_qs))',
             "                return await handler(request)",
             "unit/web/admin/test_admin_pages.py::test_admin_pages_require_login",
         ),

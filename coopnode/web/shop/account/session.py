@@ -25,6 +25,7 @@ from coopnode.web.admin.auth import Form, read_form
 from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import flash, get_flash_message
+from coopnode.web.rendering.headers import mark_private
 from coopnode.web.rendering.templates import (
     CART_PATH,
     ContextBuilder,
@@ -113,9 +114,7 @@ class BuyerAuth:
             }
 
         template, status = f"shop/account/{name}.html", 200 if error is None else error.status
-        response = await render_page(self.node, self._cache, request, template, build_page, status=status)
-        response.headers.update({"Cache-Control": "no-store", "X-Robots-Tag": "noindex"})
-        return response
+        return mark_private(await render_page(self.node, self._cache, request, template, build_page, status=status))
 
     # The session
 
