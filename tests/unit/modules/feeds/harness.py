@@ -60,8 +60,8 @@ class FeedHarness:
         self.waited_s.append(seconds)
         await asyncio.sleep(0)
 
-    async def read(self, function: Callable[[Transaction], T]) -> T:
-        return self.context.database.read(function)
+    async def read(self, function: Callable[..., T], *args: object) -> T:
+        return self.context.database.read(function, *args)
 
     async def write(self, function: Callable[..., T], *args: Any) -> T:
         return self.context.write(function, *args)
