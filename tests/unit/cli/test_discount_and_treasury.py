@@ -37,7 +37,7 @@ def test_discounts_are_added_and_removed(member: NodeCli) -> None:
     ("options", "message"),
     [
         ((), "Enter either"),
-        (("--percent", "120"), "up to 100"),
+        (("--percent", "120"), "use 0 to 100"),
         (("--percent", "5", "--until", "tomorrow"), "in the form 2026-12-31"),
         (("--percent", "5", "--criterion", "tall"), "Unknown criterion"),
         (("--percent", "5", "--mutual", "--criterion", "tall"), "only one of"),

@@ -146,6 +146,6 @@ async def test_discount_form_creates_and_removes_a_discount(member: AdminSession
     ).items()
     assert DISCOUNT_NAME in page.text, "other members' discounts are listed too"
     invalid = await member.post_form("/admin/discounts", name="For Anna", percent="200")
-    assert (invalid.status, "up to 100" in invalid.text) == (400, True)
+    assert (invalid.status, "use 0 to 100" in invalid.text) == (400, True)
     assert (await member.post_form("/admin/discounts/remove", name="For Anna")).status == 303
     assert "For Anna" not in parse_page(await member.get("/admin/discounts")).text
