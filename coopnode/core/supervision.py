@@ -143,12 +143,24 @@ async def idle(timeout_s: float | None, wakeup: asyncio.Event | None = None) -> 
             assert timeout_s is not None, "nothing would end the wait"
             await asyncio.sleep(timeout_s)
             return False
-        try:
-            # Not wait_for: before Python 3.12 it swallows a cancellation that coincides with the event.
-            async with asyncio.timeout(timeout_s):
-                return await wakeup.wait()
-        except TimeoutError:
-            return False
+        return await wait_for_event(wakeup, timeout_s)
+
+
+async def wait_for_event(event: asyncio.Event, timeout_s: float | None) -> bool:
+    """Return True once `event` is set, or False after the timeout."""
+    try:
+        # Not wait_for: before Python 3.12 it swallows a cancellation that coincides with the event.
+        async with asyncio.timeout(timeout_s):
+            return await event.wait()
+    except TimeoutError:
+        return False
+
+
+async def cancel_tasks(*tasks: asyncio.Task[object]) -> None:
+    """Cancel tasks and wait until they have ended, ignoring their errors."""
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
 
 
 @contextmanager

@@ -30,7 +30,7 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult
 from coopnode.core.publisher import HaltReason, PublisherPhase
-from coopnode.core.supervision import TaskWork, contain_errors, idle, repeat
+from coopnode.core.supervision import TaskWork, cancel_tasks, contain_errors, idle, repeat
 from coopnode.inventory import image_gc
 from coopnode.inventory.periodic_tasks import run_inventory_tasks
 from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
@@ -202,9 +202,7 @@ class NodeRuntime:
         await self.peer_bans.stop()
         await self.sync_scheduler.stop()
         self._is_running = False
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_tasks(*self._tasks)
         await self.peer_client.close()
         await self.remote_catalogs.stop()
         await self.indexer.stop()

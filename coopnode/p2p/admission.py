@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterable
 
 from coopnode.core.local_coop_state import CoopMembership, get_recorded_identity_id
+from coopnode.core.supervision import wait_for_event
 from coopnode.p2p.connection import PeerConnection
 from coopnode.protocol.crypto.identity import MemberIdentity, resolve_identity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -39,8 +39,5 @@ def close_replaced_sessions(membership: CoopMembership, connections: Iterable[Pe
 
 async def close_unless_admitted(connection: PeerConnection) -> None:
     """Wait until the peer is admitted, and close the connection if that takes too long."""
-    try:
-        async with asyncio.timeout(ADMISSION_TIMEOUT_S):
-            await connection.admitted.wait()
-    except TimeoutError:
+    if not await wait_for_event(connection.admitted, ADMISSION_TIMEOUT_S):
         connection.close(RejectionReason.TIMED_OUT, "the peer did not send its status")

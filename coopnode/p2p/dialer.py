@@ -21,7 +21,7 @@ from dataclasses import dataclass
 import aiohttp
 
 from coopnode.core.context import NodeContext
-from coopnode.core.supervision import idle
+from coopnode.core.supervision import cancel_tasks, idle
 from coopnode.p2p.address_policy import (
     AddressNotAllowedError,
     AddressPolicy,
@@ -130,9 +130,7 @@ class PeerDialer:
         """Cancel all connection attempts and start no new ones."""
         self._has_stopped = True
         tasks = [attempt.task for attempt in self._dialing.values()]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_tasks(*tasks)
 
     def dial_missing_peers(self) -> None:
         """Start the dial attempts that are due."""

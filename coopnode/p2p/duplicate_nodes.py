@@ -11,6 +11,7 @@ import asyncio
 import logging
 from collections.abc import Iterable
 
+from coopnode.core.supervision import wait_for_event
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.host import PeerHost
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -69,10 +70,7 @@ class DuplicateNodeDetector:
             PingMessage(nonce)
         )  # a fresh nonce, since a pong to an older ping may still arrive from a dead instance
         try:
-            async with asyncio.timeout(timeout_s):
-                return await pong_received.wait()
-        except TimeoutError:
-            return False
+            return await wait_for_event(pong_received, timeout_s)
         finally:
             del self._pongs[nonce]
 

@@ -18,6 +18,7 @@ from typing import Any
 from coopnode.core.ingest.pipeline import IngestStatus, get_object_id
 from coopnode.core.local_coop_state import get_recorded_identity_id
 from coopnode.core.publisher import PublisherPhase
+from coopnode.core.supervision import cancel_tasks
 from coopnode.p2p.admission import close_unless_admitted, require_latest_key
 from coopnode.p2p.broadcast import GossipBroadcaster
 from coopnode.p2p.connection import NoResponseError, PeerConnection
@@ -170,9 +171,7 @@ class GossipService:
         self._is_stopped = True
         for connection in list(self.connections):
             connection.close()
-        for task in list(self._tasks):
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_tasks(*self._tasks)
 
     def get_neighbors(self) -> dict[bytes, OverlayConnection]:
         """Return, by member ID, whether each long-lived connection is outbound and whether it is unresponsive."""

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult, IngestStatus
+from coopnode.core.supervision import cancel_tasks
 from coopnode.p2p.connection import NoResponseError, PeerConnection
 from coopnode.p2p.host import IncomingItem, PeerHost
 from coopnode.protocol.catalog import head as catalog_head
@@ -106,9 +107,7 @@ class PeerBanList:
 
     async def stop(self) -> None:
         """Cancel the running checks of suspected forgeries."""
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_tasks(*self._tasks)
 
     # Signatures that do not match any known key
 

@@ -8,6 +8,7 @@ from contextlib import suppress
 
 import aiohttp
 
+from coopnode.core.supervision import cancel_tasks
 from coopnode.p2p.secure_socket import CLOSE_TIMEOUT_S, SecureSocket
 from coopnode.protocol.p2p.channel import MAX_SINGLE_FRAME_MESSAGE_BYTES
 
@@ -56,9 +57,7 @@ class TunnelTransport(asyncio.Transport):
                     async with asyncio.timeout(CLOSE_TIMEOUT_S):
                         await self._socket.close()
             finally:
-                for task in tasks:
-                    task.cancel()
-                await asyncio.gather(*tasks, return_exceptions=True)
+                await cancel_tasks(*tasks)
 
     def write(self, data: bytes | bytearray | memoryview) -> None:
         """Queue *data* for sending. Does nothing once the transport is closing."""

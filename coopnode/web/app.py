@@ -18,7 +18,7 @@ from coopnode.common.config import HTTPS_AUTO
 from coopnode.common.garbage_collector import reduce_collections
 from coopnode.core import high_water_mark
 from coopnode.core.context import NodeContext
-from coopnode.core.supervision import idle
+from coopnode.core.supervision import cancel_tasks, idle
 from coopnode.node.connectivity.report import track_access
 from coopnode.node.disk_full import maintain_reserve
 from coopnode.node.https.router_ports import RouterPorts
@@ -192,9 +192,7 @@ async def serve(
         # Stop accepting connections, drain in-flight requests, and only then release the node's resources.
         runner.app[READINESS_KEY].is_shutting_down = True
         await listener.close(keep_sockets=shutdown.should_restart)
-        for task in background_tasks:
-            task.cancel()
-        await asyncio.gather(*background_tasks, return_exceptions=True)
+        await cancel_tasks(*background_tasks)
         await node.disconnect_peers()
         await runner.app[TUNNEL_SERVER_KEY].stop()  # or draining would wait for idle tunnels
         await drain_connections(runner)

@@ -23,7 +23,7 @@ from coopnode.common.data_dir import DataDirectory, read_runtime_info
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.core import keystore
-from coopnode.core.supervision import TaskSupervisor, idle, waiting
+from coopnode.core.supervision import TaskSupervisor, cancel_tasks, idle, waiting
 from coopnode.modules.hosting.tenants import HostedTenant, TenantRegistry, TenantStatus
 from coopnode.p2p.address_policy import LOCAL_HOST_VARIABLE, AddressKind, classify_url
 
@@ -115,8 +115,7 @@ class TenantSupervisor:
         if supervised is None:
             return
         assert supervised.monitor_task is not None
-        supervised.monitor_task.cancel()
-        await asyncio.gather(supervised.monitor_task, return_exceptions=True)
+        await cancel_tasks(supervised.monitor_task)
 
     async def mark_moved(self, name: str) -> None:
         """Stop a tenant permanently because it has moved to another machine."""

@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 from coopnode.common.config import HTTPS_AUTO
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
-from coopnode.core.supervision import idle
+from coopnode.core.supervision import cancel_tasks, idle
 from coopnode.p2p.reachability.port_mapper import PortMapper
 from coopnode.p2p.reachability.service import derive_pcp_nonce, has_public_address
 
@@ -56,9 +56,7 @@ class RouterPorts:
     async def stop(self, *, keep_mappings: bool) -> None:
         """Stop renewing. With `keep_mappings`, buyers can still connect while the node restarts."""
         tasks = [*self._first_requests, *self._tasks]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_tasks(*tasks)
         if not keep_mappings:
             await asyncio.gather(*(mapper.close() for mapper in self._mappers))
 

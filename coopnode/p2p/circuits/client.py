@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from weakref import WeakSet
 
-from coopnode.core.supervision import contain_errors, idle
+from coopnode.core.supervision import cancel_tasks, contain_errors, idle
 from coopnode.p2p.address_policy import (
     AddressKind,
     AddressNotAllowedError,
@@ -153,9 +153,7 @@ class CircuitRelayClient:
 
     async def stop(self) -> None:
         """End all circuits. Call after the gossip service has stopped."""
-        for task in self._circuits:
-            task.cancel()
-        await asyncio.gather(*self._circuits, return_exceptions=True)
+        await cancel_tasks(*self._circuits)
 
     # Reservations
 

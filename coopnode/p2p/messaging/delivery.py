@@ -16,7 +16,7 @@ from coopnode.common.features import Module, get_index, get_modules
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.isolation import set_aside
-from coopnode.core.supervision import contain_errors, idle, waiting
+from coopnode.core.supervision import cancel_tasks, contain_errors, idle, waiting
 from coopnode.p2p.hooks import run_module_maintenance
 from coopnode.p2p.host import PeerHost
 from coopnode.p2p.messaging import outbox, recovery, send_receive
@@ -109,9 +109,7 @@ class MessageDeliveryService:
                     await self._start_due_deliveries()
                 await idle(POLL_INTERVAL_S, self._wake)
         finally:
-            for task in (*background_tasks, *self._deliveries.values()):
-                task.cancel()
-            await asyncio.gather(*background_tasks, *self._deliveries.values(), return_exceptions=True)
+            await cancel_tasks(*background_tasks, *self._deliveries.values())
 
     async def _maintenance_loop(self) -> None:
         """Periodically rotate the encryption key, replace unusable relay nodes and process postponed messages."""
@@ -229,9 +227,7 @@ class MessageDeliveryService:
                     )
                 polls = {relay_id: task for relay_id, task in polls.items() if task not in done}
         finally:
-            for task in polls.values():
-                task.cancel()
-            await asyncio.gather(*polls.values(), return_exceptions=True)
+            await cancel_tasks(*polls.values())
 
     async def _long_poll(self, relay: bytes, addresses: tuple[PeerAddressRow, ...]) -> None:
         """Long-poll one relay node for our messages, and pause if the request fails."""

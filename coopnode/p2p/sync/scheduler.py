@@ -21,6 +21,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.core.isolation import set_aside
 from coopnode.core.jobs import JobKind
+from coopnode.core.supervision import cancel_tasks, wait_for_event
 from coopnode.p2p.connection import NoResponseError, PeerConnection
 from coopnode.p2p.host import PeerHost, StreamSyncResult
 from coopnode.p2p.sync import deltas
@@ -137,10 +138,7 @@ class SyncScheduler:
 
     async def stop(self) -> None:
         """Cancel all tasks. Data downloaded so far is kept."""
-        tasks = list(self._tasks.values())
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_tasks(*self._tasks.values())
 
     # Syncing one stream
 
@@ -227,11 +225,7 @@ class SyncScheduler:
         """Wait before retrying a catalog sync. Peers may be busy, or still downloading that version themselves."""
         wait_ms = INITIAL_BACKOFF_MS * 2**rounds
         wait_ms = max(self._host.context.env.random_int(wait_ms // 2, wait_ms), retry_ms)
-        try:
-            async with asyncio.timeout(min(wait_ms, MAX_BACKOFF_MS) / 1000):
-                await job.updated.wait()
-        except TimeoutError:
-            return
+        await wait_for_event(job.updated, min(wait_ms, MAX_BACKOFF_MS) / 1000)
 
     async def _send_hedged_request(
         self,
@@ -269,9 +263,7 @@ class SyncScheduler:
                     ):
                         candidates.append(connection)
         finally:
-            for task in in_flight:
-                task.cancel()
-            await asyncio.gather(*in_flight, return_exceptions=True)
+            await cancel_tasks(*in_flight)
         return DeltaSyncOutcome.NEEDS_TRIE_SYNC, candidates
 
     async def _sync_by_deltas(

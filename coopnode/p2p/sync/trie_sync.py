@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 
 from coopnode.common.environment import Environment
 from coopnode.common.replica_config import ReplicaScope
+from coopnode.core.supervision import cancel_tasks
 from coopnode.p2p.connection import NoResponseError, PeerBusyError, PeerConnection
 from coopnode.p2p.host import PeerHost, StagedListingChunk, StreamSyncResult
 from coopnode.p2p.sync.progress import StreamSyncProgress, TransferRate
@@ -110,9 +111,7 @@ class TrieSyncDriver:
             return True
         finally:
             tasks = [*self._in_flight, *([self._staging] if self._staging is not None else [])]
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            await cancel_tasks(*tasks)
 
     # Internals
 

@@ -21,7 +21,7 @@ from aiohttp.typedefs import Middleware
 
 from coopnode.common.config import NodeConfig, parse_networks
 from coopnode.common.environment import Environment
-from coopnode.core.supervision import TaskSupervisor, idle
+from coopnode.core.supervision import TaskSupervisor, cancel_tasks, idle
 from coopnode.protocol.catalog.quota import TokenBucket
 from coopnode.web.middleware.rate_limit import (
     MAX_TRACKED_CLIENTS,
@@ -261,8 +261,7 @@ def create_limited_runner(
     async def sweeper_context(_: web.Application) -> AsyncIterator[None]:
         task = tasks.start("connection limits", partial(limiter.run_sweeper, lambda: runner.server))
         yield
-        task.cancel()
-        await asyncio.gather(task, return_exceptions=True)
+        await cancel_tasks(task)
 
     app.cleanup_ctx.append(sweeper_context)
     return runner

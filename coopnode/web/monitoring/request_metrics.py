@@ -14,7 +14,7 @@ from aiohttp import web
 from aiohttp.typedefs import Middleware
 
 from coopnode.common.metrics import HistogramMetric, MetricFamily
-from coopnode.core.supervision import TaskSupervisor, idle
+from coopnode.core.supervision import TaskSupervisor, cancel_tasks, idle
 from coopnode.web.middleware.fair_queue import SEARCH_ROUTES
 from coopnode.web.middleware.rate_limit import detect_untrusted_proxy
 from coopnode.web.middleware.responses import Handler
@@ -88,8 +88,7 @@ class RequestMetrics:
         """Measure event loop lag for the lifetime of the application."""
         task = tasks.start("event loop lag", self._measure_lag)
         yield
-        task.cancel()
-        await asyncio.gather(task, return_exceptions=True)
+        await cancel_tasks(task)
 
     async def _measure_lag(self) -> None:
         clock = asyncio.get_running_loop().time

@@ -18,7 +18,7 @@ import aiohttp
 from aiohttp import hdrs, web
 from yarl import URL
 
-from coopnode.core.supervision import idle, waiting
+from coopnode.core.supervision import cancel_tasks, idle, waiting
 from coopnode.modules.hub.workers import ipc
 from coopnode.node.module_services import ModuleService
 from coopnode.node.runtime import NodeRuntime
@@ -131,9 +131,7 @@ class WorkerPool(ModuleService[NodeRuntime]):
     async def stop(self) -> None:
         """Stop all workers."""
         self.node.indexer.on_change = None
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_tasks(*self._tasks)
 
     @property
     def ready_count(self) -> int:
