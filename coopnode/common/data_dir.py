@@ -15,7 +15,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from types import TracebackType
 
 from coopnode.common.errors import NodeError
 
@@ -85,16 +84,11 @@ class DataDirectory:
     def check_accessible(self) -> None:
         """Raise NodeError if the current account cannot access the directory."""
         if self.path.is_dir() and not os.access(self.path, os.R_OK | os.X_OK):
-            uid = self.path.stat().st_uid
-            try:
-                owner = pwd.getpwuid(uid).pw_name
-            except KeyError:
-                owner = f"#{uid}"
             raise NodeError(
                 "Only its owner can access {path}. Run the command as that account: sudo -u {owner} coopnode "
                 "--home {path} ...",
                 path=self.path,
-                owner=owner,
+                owner=_get_user_name(self.path.stat().st_uid),
             )
 
     def check_exists(self) -> None:
@@ -244,21 +238,23 @@ class DirectoryLock:
         """Return the lock."""
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         """Release the lock."""
         self.release()
+
+
+def _get_user_name(uid: int) -> str:
+    try:
+        return pwd.getpwuid(uid).pw_name
+    except KeyError:
+        return f"#{uid}"
 
 
 def _check_owner(path: Path) -> None:
     """Raise NodeError if running as root in another user's directory, since that user could not open new files."""
     if os.geteuid() != 0 or not path.exists() or (owner := path.stat().st_uid) == 0:
         return
-    try:
-        name = pwd.getpwuid(owner).pw_name
-    except KeyError:
-        name = f"#{owner}"
+    name = _get_user_name(owner)
     raise NodeError(
         "The data directory {path} belongs to '{name}'. Prefix the command with: sudo -u '{name}'", path=path, name=name
     )

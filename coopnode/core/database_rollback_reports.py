@@ -8,10 +8,11 @@ signature is proof and is always trusted. `CatalogPublisher` performs the recove
 from __future__ import annotations
 
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import instance_ids
 from coopnode.storage.meta import MetaTable
 
-REPORT_INTERVAL_MS = 60 * 24 * 3600 * 1000
+REPORT_INTERVAL_MS = 60 * DAY_MS
 """How long a member's further reports are ignored after one was accepted, unless a loss is confirmed."""
 PENDING_REPORTS_KEY = "pending_rollback_reports"
 """Key in `meta`: trusted reports not yet acted on, each a member ID and the ID it knows our database by."""

@@ -31,6 +31,7 @@ from coopnode.protocol.catalog.head import ZERO_HASH, SignedHead, StreamId, Stre
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.crypto.keys import derive_public_key
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.encoding import deflate, encode
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.simplex import quorum_size
@@ -46,9 +47,9 @@ REQUIRED_SYNCED_PEERS = 3
 OWN_STREAMS = (STREAM_PUBLIC, STREAM_MEMBERS)
 RECOVER_SINCE_KEY = "recover_since_ms"
 """Key in `meta`: the time from which peers should resend direct messages after a restore."""
-RECOVERY_MARGIN_MS = 3 * 24 * 3600 * 1000
+RECOVERY_MARGIN_MS = 3 * DAY_MS
 """Safety margin before the restored database's last known time; clocks can differ by more than a day."""
-RECOVERY_REQUEST_TTL_MS = 60 * 24 * 3600 * 1000
+RECOVERY_REQUEST_TTL_MS = 60 * DAY_MS
 RESTORED_AT_KEY = "restored_ms"
 """Key in `meta`: when the restore was detected, by the local clock."""
 RESTORE_EPOCH_KEY = "restore_epoch"

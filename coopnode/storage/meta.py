@@ -6,6 +6,7 @@ import re
 import sqlite3
 
 from coopnode.storage.initial_schema import INITIAL_SCHEMA_SQL
+from coopnode.storage.table import Table
 
 _CORE_TABLES = re.compile(
     r"meta|gossip_items|equivocation_evidence|streams|collections|chunks?(_\w+)?|recent_records|deltas|blocks|peer_\w+"
@@ -21,33 +22,33 @@ _HAS_SALES_DATA_SQL = "SELECT " + " OR ".join(
 )
 
 
-class MetaTable:
+class MetaTable(Table):
     """Access to the `meta` and `rejections` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
-        self._connection = connection
+        super().__init__(connection)
         self.should_truncate_log = False
         """Set this to have the old values removed from the write-ahead log after the commit."""
 
     def get(self, name: str) -> bytes | None:
         """Return the value of *name*, or None."""
-        row = self._connection.execute("SELECT value FROM meta WHERE name = ?", (name,)).fetchone()
+        row = self._db.execute("SELECT value FROM meta WHERE name = ?", (name,)).fetchone()
         return None if row is None else bytes(row[0])
 
     def set(self, name: str, value: bytes | None) -> None:
         """Set *name*, or delete it if *value* is None."""
         if value is None:
-            self._connection.execute("DELETE FROM meta WHERE name = ?", (name,))
+            self._db.execute("DELETE FROM meta WHERE name = ?", (name,))
         else:
-            self._connection.execute("INSERT OR REPLACE INTO meta VALUES (?, ?)", (name, value))
+            self._db.execute("INSERT OR REPLACE INTO meta VALUES (?, ?)", (name, value))
 
     def list_names(self, prefix: str) -> list[str]:
         """Return the keys that start with *prefix*, sorted."""
-        return sorted(row[0] for row in self._connection.execute("SELECT name FROM meta") if row[0].startswith(prefix))
+        return sorted(row[0] for row in self._db.execute("SELECT name FROM meta") if row[0].startswith(prefix))
 
     def delete_by_prefix(self, prefix: str) -> None:
         """Delete every key that starts with *prefix*."""
-        self._connection.executemany("DELETE FROM meta WHERE name = ?", [(name,) for name in self.list_names(prefix)])
+        self._db.executemany("DELETE FROM meta WHERE name = ?", [(name,) for name in self.list_names(prefix)])
 
     def get_int(self, name: str) -> int:
         """Return an integer stored with `set_int`, or 0 if it is unset."""
@@ -60,11 +61,11 @@ class MetaTable:
 
     def has_sales_data(self) -> bool:
         """Return whether anything about orders, messages or buyers is stored. If not, their code need not be loaded."""
-        return bool(self._connection.execute(_HAS_SALES_DATA_SQL).fetchone()[0])
+        return bool(self._db.execute(_HAS_SALES_DATA_SQL).fetchone()[0])
 
     def record_rejection(self, reason: str, detail: str, now_ms: int) -> None:
         """Count one rejection of data received from a peer. Only the latest *detail* per reason is kept."""
-        self._connection.execute(
+        self._db.execute(
             "INSERT INTO rejections VALUES (?, 1, ?, ?) ON CONFLICT (reason) DO UPDATE SET"
             " count = rejections.count + 1, last_ms = excluded.last_ms, last_detail = excluded.last_detail",
             (reason, now_ms, detail[:300]),
@@ -72,4 +73,4 @@ class MetaTable:
 
     def get_rejection_counts(self) -> dict[str, int]:
         """Return how often data received from peers was rejected, per reason."""
-        return dict(self._connection.execute("SELECT reason, count FROM rejections ORDER BY reason").fetchall())
+        return dict(self._db.execute("SELECT reason, count FROM rejections ORDER BY reason").fetchall())

@@ -144,7 +144,7 @@ def summarize_tenant(tenant: HostedTenant) -> rpc_schemas.TenantSummary:
         is_member=None if node is None else node.is_member,
         records=None if node is None or node.published_version is None else node.published_version.records,
         max_listings=tenant.max_listings,
-        disk_bytes=tenant.get_disk_usage_bytes(),
+        disk_bytes=tenant.data_dir.get_used_bytes(),
         max_disk_mb=tenant.max_disk_mb,
         domains=tenant.domains,
         memory_bytes=None if client is None else _get_memory_bytes(client.runtime_info.pid),

@@ -209,7 +209,7 @@ class _TenantDiskQuota:
         """Raise NodeError if the hosted seller has exceeded their disk quota."""
         measured_at_ms, used_bytes = self._usage.get(tenant.name, (-DISK_USAGE_TTL_MS, 0))
         if now_ms - measured_at_ms >= DISK_USAGE_TTL_MS:
-            used_bytes = tenant.get_disk_usage_bytes()
+            used_bytes = tenant.data_dir.get_used_bytes()
             self._usage[tenant.name] = now_ms, used_bytes
         if used_bytes > tenant.max_disk_mb * 1_000_000:
             raise NodeError(

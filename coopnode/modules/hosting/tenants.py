@@ -58,10 +58,6 @@ class HostedTenant:
         """Return the tenant's own subdomain URL if `tenant_url_pattern` is set, otherwise a path under the host's."""
         return tenant_url_pattern.replace("*", self.name) if tenant_url_pattern else f"{host_url}{self.url_path}"
 
-    def get_disk_usage_bytes(self) -> int:
-        """Return the size of the tenant's data directory."""
-        return self.data_dir.get_used_bytes()
-
 
 def parse_tenant_host(host_header: str, tenant_url_pattern: str) -> str:
     """Return the tenant name in a Host header, or "" if there is none."""

@@ -19,11 +19,12 @@ from urllib.parse import urlsplit
 from coopnode.common.config import HTTPS_AUTO, NodeConfig
 from coopnode.common.environment import Environment
 from coopnode.node.doctor.models import CheckResult, error_result, note_result, ok_result
+from coopnode.protocol.durations import DAY_MS
 
 TIMEOUT_S = 5.0
 MAX_PEERS = 3
 MAX_RESPONSE_BYTES = 256 * 1024
-CERTIFICATE_WARNING_MS = 14 * 24 * 3600 * 1000
+CERTIFICATE_WARNING_MS = 14 * DAY_MS
 """A certificate should be renewed at least this long before it expires."""
 RENEWAL_ADVICE = "Renew the certificate, usually in the reverse proxy in front of this node."
 UNKNOWN_ISSUER_CODES = (18, 19, 20, 21)
@@ -139,7 +140,7 @@ def _check_public_url(
             and probe.certificate_expires_ms is not None
             and probe.certificate_expires_ms - env.now_ms() < CERTIFICATE_WARNING_MS
         ):
-            days = (probe.certificate_expires_ms - env.now_ms()) // (24 * 3600 * 1000)
+            days = (probe.certificate_expires_ms - env.now_ms()) // DAY_MS
             message = f"The certificate of {url} expires in {days} days."
             yield error_result("certificate", message, RENEWAL_ADVICE)
 

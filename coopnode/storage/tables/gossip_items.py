@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage.table import Table
 
 MAX_SEQ = 2**63 - 1
 """The largest integer that the database can store. Peers may claim larger values."""
@@ -28,11 +29,11 @@ class StoredItem:
     received_ms: int
 
 
-class GossipItemTable:
+class GossipItemTable(Table):
     """Access to the `gossip_items` and `equivocation_evidence` tables, and to the hash of all item IDs."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
-        self._connection = connection
+        super().__init__(connection)
         self._frontier: tuple[tuple[int, int], bytes] | None = None
 
     def clear_cache(self) -> None:
@@ -53,8 +54,8 @@ class GossipItemTable:
 
         *topic* groups related items, such as the ballots on one proposal.
         """
-        self._connection.execute("DELETE FROM gossip_items WHERE kind = ? AND slot = ?", (kind.value, slot))
-        cursor = self._connection.execute(
+        self._db.execute("DELETE FROM gossip_items WHERE kind = ? AND slot = ?", (kind.value, slot))
+        cursor = self._db.execute(
             "INSERT INTO gossip_items (kind, slot, item_id, member_id, topic, data, received_ms) VALUES "
             "(?,?,?,?,?,?,?)",
             (kind.value, slot, item_id, member_id, topic, data, received_ms),
@@ -63,15 +64,12 @@ class GossipItemTable:
 
     def delete(self, item_id: bytes) -> None:
         """Delete a gossip item that is no longer valid."""
-        self._connection.execute("DELETE FROM gossip_items WHERE item_id = ?", (item_id,))
+        self._db.execute("DELETE FROM gossip_items WHERE item_id = ?", (item_id,))
         self._frontier = None
 
     def get_by_slot(self, kind: ItemKind, slot: bytes) -> bytes | None:
         """Return the encoded gossip item stored under the key *slot*, or None."""
-        row = self._connection.execute(
-            "SELECT data FROM gossip_items WHERE kind = ? AND slot = ?", (kind.value, slot)
-        ).fetchone()
-        return None if row is None else bytes(row[0])
+        return self._get(bytes, "SELECT data FROM gossip_items WHERE kind = ? AND slot = ?", (kind.value, slot))
 
     def get_by_id(self, item_id: bytes) -> StoredItem | None:
         """Return the gossip item with this ID, or None."""
@@ -79,14 +77,11 @@ class GossipItemTable:
 
     def get_member_id(self, item_id: bytes) -> bytes | None:
         """Return the member that a gossip item belongs to, or None if it is not stored."""
-        row = self._connection.execute("SELECT member_id FROM gossip_items WHERE item_id = ?", (item_id,)).fetchone()
-        return None if row is None else bytes(row[0])
+        return self._get(bytes, "SELECT member_id FROM gossip_items WHERE item_id = ?", (item_id,))
 
     def contains(self, item_id: bytes) -> bool:
         """Return whether the gossip item with this ID is stored."""
-        return (
-            self._connection.execute("SELECT 1 FROM gossip_items WHERE item_id = ?", (item_id,)).fetchone() is not None
-        )
+        return self._db.execute("SELECT 1 FROM gossip_items WHERE item_id = ?", (item_id,)).fetchone() is not None
 
     def list_after(self, seq: int, limit: int) -> list[StoredItem]:
         """Return up to *limit* gossip items that arrived after sequence number *seq*, in order."""
@@ -105,7 +100,7 @@ class GossipItemTable:
 
     def get_last_topic_seq(self, topic: bytes) -> int:
         """Return the sequence number of the latest signed statement under *topic* (a poll ID or a keyword), or 0."""
-        row = self._connection.execute(
+        row = self._db.execute(
             "SELECT coalesce(max(seq), 0) FROM gossip_items WHERE kind = ? AND topic = ?",
             (ItemKind.STATEMENT.value, topic),
         ).fetchone()
@@ -113,8 +108,7 @@ class GossipItemTable:
 
     def get_last_seq(self) -> int:
         """Return the highest sequence number ever assigned to a gossip item, or 0."""
-        row = self._connection.execute("SELECT seq FROM sqlite_sequence WHERE name = 'gossip_items'").fetchone()
-        return 0 if row is None else int(row[0])
+        return self._get(int, "SELECT seq FROM sqlite_sequence WHERE name = 'gossip_items'") or 0
 
     def advance_seq(self) -> None:
         """Increment the gossip sequence number without storing gossip. Call it after storing direct messages.
@@ -122,24 +116,23 @@ class GossipItemTable:
         Peers remember the number. If this node is restored from a backup that lacks those messages, a peer will report
         a higher number than the node has, which reveals the loss.
         """
-        self._connection.execute("UPDATE sqlite_sequence SET seq = seq + 1 WHERE name = 'gossip_items'")
+        self._db.execute("UPDATE sqlite_sequence SET seq = seq + 1 WHERE name = 'gossip_items'")
 
     def skip_seqs(self, count: int) -> None:
         """Skip *count* gossip sequence numbers, to help detect a later restore from backup.
 
         `PeerTable.count_items_since_cursor` does not count the skipped numbers as new gossip.
         """
-        self._connection.execute("UPDATE sqlite_sequence SET seq = seq + ? WHERE name = 'gossip_items'", (count,))
-        self._connection.execute("UPDATE peer_cursors SET own_seq = own_seq + ?", (count,))
+        self._db.execute("UPDATE sqlite_sequence SET seq = seq + ? WHERE name = 'gossip_items'", (count,))
+        self._db.execute("UPDATE peer_cursors SET own_seq = own_seq + ?", (count,))
 
     def get_last_received_ms(self) -> int:
         """Return the arrival time of the newest stored gossip item, or 0."""
-        row = self._connection.execute("SELECT received_ms FROM gossip_items ORDER BY seq DESC LIMIT 1").fetchone()
-        return 0 if row is None else int(row[0])
+        return self._get(int, "SELECT received_ms FROM gossip_items ORDER BY seq DESC LIMIT 1") or 0
 
     def count(self) -> int:
         """Return the number of stored gossip items."""
-        return int(self._connection.execute("SELECT count(*) FROM gossip_items").fetchone()[0])
+        return int(self._db.execute("SELECT count(*) FROM gossip_items").fetchone()[0])
 
     def get_frontier(self) -> bytes:
         """Return a hash of the sorted IDs of all stored gossip items.
@@ -149,29 +142,27 @@ class GossipItemTable:
         # Every insert raises the seq and every delete lowers the count, even when made by another connection.
         state = (self.get_last_seq(), self.count())
         if self._frontier is None or self._frontier[0] != state:
-            rows = self._connection.execute("SELECT item_id FROM gossip_items ORDER BY item_id")
+            rows = self._db.execute("SELECT item_id FROM gossip_items ORDER BY item_id")
             self._frontier = (state, hashlib.sha256(b"".join(row[0] for row in rows)).digest())
         return self._frontier[1]
 
     def list_ids(self) -> list[bytes]:
         """Return the sorted IDs of all stored gossip items."""
-        return [row[0] for row in self._connection.execute("SELECT item_id FROM gossip_items ORDER BY item_id")]
+        return [row[0] for row in self._db.execute("SELECT item_id FROM gossip_items ORDER BY item_id")]
 
     def add_evidence(self, slot: bytes, pair: Iterable[bytes], received_ms: int) -> None:
         """Store two conflicting objects signed by one author as evidence of misbehavior (equivocation)."""
         first, second = sorted(pair)
-        self._connection.execute(
+        self._db.execute(
             "INSERT OR IGNORE INTO equivocation_evidence VALUES (?, ?, ?, ?)", (slot, first, second, received_ms)
         )
 
     def list_evidence(self) -> list[tuple[bytes, bytes]]:
         """Return all stored evidence of equivocation, as pairs of conflicting objects signed by one author."""
-        return [
-            (bytes(a), bytes(b)) for a, b in self._connection.execute("SELECT first, second FROM equivocation_evidence")
-        ]
+        return [(bytes(a), bytes(b)) for a, b in self._db.execute("SELECT first, second FROM equivocation_evidence")]
 
     def _select(self, where: str, values: tuple[object, ...]) -> Iterator[StoredItem]:
-        for seq, kind, item_id, data, received_ms in self._connection.execute(
+        for seq, kind, item_id, data, received_ms in self._db.execute(
             f"SELECT seq, kind, item_id, data, received_ms FROM gossip_items {where}", values
         ).fetchall():
             yield StoredItem(seq, ItemKind(kind), item_id, data, received_ms)

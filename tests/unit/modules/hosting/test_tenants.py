@@ -71,7 +71,7 @@ def test_running_tenant_cannot_be_removed(registry: TenantRegistry) -> None:
 def test_disk_usage_includes_subdirectories(registry: TenantRegistry) -> None:
     tenant = make_tenant(registry)
     tenant.data_dir.create()
-    before = tenant.get_disk_usage_bytes()
+    before = tenant.data_dir.get_used_bytes()
     (tenant.data_dir.path / "images").mkdir()
     (tenant.data_dir.path / "images" / "one").write_bytes(bytes(10_000))
-    assert tenant.get_disk_usage_bytes() - before >= 10_000
+    assert tenant.data_dir.get_used_bytes() - before >= 10_000
