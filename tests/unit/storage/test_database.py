@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.common.features import get_modules
 from coopnode.storage import Database, StorageError, Transaction, open_database
 from coopnode.storage.migrations import MIGRATION_SET
 
@@ -63,7 +64,9 @@ def test_all_migrations_are_recorded(tmp_path: Path) -> None:
         } <= table_names
         applied = [row[0] for row in connection.execute("SELECT name FROM _sqlite_migrations")]
     connection.close()
-    assert [name.rpartition("_")[0] for name in applied] == ["v001_baseline"]
+    with_tables = [name for name, module in get_modules().items() if (module.directory / "migrations").is_dir()]
+    expected = ["v001_baseline", *(f"{name}.v001_baseline" for name in with_tables)]
+    assert sorted(name.rpartition("_")[0] for name in applied) == sorted(expected)
     assert MIGRATION_SET == "coopnode"
 
 
