@@ -155,7 +155,10 @@ def read_backup_info(file: Path) -> BackupInfo:
 def verify_backup(file: Path, passphrase: str | None) -> BackupInfo:
     """Extract and validate a backup in a temporary directory. Raises NodeError or StorageError."""
     with tempfile.TemporaryDirectory(prefix="coopnode-check-") as scratch:
-        return _extract_backup(file, passphrase, DataDirectory(Path(scratch)))
+        extracted = DataDirectory(Path(scratch))
+        info = _extract_backup(file, passphrase, extracted)
+        open_database(extracted.database).close()  # as a restore does, which refuses an unknown schema
+        return info
 
 
 def restore_backup(file: Path, passphrase: str | None, data_dir: DataDirectory, env: Environment) -> RestoreResult:

@@ -83,7 +83,7 @@ def make_seeds(*examples: bytes) -> Callable[[], list[FuzzCase]]:
 
 def _text_seeds(*names: str) -> Callable[[], list[FuzzCase]]:
     def load() -> list[FuzzCase]:
-        directory = ROOT / "tests" / "unit" / "shopping"
+        directory = ROOT / "tests" / "unit" / "modules" / "shopping"
         lines = [line.split("\t")[0] for name in names for line in (directory / name).read_text("utf-8").splitlines()]
         blocks = ["\n".join(lines[index : index + 12]) for index in range(0, len(lines), 12)]
         return [{"data": text.encode()} for text in (*lines[::3], *blocks) if text]
@@ -112,7 +112,7 @@ def _parse_shopping_list(case: FuzzCase) -> str:
 @cache
 def _get_search_fixture() -> SearchHarness:
     shops = SearchHarness(_get_scratch_dir() / "index")
-    goods = (ROOT / "tests" / "unit" / "shopping" / "products.tsv").read_text("utf-8").splitlines()
+    goods = (ROOT / "tests" / "unit" / "modules" / "shopping" / "products.tsv").read_text("utf-8").splitlines()
     shops.add_listings("anna", {f"sku-{index}": line.split("\t")[0] for index, line in enumerate(goods) if line})
     return shops
 

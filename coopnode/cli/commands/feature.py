@@ -34,4 +34,4 @@ def _print_features(listed: FeatureList) -> None:
 
 add_operation(feature, ListFeatures, _print_features)
 add_operation(feature, EnableFeature, "Switched on: {result.title}.", "bank")
-add_operation(feature, DisableFeature, "Switched off until it is next used: {result.title}. Its data is kept.", "bank")
+add_operation(feature, DisableFeature, "Switched off: {result.title}. Its data is kept.", "bank")

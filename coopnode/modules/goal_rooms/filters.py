@@ -190,7 +190,6 @@ def _build_bars(rows: Sequence[tuple[str, tuple[str, str, str]]], target: str) -
 
 FILTERS: dict[str, Callable[..., Any]] = {
     "progress_chart": build_progress_chart,
-    "calendar_date": i18n.format_date,
     "goal_charts": build_goal_charts,
     "number_input": format_number_input,
     "participant_options": list_participant_options,

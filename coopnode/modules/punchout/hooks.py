@@ -46,9 +46,13 @@ def run_maintenance(tx: Transaction, mailbox: MessageBox) -> None:
 
 @core_hooks.list_obligations.implement
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
-    """Count the orders for which a procurement system still expects a confirmation or a ship notice."""
-    count = tx.table(PunchOutTable).count_open_orders()
-    return [Message("Open orders: {number}", number=count)] if count else []
+    """Count the connected procurement systems, and the orders for which one still expects a notice."""
+    obligations = []
+    if count := tx.table(PunchOutTable).count_connections():
+        obligations.append(Message("Connected procurement systems: {count}", count=count))
+    if count := tx.table(PunchOutTable).count_open_orders():
+        obligations.append(Message("Open orders: {number}", number=count))
+    return obligations
 
 
 @sales_hooks.order_changed.implement

@@ -65,13 +65,17 @@ class PunchOutTable(ModuleTable):
     def pause_connection(self, account_id: int) -> None:
         """Clear a connection's secret and outbound URL. Unlike saving it, this leaves a disabled module disabled."""
         sql = "UPDATE punchout_connections SET secret = ?, outbound_url = '' WHERE account_id = ?"
-        self._db.execute(sql, (b"", account_id))
+        self._execute(sql, (b"", account_id))
 
     def get_connection(self, account_id: int) -> PunchOutConnectionRow | None:
         """Return a company's connection, or None."""
         return self._get(
             PunchOutConnectionRow, "SELECT * FROM punchout_connections WHERE account_id = ?", (account_id,)
         )
+
+    def count_connections(self) -> int:
+        """Return how many procurement systems can log in."""
+        return self._get(int, "SELECT count(*) FROM punchout_connections WHERE secret <> ?", (b"",)) or 0
 
     def list_connections(self, identity: str) -> list[PunchOutConnectionRow]:
         """Return the connections with this identity. Their secrets differ."""

@@ -35,9 +35,11 @@ def advance_order(tx: Transaction, local: LocalOrder) -> bool:
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Name the storefronts and licenses through which commissions can arise, and the unsettled commissions."""
     obligations = []
-    granted = licenses.list_licenses(tx, context, ListLicenses()).licenses
-    if count := len(granted) + len(own_records.get_own_records(tx, context, STOREFRONT)):
+    listed = licenses.list_licenses(tx, context, ListLicenses())
+    if count := len(listed.licenses) + len(own_records.get_own_records(tx, context, STOREFRONT)):
         obligations.append(Message("Published storefronts and licenses: {count}", count=count))
+    if count := len(listed.incoming_requests):
+        obligations.append(Message("Unanswered license requests: {count}", count=count))
     rows = tx.table(StorefrontTable).list_commissions()
     if count := sum(row.paid_minor != row.amount_minor and not (row.is_due and row.on_statement) for row in rows):
         obligations.append(Message("Unsettled commissions: {count}", count=count))

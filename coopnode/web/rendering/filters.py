@@ -381,6 +381,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "as_options": lambda values: [(value, value) for value in values],
     "avatar_class": get_avatar_class,
     "base_price": format_base_price,
+    "calendar_date": i18n.format_date,
     "date": format_date,
     "datetime": format_datetime,
     "day": format_day,

@@ -19,6 +19,7 @@ from coopnode.node.archives import archive
 from coopnode.node.rpc_schemas import SnapshotDatabase
 from coopnode.node.scheduled_backups import snapshot_database
 from coopnode.storage import StorageError, snapshot
+from coopnode.storage.database import IncompatibleSchemaError
 from coopnode.storage.image_store import ImageStore, get_image_path
 from tests.support.members import InMemoryCoop, make_environment, seeded_random_bytes
 from tests.support.rpc import rpc
@@ -301,3 +302,11 @@ def test_backup_from_before_recovery_needs_new_recovery_key(pair: InMemoryCoop) 
     pair.connect("anna")
     pair.publish_listings("anna", {"2": "Rolls"})
     assert pair["bert"].get_titles(anna) == {"1": "Bread", "2": "Rolls"}
+
+
+@pytest.mark.on_file
+def test_check_refuses_a_backup_with_an_unknown_schema(pair: InMemoryCoop) -> None:
+    sql = "UPDATE _sqlite_migrations SET name = 'v001_baseline_0123abcd' WHERE name LIKE 'v001%'"
+    pair["anna"].context.database.write(lambda tx: tx.connection.execute(sql))
+    with pytest.raises(IncompatibleSchemaError):
+        backup.verify_backup(create_backup(pair), None)

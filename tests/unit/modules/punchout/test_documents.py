@@ -268,9 +268,9 @@ def test_rounding_is_tolerated_only_up_to_one_percent() -> None:
 
 def test_open_orders_are_obligations_and_are_deleted_with_the_company(env: CompanyEnvironment) -> None:
     context = env.shop.net["bert"].context
-    assert list_obligations(context, "punchout") == []
+    assert list_obligations(context, "punchout") == ["Connected procurement systems: 1"]
     send(env, write_items(env))
-    assert list_obligations(context, "punchout") == ["Open orders: 2"]
+    assert list_obligations(context, "punchout") == ["Connected procurement systems: 1", "Open orders: 2"]
     env.act(transfer.close_company, env.user_ids[ADMIN])
     assert list_obligations(context, "punchout") == []
     assert env.call(lambda tx, _: tx.table(PunchOutTable).get_connection(env.company.account_id)) is None

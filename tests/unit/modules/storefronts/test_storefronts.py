@@ -493,6 +493,8 @@ def test_licenses_and_unsettled_commissions_are_obligations(storefront_env: Stor
     def list_texts() -> list[str]:
         return [str(text) for texts in context.database.read(list_obligations.run, context) for text in texts]
 
+    storefront_env.post.execute("bert", rpc(RequestLicense), member="anna")
+    assert list_texts() == ["Unanswered license requests: 1"]
     storefront_env.grant_license(name="For all")
     assert list_texts() == ["Published storefronts and licenses: 1"]
     order, canceled = storefront_env.place_order("cleo"), storefront_env.place_order("cleo")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import re
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -62,7 +63,8 @@ async def test_identical_search_is_computed_once(node: RunningNode, searches: li
     await wait_until_idle(node)
     first, second = await node.get(path), await node.get(path)
     assert searches == ["hammer"]
-    assert (first.status, first.text) == (second.status, second.text)
+    ages = re.compile(r'"age_s":\d+')  # they go on counting in a cached response
+    assert (first.status, ages.sub("", first.text)) == (second.status, ages.sub("", second.text))
     assert first.headers["ETag"] == second.headers["ETag"]
     again = await node.get(path, headers={"If-None-Match": first.headers["ETag"]})
     assert (again.status, again.text, searches) == (304, "", ["hammer"])

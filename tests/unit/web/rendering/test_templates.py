@@ -4,10 +4,15 @@ from __future__ import annotations
 
 from collections import Counter
 
+import pytest
 from jinja2 import nodes
+from jinja2.nodes import Filter
 
+from coopnode.common.features import get_modules
 from coopnode.modules.goal_rooms import filters as goal_room_filters
+from coopnode.web.manifest import MANIFEST
 from coopnode.web.rendering import filters, governance_filters, order_filters, templates, treasury_filters
+from coopnode.web.rendering.templates import _create_jinja_environment
 
 
 def test_filter_names_are_unique() -> None:
@@ -24,3 +29,13 @@ def test_templates_use_only_existing_filters() -> None:
         for node in jinja_env.parse(jinja_env.loader.get_source(jinja_env, template)[0]).find_all(nodes.Filter):
             name = node.args[0].as_const() if node.name == "map" and node.args else node.name
             assert name in jinja_env.filters, f"{template}:{node.lineno}"
+
+
+@pytest.mark.parametrize("module", [None, *get_modules()])
+def test_templates_use_only_filters_that_load_with_them(module: str | None) -> None:
+    root = (MANIFEST if module is None else get_modules()[module]).directory / "templates"
+    for path in root.rglob("*.html"):
+        environment = _create_jinja_environment()
+        assert environment.loader is not None
+        source, *_ = environment.loader.get_source(environment, path.relative_to(root).as_posix())
+        assert {node.name for node in environment.parse(source).find_all(Filter)} <= environment.filters.keys(), path
