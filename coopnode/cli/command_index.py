@@ -6,40 +6,58 @@ own. To add a top-level command, add it to its feature's manifest.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from inspect import cleandoc
 
 import click
 
-from coopnode.common.features import list_manifests
+from coopnode.common.features import Command, Manifest, iter_manifests, list_manifests
 
-_OWNERS = {name: manifest for manifest in list_manifests() for name in manifest.commands}
-ENTRIES = {name: manifest.commands[name] for name, manifest in _OWNERS.items()}
-TOPICS = {
-    topic: [name for name, entry in ENTRIES.items() if entry.topic == topic]
-    for topic in dict.fromkeys(entry.topic for entry in ENTRIES.values())
-}
 EVERYDAY_COMMANDS = {
     "Daily work": ("stock", "order", "vote", "search", "treasury", "login"),
     "Setting up": ("init", "coop", "profile", "shipping", "payment", "feature", "demo"),
     "Running the node": ("run", "stop", "status", "config", "backup", "doctor"),
 }
-"""What `coopnode --help` lists. `coopnode help --all` lists `TOPICS`."""
+"""What `coopnode --help` lists."""
+
+
+def find_owners(names: Collection[str]) -> dict[str, Manifest]:
+    """Return the manifest of each command that exists. Stops early, since reading all would slow down every command."""
+    owners: dict[str, Manifest] = {}
+    for manifest in iter_manifests():
+        owners |= {name: manifest for name in names if name in manifest.commands}
+        if len(owners) == len(names):
+            break
+    return owners
+
+
+def list_entries() -> dict[str, Command]:
+    """Return all commands by name."""
+    return {name: entry for manifest in list_manifests() for name, entry in manifest.commands.items()}
+
+
+def list_topics() -> dict[str, list[str]]:
+    """Return the names of all commands by topic, for `coopnode help --all`."""
+    topics: dict[str, list[str]] = {}
+    for name, entry in list_entries().items():
+        topics.setdefault(entry.topic, []).append(name)
+    return topics
 
 
 class LazyCommands(Mapping[str, click.Command]):
     """Maps names to top-level commands, importing each on access."""
 
     def __getitem__(self, name: str) -> click.Command:
-        command: click.Command = _OWNERS[name].load(ENTRIES[name].target)
+        owner = find_owners([name])[name]
+        command: click.Command = owner.load(owner.commands[name].target)
         _set_short_help(command)
         return command
 
     def __iter__(self) -> Iterator[str]:
-        return iter(ENTRIES)
+        return iter(list_entries())
 
     def __len__(self) -> int:
-        return len(ENTRIES)
+        return len(list_entries())
 
 
 def _set_short_help(command: click.Command) -> None:

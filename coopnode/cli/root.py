@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 import click
 
-from coopnode.cli.command_index import ENTRIES, EVERYDAY_COMMANDS, TOPICS, LazyCommands
+from coopnode.cli.command_index import EVERYDAY_COMMANDS, LazyCommands, find_owners, list_entries, list_topics
 from coopnode.cli.errors import report_errors
 from coopnode.common.garbage_collector import reduce_collections
 
@@ -34,7 +34,7 @@ def _explain_misplaced_json() -> Iterator[None]:
 
 
 class RootGroup(click.Group):
-    """The `coopnode` command. Its subcommands are listed in `command_index.TOPICS`."""
+    """The `coopnode` command. Its subcommands are listed in the manifests."""
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -63,19 +63,21 @@ class RootGroup(click.Group):
 
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         """List the everyday commands, or all of them, by topic."""
-        topics: Mapping[str, Iterable[str]] = TOPICS if context.meta.get(LIST_ALL_KEY) else EVERYDAY_COMMANDS
-        width = max(len(name) for names in topics.values() for name in names)
+        topics: Mapping[str, Iterable[str]] = list_topics() if context.meta.get(LIST_ALL_KEY) else EVERYDAY_COMMANDS
+        owners = find_owners([name for names in topics.values() for name in names])
+        width = max(map(len, owners))
         for topic, names in topics.items():
             with formatter.section(topic):
-                formatter.write_dl([(name.ljust(width), ENTRIES[name].summary) for name in names])
+                formatter.write_dl([(name.ljust(width), owners[name].commands[name].summary) for name in names])
         if topics is EVERYDAY_COMMANDS:
             formatter.write_paragraph()
-            formatter.write_text(f"`coopnode help --all` lists all {len(ENTRIES)} commands.")
+            formatter.write_text("`coopnode help --all` lists all commands.")
 
     def shell_complete(self, context: click.Context, incomplete: str) -> list[CompletionItem]:
         """Complete command names and options without importing any command."""
         from click.shell_completion import CompletionItem
 
-        names = sorted(name for name in ENTRIES if name.startswith(incomplete))
-        commands = [CompletionItem(name, help=ENTRIES[name].summary) for name in names]
+        entries = list_entries()
+        names = sorted(name for name in entries if name.startswith(incomplete))
+        commands = [CompletionItem(name, help=entries[name].summary) for name in names]
         return [*commands, *click.Command.shell_complete(self, context, incomplete)]

@@ -6,7 +6,7 @@ A module (an optional feature) has its manifest in `coopnode/modules/<name>/__in
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from functools import cache
 from importlib import import_module
@@ -152,11 +152,17 @@ def get_modules() -> Mapping[str, Module]:
     return {module.name: module for module in sorted(modules, key=lambda module: (module.priority, module.name))}
 
 
+def iter_manifests() -> Iterator[Manifest]:
+    """Yield the manifests of the base, then those of the modules, importing each only when it is reached."""
+    for path in sorted(_ROOT.glob("*/manifest.py")):
+        yield import_module(f"coopnode.{path.parent.name}.manifest").MANIFEST
+    yield from get_modules().values()
+
+
 @cache
 def list_manifests() -> Sequence[Manifest]:
-    """Return the manifests of the base, then those of the modules."""
-    paths = sorted(_ROOT.glob("*/manifest.py"))
-    return *(import_module(f"coopnode.{path.parent.name}.manifest").MANIFEST for path in paths), *get_modules().values()
+    """Return all manifests, in the order of `iter_manifests`."""
+    return tuple(iter_manifests())
 
 
 @cache

@@ -17,7 +17,7 @@ from click.testing import CliRunner
 
 from coopnode import __version__
 from coopnode.cli import main
-from coopnode.cli.command_index import ENTRIES, TOPICS
+from coopnode.cli.command_index import list_entries, list_topics
 from tests.tools.reference_pages import render_cli
 
 
@@ -102,7 +102,7 @@ def test_reference_lists_every_option_and_argument(words: tuple[str, ...]) -> No
 
 
 def test_summaries_match_the_docstrings() -> None:
-    assert {name: entry.summary for name, entry in ENTRIES.items()} == {
+    assert {name: entry.summary for name, entry in list_entries().items()} == {
         name: command.short_help for name, command in main.commands.items()
     }
     assert all(command.name == name for name, command in main.commands.items())
@@ -110,7 +110,7 @@ def test_summaries_match_the_docstrings() -> None:
 
 def test_root_help_lists_only_everyday_commands() -> None:
     text = CliRunner().invoke(main, ["--help"]).stdout
-    listed = [name for name in re.findall(r"^  (\S+)", text, re.MULTILINE) if name in ENTRIES]
+    listed = [name for name in re.findall(r"^  (\S+)", text, re.MULTILINE) if name in list_entries()]
     assert len(listed) <= 20
     assert listed[:3] == ["stock", "order", "vote"]
     assert "coopnode help --all" in text
@@ -119,7 +119,7 @@ def test_root_help_lists_only_everyday_commands() -> None:
 def test_full_help_groups_every_command_by_topic() -> None:
     text = CliRunner().invoke(main, ["help", "--all"]).stdout
     listed = []
-    for topic, entries in TOPICS.items():
+    for topic, entries in list_topics().items():
         section = text.partition(f"\n{topic}:\n")[2].partition("\n\n")[0]
         names = re.findall(r"^  (\S+)", section, re.MULTILINE)
         assert names == list(entries)
@@ -225,6 +225,7 @@ def test_help_imports_only_click() -> None:
         "sys.argv = ['coopnode', '--help']\n"
         "try: runpy.run_module('coopnode', run_name='__main__')\n"
         "except SystemExit: pass\n"
+        "assert 'coopnode.modules' not in sys.modules\n"
         "tops = {name.partition('.')[0] for name in sys.modules}\n"
         "print(sorted(name for name in tops if name[0] != '_' and name not in sys.stdlib_module_names))"
     )
