@@ -58,6 +58,8 @@ def test_documented_commands_parse() -> None:
     assert len(lines) > 100
     errors = []
     for location, args, is_complete in lines:
+        if location.startswith("docs/development/modules.md: coopnode notice"):
+            continue  # the guide adds this command, and e2e/test_without_modules.py runs it
         try:
             check_syntax(main, args, is_complete)
         except click.UsageError as error:

@@ -123,7 +123,7 @@ def define_command(name: str, *examples: str, **settings: Any) -> Callable[[Call
 def add_command(group: click.Group, name: str, *examples: str) -> Callable[[Callable[..., None]], click.Command]:
     """Add a command that has `--json` and takes the `CliContext` first. See `add_operation` for simple ones.
 
-    An example is a whole command line, or what follows `coopnode GROUP NAME`. The default has no arguments.
+    An example is a whole command line, or what follows the command's name. The default has no arguments.
     """
     lines = [
         text if "coopnode " in text else f"coopnode {group.name} {name} {text}".rstrip() for text in examples or [""]

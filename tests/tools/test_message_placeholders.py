@@ -65,6 +65,8 @@ def test_python_messages_get_a_value_for_each_placeholder() -> None:
             keywords = {str(keyword.arg) for keyword in call.keywords}
             if name in node_errors:
                 keywords -= NODE_ERROR_OPTIONS
+            if name == "flash":
+                keywords.discard("for_buyers")
             checked += 1
             if mismatches := find_mismatches(name, texts, keywords):
                 problems.append(f"{path.relative_to(ROOT)}:{call.lineno}: {sorted(mismatches)}")

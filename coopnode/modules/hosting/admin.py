@@ -9,7 +9,7 @@ from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.permissions import Permission
-from coopnode.modules.hosting.operations import TenantManager, summarize_tenant
+from coopnode.modules.hosting.operations import remove_moved, summarize_tenant
 from coopnode.modules.hosting.rpc_schemas import MAX_TENANT_LIMIT, AddTenant, CreateTenantLogin, StartTenant, StopTenant
 from coopnode.modules.hosting.tenants import DEFAULT_MAX_DISK_MB, DEFAULT_MAX_LISTINGS, TenantRegistry
 from coopnode.web.admin import joining
@@ -73,7 +73,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             case "stop":
                 await admin.execute(request, StopTenant(name))
             case "remove":
-                await TenantManager(node).remove_moved(name)
+                await remove_moved(node, name)
             case _:
                 login = await admin.execute(request, CreateTenantLogin(name, is_invitation=True))
                 return await page.render(request, login=login)

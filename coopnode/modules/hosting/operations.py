@@ -1,4 +1,7 @@
-"""Adding and managing tenants on a running host. The admin pages and `coopnode host` share these operations."""
+"""Adding and managing tenants on a running host. The admin pages and `coopnode host` share these operations.
+
+Changes run one at a time. Each operation raises NodeError if it is not possible.
+"""
 
 from __future__ import annotations
 
@@ -24,108 +27,112 @@ from coopnode.node.runtime import NodeRuntime
 STARTUP_POLLS, STARTUP_POLL_INTERVAL_S = 1_200, 0.05
 
 
-class TenantManager:
-    """Runs the hosting operations one at a time. Each raises NodeError if it is not possible."""
+async def add_tenant(node: NodeRuntime, request: rpc_schemas.AddTenant) -> rpc_schemas.AddedTenant:
+    """Create a node, apply for its membership and start it. Nothing is kept if it cannot apply."""
+    from coopnode.node.setup import new_node
 
-    def __init__(self, node: NodeRuntime) -> None:
-        self._node = node
-        self._supervisor = node.services.get(HostingService).supervisor
-        self._tenants = self._supervisor.tenants
-
-    async def add(self, request: rpc_schemas.AddTenant) -> rpc_schemas.AddedTenant:
-        """Create a node, apply for its membership and start it. Nothing is kept if it cannot apply."""
-        from coopnode.node.setup import new_node
-
-        node, name = self._node, request.name
-        if node.context.config.hosting_url:
-            raise InvalidInputError("A hosted shop cannot host other shops.")
-        async with self._supervisor.lock:
-            self._tenants.check_name_available(name)
-            data_dir, settings = self._tenants.get_data_dir(name), {"currency": node.context.config.currency}
-            created = await asyncio.to_thread(
-                new_node.create_node, data_dir, request.passphrase, name=request.shop_name or name, **settings
-            )
-            tenant = _set_limits(HostedTenant(name, data_dir, created.member), request)
-            try:
-                # The invitation's URLs stay valid if the seller changes hosts.
-                urls = dict.fromkeys([*node.reachability.advertised_urls, node.local_url])
-                invitation = await node.execute(CreateInvitation(days=1, endpoints=list(urls)))
-                join = JoinCoop(invitation.invitation, associate=request.is_associate)
-                result = await asyncio.to_thread(self._join, tenant, join, request.passphrase)
-                self._tenants.save(tenant)
-            except BaseException:
-                self._tenants.delete(name)  # safe to discard: the recovery key has not been shown yet
-                raise
-            await node.write(lambda tx: tx.modules.enable(MODULE))
-            await self._supervisor.start_tenant(name, request.passphrase)
-        return rpc_schemas.AddedTenant(
-            name, str(data_dir.path), created.member, created.recovery_key, result.state, result.admission
+    name = request.name
+    if node.context.config.hosting_url:
+        raise InvalidInputError("A hosted shop cannot host other shops.")
+    supervisor = node.services.get(HostingService).supervisor
+    async with supervisor.lock:
+        supervisor.tenants.check_name_available(name)
+        data_dir, settings = supervisor.tenants.get_data_dir(name), {"currency": node.context.config.currency}
+        created = await asyncio.to_thread(
+            new_node.create_node, data_dir, request.passphrase, name=request.shop_name or name, **settings
         )
-
-    def _join(self, tenant: HostedTenant, request: JoinCoop, passphrase: str | None) -> JoinResult:
-        from coopnode.governance.members import founding
-
-        context, lock = open_context(tenant.data_dir, self._node.context.env, passphrase)
+        tenant = _set_limits(HostedTenant(name, data_dir, created.member), request)
         try:
-            context.consensus.heartbeats.is_node_running = False
-            return asyncio.run(founding.join_coop(context, request))
-        finally:
-            context.database.close()
-            lock.release()
+            # The invitation's URLs stay valid if the seller changes hosts.
+            urls = dict.fromkeys([*node.reachability.advertised_urls, node.local_url])
+            invitation = await node.execute(CreateInvitation(days=1, endpoints=list(urls)))
+            join = JoinCoop(invitation.invitation, associate=request.is_associate)
+            result = await asyncio.to_thread(_join, node, tenant, join, request.passphrase)
+            supervisor.tenants.save(tenant)
+        except BaseException:
+            supervisor.tenants.delete(name)  # safe to discard: the recovery key has not been shown yet
+            raise
+        await node.write(lambda tx: tx.modules.enable(MODULE))
+        await supervisor.start_tenant(name, request.passphrase)
+    return rpc_schemas.AddedTenant(
+        name, str(data_dir.path), created.member, created.recovery_key, result.state, result.admission
+    )
 
-    async def start(self, request: rpc_schemas.StartTenant) -> Acknowledgment:
-        """Start a tenant's node, or restart it if its limits change."""
-        async with self._supervisor.lock:
-            before = self._tenants.get_unless_moved(request.name)
-            after = _set_limits(replace(before, status=TenantStatus.ACTIVE), request)
-            if request.domains is not None:
-                after = replace(after, domains=self._parse_domains(after.name, request.domains))
-            is_locked = keystore.is_encrypted(after.data_dir.keys) and request.passphrase is None
-            self._tenants.save(after)
-            if after != before:
-                await self._supervisor.stop_tenant(after.name)
-            if not is_locked:  # otherwise the seller enters the passphrase on their own page
-                await self._supervisor.start_tenant(after.name, request.passphrase)
-        return Acknowledgment()
 
-    def _parse_domains(self, name: str, texts: tuple[str, ...]) -> tuple[str, ...]:
-        domains = {addresses.parse_domain(text, self._node.context.config.public_url) for text in texts}
-        for other in self._tenants.list_all():
-            if other.name != name and (taken := domains.intersection(other.domains)):
-                raise InvalidInputError(
-                    "{domain} is assigned to '{seller}'. Remove it there first.", domain=min(taken), seller=other.name
-                )
-        return tuple(sorted(domains))
+def _join(node: NodeRuntime, tenant: HostedTenant, request: JoinCoop, passphrase: str | None) -> JoinResult:
+    from coopnode.governance.members import founding
 
-    async def stop(self, request: rpc_schemas.StopTenant) -> Acknowledgment:
-        """Stop a tenant's node until it is started again. One that has moved stays marked as such."""
-        async with self._supervisor.lock:
-            if self._tenants.get(request.name).status is TenantStatus.ACTIVE:
-                self._tenants.set_status(request.name, TenantStatus.STOPPED)
-            await self._supervisor.stop_tenant(request.name)
-        return Acknowledgment()
+    context, lock = open_context(tenant.data_dir, node.context.env, passphrase)
+    try:
+        context.consensus.heartbeats.is_node_running = False
+        return asyncio.run(founding.join_coop(context, request))
+    finally:
+        context.database.close()
+        lock.release()
 
-    async def remove_moved(self, name: str) -> None:
-        """Delete what is left of a tenant that has moved away."""
-        async with self._supervisor.lock:
-            if self._tenants.get(name).status is not TenantStatus.MOVED:
-                raise InvalidInputError("'{seller}' has not moved, so their keys exist only here.", seller=name)
-            await asyncio.to_thread(self._tenants.delete, name)
 
-    async def create_login(self, request: rpc_schemas.CreateTenantLogin) -> LoginLink:
-        """Return a one-time link to a tenant's admin pages, waiting for its node to start."""
-        tenant = self._tenants.get_unless_moved(request.name)
-        if tenant.status is not TenantStatus.ACTIVE or self._supervisor.is_locked(tenant.name):
-            raise InvalidInputError("The node of '{name}' is not running. Start it first.", name=tenant.name)
-        for _ in range(STARTUP_POLLS):
-            if (client := await asyncio.to_thread(SocketRpcClient.find, tenant.data_dir)) is not None:
-                login = CreateLoginLink(request.username, request.is_invitation)
-                link = await asyncio.to_thread(client.execute, login)
-                link.urls = link.urls[-1:]  # the first is the tenant's own port, which only this machine can reach
-                return link
-            await asyncio.sleep(STARTUP_POLL_INTERVAL_S)
-        path = self._tenants.get_log_path(tenant.name)
-        raise NodeError("The node of '{name}' is not responding. Check {path}.", name=tenant.name, path=path)
+async def start_tenant(node: NodeRuntime, request: rpc_schemas.StartTenant) -> Acknowledgment:
+    """Start a tenant's node, or restart it if its limits change."""
+    supervisor = node.services.get(HostingService).supervisor
+    async with supervisor.lock:
+        before = supervisor.tenants.get_unless_moved(request.name)
+        after = _set_limits(replace(before, status=TenantStatus.ACTIVE), request)
+        if request.domains is not None:
+            after = replace(after, domains=_parse_domains(node, after.name, request.domains))
+        is_locked = keystore.is_encrypted(after.data_dir.keys) and request.passphrase is None
+        supervisor.tenants.save(after)
+        if after != before:
+            await supervisor.stop_tenant(after.name)
+        if not is_locked:  # otherwise the seller enters the passphrase on their own page
+            await supervisor.start_tenant(after.name, request.passphrase)
+    return Acknowledgment()
+
+
+def _parse_domains(node: NodeRuntime, name: str, texts: tuple[str, ...]) -> tuple[str, ...]:
+    domains = {addresses.parse_domain(text, node.context.config.public_url) for text in texts}
+    supervisor = node.services.get(HostingService).supervisor
+    for other in supervisor.tenants.list_all():
+        if other.name != name and (taken := domains.intersection(other.domains)):
+            raise InvalidInputError(
+                "{domain} is assigned to '{seller}'. Remove it there first.", domain=min(taken), seller=other.name
+            )
+    return tuple(sorted(domains))
+
+
+async def stop_tenant(node: NodeRuntime, request: rpc_schemas.StopTenant) -> Acknowledgment:
+    """Stop a tenant's node until it is started again. One that has moved stays marked as such."""
+    supervisor = node.services.get(HostingService).supervisor
+    async with supervisor.lock:
+        if supervisor.tenants.get(request.name).status is TenantStatus.ACTIVE:
+            supervisor.tenants.set_status(request.name, TenantStatus.STOPPED)
+        await supervisor.stop_tenant(request.name)
+    return Acknowledgment()
+
+
+async def remove_moved(node: NodeRuntime, name: str) -> None:
+    """Delete what is left of a tenant that has moved away."""
+    supervisor = node.services.get(HostingService).supervisor
+    async with supervisor.lock:
+        if supervisor.tenants.get(name).status is not TenantStatus.MOVED:
+            raise InvalidInputError("'{seller}' has not moved, so their keys exist only here.", seller=name)
+        await asyncio.to_thread(supervisor.tenants.delete, name)
+
+
+async def create_login(node: NodeRuntime, request: rpc_schemas.CreateTenantLogin) -> LoginLink:
+    """Return a one-time link to a tenant's admin pages, waiting for its node to start."""
+    supervisor = node.services.get(HostingService).supervisor
+    tenant = supervisor.tenants.get_unless_moved(request.name)
+    if tenant.status is not TenantStatus.ACTIVE or supervisor.is_locked(tenant.name):
+        raise InvalidInputError("The node of '{name}' is not running. Start it first.", name=tenant.name)
+    for _ in range(STARTUP_POLLS):
+        if (client := await asyncio.to_thread(SocketRpcClient.find, tenant.data_dir)) is not None:
+            login = CreateLoginLink(request.username, request.is_invitation)
+            link = await asyncio.to_thread(client.execute, login)
+            link.urls = link.urls[-1:]  # the first is the tenant's own port, which only this machine can reach
+            return link
+        await asyncio.sleep(STARTUP_POLL_INTERVAL_S)
+    path = supervisor.tenants.get_log_path(tenant.name)
+    raise NodeError("The node of '{name}' is not responding. Check {path}.", name=tenant.name, path=path)
 
 
 def summarize_tenant(tenant: HostedTenant) -> rpc_schemas.TenantSummary:
@@ -169,8 +176,8 @@ def _get_memory_bytes(pid: int) -> int | None:
 
 
 OPERATIONS = (
-    node_operation(rpc_schemas.AddTenant, lambda node, request: TenantManager(node).add(request)),
-    node_operation(rpc_schemas.CreateTenantLogin, lambda node, request: TenantManager(node).create_login(request)),
-    node_operation(rpc_schemas.StartTenant, lambda node, request: TenantManager(node).start(request)),
-    node_operation(rpc_schemas.StopTenant, lambda node, request: TenantManager(node).stop(request)),
+    node_operation(rpc_schemas.AddTenant, add_tenant),
+    node_operation(rpc_schemas.CreateTenantLogin, create_login),
+    node_operation(rpc_schemas.StartTenant, start_tenant),
+    node_operation(rpc_schemas.StopTenant, stop_tenant),
 )

@@ -19,9 +19,11 @@ from typing import Any
 
 import pytest
 
+from coopnode.common.features import Manifest, get_modules, list_manifests
 from coopnode.common.i18n import Message
 from coopnode.protocol.errors import ProtocolError
-from coopnode.storage import Database, RejectedValueError, StorageError, Transaction, database, open_database
+from coopnode.storage import Database, RejectedValueError, StorageError, Transaction, open_database
+from coopnode.storage.module_table import ModuleTable
 from coopnode.storage.tables import inventory, orders
 from coopnode.storage.tables.messages import MAX_INT64
 from tests.support import postgres
@@ -29,10 +31,12 @@ from tests.support import postgres
 STEPS = 2_000
 AMOUNTS = (0, 1, 2, 3, 7, 202612, 1_800_000_000_000)
 NAMES = ("", "a", "B", "open", "Mühle", "listing", "buyer", "seller", "guest", "pending", "100 %")
-EXCLUDED = {"connection", "catalogs"}
+EXCLUDED = {"catalogs"}
 UNORDERED_METHODS = {
-    "feed_sales.list_unreported",
-    "goal_rooms.list_entries",
+    "CompanyTable.list_user_ids",
+    "FeedSaleTable.list_unreported",
+    "GoalRoomTable.list_entries",
+    "GoalRoomTable.list_rooms_with_entries",
     "gossip_items.list_evidence",
     "messages.list_due_recipients",
     "messages.list_ids_with_member",
@@ -42,7 +46,7 @@ UNORDERED_METHODS = {
     "pending_edits.iter_all",
     "relay.list_keys",
     "sessions.list_all",
-    "shopping.list_all",
+    "ShoppingTable.list_all",
 }
 """Methods whose callers treat the result as a set or ignore the order of ties."""
 ROW_ID_METHODS = {
@@ -58,9 +62,19 @@ FIXED_ARGUMENTS = {"before_seq": MAX_INT64, "seq": 0, "notification_id": 2**40, 
 SORT_ORDERS = {"orders.search": orders.SORT_ORDERS, "inventory.search": inventory.SORT_ORDERS}
 
 
-def list_table_methods() -> dict[str, Callable[..., Any]]:
+def list_tables(tx: Transaction) -> dict[str, object]:
+    """Return the base's table accessors by attribute name, and those of the modules by class name."""
+    tables = {name: table for name, table in vars(tx).items() if type(table).__name__.endswith("Table")}
+    return tables | {kind.__name__: tx.table(kind) for kind in sorted(ModuleTable.__subclasses__(), key=str)}
+
+
+def list_table_methods(tx: Transaction) -> dict[str, Callable[..., Any]]:
     """Return all public table methods by qualified name, such as `meta.get`."""
-    table_types = typing.get_type_hints(Transaction, vars(database))
+    for module in get_modules().values():
+        for path in module.directory.rglob("tables.py"):
+            module.import_file(".".join(path.relative_to(module.directory).with_suffix("").parts))
+    table_types = {name: type(table) for name, table in list_tables(tx).items()}
+    assert len(table_types) > 44
     return {
         f"{table}.{name}": method
         for table, kind in table_types.items()
@@ -95,6 +109,8 @@ def random_value(kind: Any, rng: random.Random) -> Any:
         return rng.choice(NAMES)
     if kind is Message:
         return Message("{name}", name=rng.choice(NAMES))
+    if kind is Manifest:
+        return rng.choice(list_manifests())
     if kind is bytes:
         return bytes([rng.randrange(4)]) * 32
     if isinstance(kind, type) and issubclass(kind, Enum):
@@ -114,14 +130,14 @@ def call_method(store: Database, name: str, arguments: dict[str, Any]) -> Any:
     table, method = name.split(".")
 
     def call(tx: Transaction) -> Any:
-        value = getattr(getattr(tx, table), method)(**arguments)
+        value = getattr(list_tables(tx)[table], method)(**arguments)
         return list(value) if isinstance(value, Iterator) else value
 
     try:
         result = store.write_unsynced(call)
     except (RejectedValueError, StorageError, ProtocolError, TypeError, ValueError, LookupError) as error:
         return type(error)
-    if name.startswith(("jobs.", "punchout.")):
+    if name.startswith(("jobs.", "PunchOutTable.")):
         return re.sub(r"job_id=\d+|payload=b'{.*?}'|key='[^']* \d+'", "", repr(result))  # these hold row IDs
     if name in ROW_ID_METHODS:
         return len(result) if isinstance(result, list) else None
@@ -131,7 +147,7 @@ def call_method(store: Database, name: str, arguments: dict[str, Any]) -> Any:
 @pytest.mark.parametrize("seed", range(2))
 def test_sqlite_and_postgres_return_same_results(tmp_path: Path, seed: int) -> None:
     stores = (open_database(tmp_path / "node.db"), postgres.get_server().open_database(tmp_path / "hub"))
-    rng, all_methods, successes = random.Random(seed), list_table_methods(), Counter[str]()
+    rng, all_methods, successes = random.Random(seed), stores[0].read(list_table_methods), Counter[str]()
     for step in range(5 * STEPS):
         # Some methods succeed only with an existing key, which can take more steps to hit.
         if step >= STEPS and all(successes[name] for name in all_methods):

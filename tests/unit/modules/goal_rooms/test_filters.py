@@ -10,6 +10,7 @@ import pytest
 from coopnode.modules.goal_rooms import filters as goal_room_filters
 from coopnode.modules.goal_rooms import parsing as room_parsing
 from coopnode.protocol.durations import DAY_MS
+from coopnode.web.rendering.filters import FILTERS
 
 DAY_MS = DAY_MS
 
@@ -71,7 +72,7 @@ def test_figures_are_rounded_to_significant_digits() -> None:
 
 def test_dates_are_independent_of_time_zone() -> None:
     assert (
-        goal_room_filters.FILTERS["calendar_date"](DAY_MS),
+        FILTERS["calendar_date"](DAY_MS),
         goal_room_filters.format_date_input(DAY_MS),
         goal_room_filters.format_date_input(None),
     ) == (

@@ -34,5 +34,5 @@ def test_local_targets_are_kept_and_encoded() -> None:
 
 def test_no_handler_builds_its_own_temporary_redirect() -> None:
     markers = ("status=302", "status=303", "status=307", "HTTPFound", "HTTPSeeOther", "HTTPTemporaryRedirect")
-    sources = (Path(coopnode.__file__).parent / "web").rglob("*.py")
+    sources = Path(coopnode.__file__).parent.rglob("*.py")
     assert [path.name for path in sources if any(map(path.read_text("utf-8").count, markers))] == ["redirects.py"]
