@@ -43,13 +43,14 @@ MIGRATIONS = [
 """All migrations, in order. Listing them needs no sqlite-utils, so a node with a current schema never imports it."""
 
 
-def build_migrations() -> _sqlite_utils.Migrations:
-    """Return the migrations as a set that sqlite-utils can apply."""
+def build_migrations(names: frozenset[str] | None = None) -> _sqlite_utils.Migrations:
+    """Return all migrations, or those with these *names*, as a set that sqlite-utils can apply."""
     from coopnode.storage import _sqlite_utils
 
     migrations = _sqlite_utils.Migrations(MIGRATION_SET)
     for migration in MIGRATIONS:
-        migrations()(migration)
+        if names is None or migration.__name__ in names:
+            migrations()(migration)
     return migrations
 
 

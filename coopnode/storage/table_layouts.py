@@ -29,10 +29,10 @@ class TableLayout:
 
 
 @cache
-def get_table_layouts(until: str | None = None) -> dict[str, TableLayout]:
-    """Return all tables in creation order, optionally as they were before the migration named *until*."""
+def get_table_layouts(applied: frozenset[str] | None = None) -> dict[str, TableLayout]:
+    """Return all tables in creation order, optionally as they are after only the *applied* migrations."""
     scratch: Any = Database(memory=True)
-    build_migrations().apply(scratch, stop_before=until)
+    build_migrations(applied).apply(scratch)
     layouts = {}
     for name, sql in scratch.execute(
         "SELECT name, sql FROM sqlite_master WHERE type = 'table' AND name NOT LIKE '%sqlite_%' ORDER BY rowid"

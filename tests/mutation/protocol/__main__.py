@@ -67,7 +67,7 @@ def copy_source_tree() -> Iterator[Path]:
         directory = Path(name)
         # Include the bytecode, which stays valid for all modules but one.
         shutil.copytree(ROOT / "coopnode", directory / "coopnode")
-        scenarios = Path("tests", "unit", "simulator")
+        scenarios = Path("tests", "unit", "modules", "simulator")
         shutil.copytree(ROOT / scenarios, directory / scenarios)
         yield directory
 

@@ -77,14 +77,10 @@ def export_to_sqlite(source: Any, target: sqlite3.Connection) -> None:
     schema version.
     """
     target_database: Any = UtilsDatabase(target)
-    applied = {row[0] for row in source.execute("SELECT name FROM _sqlite_migrations")}
-    until = next(
-        (migration.name for migration in build_migrations().pending(target_database) if migration.name not in applied),
-        None,
-    )
-    build_migrations().apply(target_database, stop_before=until)
+    applied = frozenset(row[0] for row in source.execute("SELECT name FROM _sqlite_migrations"))
+    build_migrations(applied).apply(target_database)
     target.execute("BEGIN")
-    for name, table in get_table_layouts(until).items():
+    for name, table in get_table_layouts(applied).items():
         after = None
         while rows := _select_batch(source, name, table, after):
             after = rows[-1][: len(table.order_key)]

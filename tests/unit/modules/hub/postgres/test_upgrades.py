@@ -55,6 +55,7 @@ def test_pre_upgrade_backup_has_previous_schema(tmp_path: Path, monkeypatch: pyt
     all_migrations = build_migrations().pending(Database(memory=True))
     names = [migration.name for migration in all_migrations]
     old_migrations = all_migrations[: names.index(FIRST_PENDING_MIGRATION)]
+    del old_migrations[1]  # a module's pending migration can precede those that other modules have applied
     with monkeypatch.context() as patch:
         patch.setattr(database, "build_migrations", lambda: SimpleNamespace(pending=lambda _: old_migrations))
         db = database.PostgresDatabase(data_dir.database, url)
@@ -66,7 +67,7 @@ def test_pre_upgrade_backup_has_previous_schema(tmp_path: Path, monkeypatch: pyt
     database.PostgresDatabase(data_dir.database, url).close()
     assert upgrade_backup.backup_before_upgrade(data_dir, None, Environment()) == "", "no migration is pending"
     backup._extract_backup(copy, None, restored_dir)
-    assert read_applied_migrations(restored_dir.database) == [migration.name for migration in old_migrations]
+    assert set(read_applied_migrations(restored_dir.database)) == {migration.name for migration in old_migrations}
     connection = sqlite3.connect(restored_dir.database)
     assert connection.execute("SELECT value FROM meta WHERE name = 'kept'").fetchone() == (b"\x01",)
     connection.close()
