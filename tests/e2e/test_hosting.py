@@ -79,6 +79,9 @@ def test_hosted_seller_migrates_to_other_host_and_own_node(
     create_coop([host, other])
     tenant = host.cli_json("host", "add", "mill", "--name", "Mill Street Pottery")
     assert tenant["url"].startswith(f"{host.url}/at/mill/login/")
+    # Until then, logging in leads to the page that waits for admission.
+    hosted = ShopProcess(host.home / "hosted" / "mill")
+    wait_until(lambda: hosted.rpc("status")["publication"]["state"] == "ready", "the hosted seller to be admitted")
 
     browser = FormClient()
     browser.open(tenant["url"])
@@ -86,8 +89,6 @@ def test_hosted_seller_migrates_to_other_host_and_own_node(
     assert browser.url == f"{host.url}/at/mill/admin"
     assert all(url.startswith("/at/mill/") for url in browser.links), browser.links
     assert {cookie.path for cookie in browser.jar} == {"/at/mill", "/at/mill/login"}
-    hosted = ShopProcess(host.home / "hosted" / "mill")
-    wait_until(lambda: hosted.rpc("status")["publication"]["state"] == "ready", "the hosted seller to be admitted")
     browser.open("/at/mill/admin/stock/product")
     browser.submit_form(
         "/admin/stock/product", sku0="P1", title="Blue jug", price0="18.50", currency="EUR", quantity0="3"
