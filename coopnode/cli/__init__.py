@@ -10,9 +10,8 @@ from pathlib import Path
 
 import click
 
-from coopnode import __version__
+from coopnode import HOME_ENV_VAR, __version__
 from coopnode.cli.root import RootGroup
-from coopnode.common.data_dir import HOME_ENV_VAR, DataDirectory, get_default_data_dir
 
 __all__ = ["main"]
 
@@ -49,6 +48,7 @@ def main(context: click.Context, home: Path | None) -> None:
       coopnode --home /srv/shop status
     """  # noqa: D301 - (click's marker for a paragraph that is not rewrapped is a backspace)
     from coopnode.cli.context import CliContext
+    from coopnode.common.data_dir import DataDirectory, get_default_data_dir
 
     data_dir = DataDirectory(home if home is not None else get_default_data_dir())
     data_dir.check_accessible()

@@ -10,7 +10,6 @@ The exit code is 2 for usage errors and 1 otherwise. Bugs still produce a traceb
 from __future__ import annotations
 
 import errno
-import json
 import os
 import sys
 from collections.abc import Iterator
@@ -43,6 +42,8 @@ class CommandError(click.ClickException):
     def show(self, file: IO[Any] | None = None) -> None:
         """Print the error to standard error."""
         if self.as_json:
+            import json  # not at the top, where it would slow down `--help`
+
             if self.code == "aborted":  # An unanswered prompt has left its line open.
                 click.echo(file=file, err=True)
             click.echo(json.dumps({"error": {"code": self.code, "message": self.message}}), file, err=True)

@@ -16,11 +16,11 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from coopnode import HOME_ENV_VAR
 from coopnode.common.errors import NodeError
 
 TENANTS_DIR = "hosted"
 """The subdirectory of a host's data directory that has a data directory and a `NAME.json` for each tenant."""
-HOME_ENV_VAR = "COOPNODE_HOME"
 PREVIOUS_PREFIX = "before-"
 """Name prefix of data moved aside by a restore. It is never deleted automatically."""
 _RESTORE_PLAN_FILE = "plan.json"

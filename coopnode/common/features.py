@@ -50,7 +50,7 @@ class MenuEntry(NamedTuple):
     """Whether to show it as soon as the module is active, because it leads to what other members have published."""
 
 
-@dataclass(frozen=True, eq=False)
+@dataclass(frozen=True, eq=False, repr=False)
 class Manifest:
     """Says which of a package's files to import for an operation, command, path, message, job or hook."""
 
@@ -96,7 +96,7 @@ class Manifest:
         return getattr(self.import_file(file), attribute)
 
 
-@dataclass(frozen=True, eq=False, kw_only=True)
+@dataclass(frozen=True, eq=False, repr=False, kw_only=True)
 class Module(Manifest):
     """The manifest of an optional feature. `storage.module_states` says when it is enabled and active."""
 
@@ -154,8 +154,9 @@ def get_modules() -> Mapping[str, Module]:
 
 def iter_manifests() -> Iterator[Manifest]:
     """Yield the manifests of the base, then those of the modules, importing each only when it is reached."""
-    for path in sorted(_ROOT.glob("*/manifest.py")):
-        yield import_module(f"coopnode.{path.parent.name}.manifest").MANIFEST
+    for path in sorted(_ROOT.iterdir(), key=str):
+        if (path / "manifest.py").exists():
+            yield import_module(f"coopnode.{path.name}.manifest").MANIFEST
     yield from get_modules().values()
 
 
