@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Mapping
+from hashlib import sha256
 from itertools import chain
 
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -15,6 +17,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 from coopnode.storage.tables.inventory import InventoryFilter
+from coopnode.storage.trie.chunk_rows import get_hash_range
 
 
 def publish_records(tx: Transaction, context: NodeContext, rows: Iterable[tuple[str, bytes, Json | None]]) -> None:
@@ -112,7 +115,27 @@ def _own_stream(context: NodeContext, collection: str) -> StreamId:
 
 
 def get_own_records(tx: Transaction, context: NodeContext, collection: str) -> dict[bytes, bytes]:
-    """Return all of this member's records of one type (collection) in key order. For small collections only."""
+    """Return all of this member's records of one type (collection) in key order, all in memory at once."""
     rows: dict[bytes, bytes | None] = dict(tx.catalogs.iter_records(_own_stream(context, collection), collection))
     rows |= tx.pending_edits.get_collection_edits(collection)
     return {key: value for key, value in sorted(rows.items()) if value is not None}
+
+
+def load_own_records(tx: Transaction, stream: StreamId, collection: str, keys: list[bytes]) -> dict[bytes, bytes]:
+    """Return those of the local member's records that exist, including edits that are not published yet.
+
+    Reads each chunk that holds one of the keys once, so it is fastest if they are neighbors in key hash order.
+    """
+    prefixes = tx.catalogs.list_chunk_prefixes(stream, collection) if keys else []
+    if not keys or (not prefixes and not tx.pending_edits.has_edits(collection)):
+        return {}
+    hashes, wanted = sorted([sha256(key).digest() for key in keys]), set(keys)
+    values: dict[bytes, bytes | None] = {}
+    first, last = (bisect_right(prefixes, key_hash.hex()) for key_hash in (hashes[0], hashes[-1]))
+    for prefix in prefixes[max(0, first - 1) : last]:
+        low, high = get_hash_range(prefix)
+        if bisect_left(hashes, low) < bisect_right(hashes, high):
+            rows = tx.catalogs.get_records_by_prefix(stream, collection, prefix)
+            values.update([row for row in rows if row[0] in wanted])
+    values.update(row[1:] for row in tx.pending_edits.list_range(collection, hashes[0], hashes[-1]) if row[1] in wanted)
+    return {key: value for key, value in values.items() if value is not None}

@@ -15,6 +15,7 @@ from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.isolation import set_aside
 from coopnode.core.jobs import JobKind, in_transaction
+from coopnode.core.own_records import load_own_records
 from coopnode.inventory import price_schedules
 from coopnode.inventory.price_schedules import PricePeriod, PriceSchedule, get_price, replace_price
 from coopnode.protocol.catalog.head import StreamId
@@ -23,7 +24,6 @@ from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobRow
-from coopnode.storage.trie.draft_diff import load_own_records
 
 MAX_PRICE_CHANGES = 1_000
 """The number of due prices that one transaction changes."""

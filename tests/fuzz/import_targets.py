@@ -41,6 +41,7 @@ from coopnode.protocol.limits import KIB
 from tests.fuzz import spreadsheet_worker
 from tests.fuzz.input_targets import EXPECTED_ERRORS, ROOT, decode_text, make_seeds, write_scratch_file
 from tests.fuzz.protocol_targets import FuzzCase, FuzzTarget
+from tests.support.import_files import read_listings
 from tests.unit.modules.feeds import fake_odoo, fake_shopify, fake_woocommerce
 from tests.unit.modules.feeds.harness import run_conversation, serve_http
 
@@ -72,7 +73,7 @@ def _validate_rows(rows: Iterator[RowResult], updated_at_ms: int) -> Iterator[Ro
 
 def _import_file(file: Path) -> str:
     try:
-        return _summarize(import_reader.read_listings(file))
+        return _summarize(read_listings(file))
     except UnknownColumnsError:
         table = import_reader.open_table(file)
     mapping = {column: proposal.field for column, proposal in zip(table.columns, suggest_mapping(table), strict=True)}
@@ -80,7 +81,7 @@ def _import_file(file: Path) -> str:
         validate_mapping(mapping)
     except ParseError as error:
         return str(error)
-    return _summarize(import_reader.read_listings(file, lookup_mapping={table.names: mapping}.get))
+    return _summarize(read_listings(file, lookup_mapping={table.names: mapping}.get))
 
 
 def _example_seeds(*, are_sheets: bool) -> Callable[[], list[FuzzCase]]:

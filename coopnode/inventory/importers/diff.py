@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 from enum import Enum, auto
 from fractions import Fraction
+from typing import NamedTuple
 
 import msgspec
 
@@ -18,7 +19,6 @@ from coopnode.inventory.price_schedules import get_basis
 from coopnode.inventory.rpc_schemas import ImportPreview, ListingChange, ListingChangeKind
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.encoding import unpack
-from coopnode.storage.trie.draft_diff import RecordDiff
 
 MAX_PRICE_FACTOR = 3
 """A single price that rises or falls by this factor or more is implausible."""
@@ -34,6 +34,15 @@ MAX_PLAUSIBLE_STOCK_MILLI = 10**10
 """Ten million or more is probably a barcode or a date."""
 MIN_PRICE_PER_GRAM_MINOR = 50
 """A price this high for one gram or milliliter suggests that the pack size was read as the stock, or not at all."""
+
+
+class RecordDiff(NamedTuple):
+    """A record's published value and its value in an import draft. None means absent or deleted."""
+
+    key: bytes
+    published: bytes | None
+    drafted: bytes | None
+    is_in_draft: bool = True
 
 
 class StockRecord(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):

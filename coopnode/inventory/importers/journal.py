@@ -16,6 +16,7 @@ from hashlib import sha256
 import msgspec
 
 from coopnode.core.context import PUBLISHING_PAUSED_KEY, NodeContext
+from coopnode.core.own_records import load_own_records
 from coopnode.core.publisher import PublisherPhase
 from coopnode.inventory.importers.diff import decode_stock
 from coopnode.inventory.importers.models import PRICE_FIELDS
@@ -30,7 +31,6 @@ from coopnode.protocol.encoding import unpack
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
-from coopnode.storage.trie.draft_diff import load_own_records
 from coopnode.storage.trie.staged_edits import stage_next_edits
 
 JOURNAL_KEY = "import_journal"

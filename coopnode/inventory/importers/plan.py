@@ -18,10 +18,11 @@ from coopnode.catalog.models import SearchLocation
 from coopnode.common.errors import InvalidInputError
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
+from coopnode.core.own_records import load_own_records
 from coopnode.core.publisher import PublisherPhase
 from coopnode.inventory.hooks import find_stock_source
 from coopnode.inventory.importers import patches
-from coopnode.inventory.importers.diff import ImportDiff, decode_stock
+from coopnode.inventory.importers.diff import ImportDiff, RecordDiff, decode_stock
 from coopnode.inventory.importers.sku_index import CompactIndex
 from coopnode.inventory.price_schedules import FOREVER_MS, find_next_change_ms
 from coopnode.inventory.product_states import ProductChange, ProductState, Visibility, load_products
@@ -33,7 +34,6 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 from coopnode.storage.tables.inventory import InventoryFilter
-from coopnode.storage.trie.draft_diff import RecordDiff, load_own_records
 
 T = TypeVar("T")
 BATCH_RECORDS = 2_000
@@ -89,7 +89,7 @@ class ImportPlanner:
         """
         for products in self.iter_products():
             yield ChangeBatch(products=[change for change in products if self._record_product(*change)])
-        for rows in _batched(self._iter_draft(STOCK)):
+        for rows in _batched(_iter_draft(self._tx, STOCK)):
             yield ChangeBatch(stock=self._plan_stock(rows))
         if self._is_complete or self._has_titles:
             yield from self._plan_missing()
@@ -116,7 +116,7 @@ class ImportPlanner:
 
     def iter_products(self) -> Iterator[list[ProductChange]]:
         """Yield batches of all products in the draft, changed or not."""
-        for rows in _batched(self._iter_draft(LISTING)):
+        for rows in _batched(_iter_draft(self._tx, LISTING)):
             states = load_products(self._tx, self._context, [key for key, _ in rows], self._now_ms)
             yield [(key, (state := states.get(key)), self._merge(key, state, value)) for key, value in rows]
 
@@ -162,9 +162,7 @@ class ImportPlanner:
                     changes.append((key, state, ProductState(state.listing, state.periods, Visibility.WITHDRAWN)))
                     self._record_product(*changes[-1])
                 else:
-                    self._diff.add_listing(
-                        RecordDiff(b"", key, state.get_record(self._now_ms), None, is_in_draft=False)
-                    )
+                    self._diff.add_listing(RecordDiff(key, state.get_record(self._now_ms), None, is_in_draft=False))
             yield ChangeBatch(products=changes)
             if not self._is_complete and self._diff.has_all_missing_examples:
                 return
@@ -191,7 +189,7 @@ class ImportPlanner:
                     self._record_unknown(sku)
                 continue
             after = before if (STOCK, key) in self._ignored else value
-            self._diff.add_stock(RecordDiff(b"", key, before, after, is_in_draft=True))
+            self._diff.add_stock(RecordDiff(key, before, after))
             if not self._is_current or not self._is_up_to_date(before, after):
                 changes.append((key, before, after))
         return changes
@@ -219,15 +217,6 @@ class ImportPlanner:
             if len(self._unknown_skus) < MAX_UNKNOWN_EXAMPLES:
                 self._unknown_skus.add(sku)
 
-    def _iter_draft(self, collection: str) -> Iterator[tuple[bytes, bytes | None]]:
-        """Yield (key, value) in key hash order. Of a key's values the last counts, but a withdrawal never wins."""
-        for key, rows in groupby(self._tx.pending_edits.iter_draft(collection), itemgetter(1)):
-            value: bytes | None = patches.WITHDRAWAL
-            for row in rows:
-                if row[2] != patches.WITHDRAWAL:
-                    value = row[2]
-            yield key, value
-
     def _find_zone(self) -> tzinfo | None:
         from coopnode.catalog.opening_hours import get_time_zone  # loads a large library
 
@@ -243,13 +232,30 @@ def diff_listings(tx: Transaction, context: NodeContext) -> Iterator[RecordDiff]
             yield to_record_diff(key, before, after, context.env.now_ms())
 
 
+def diff_stock(tx: Transaction, stream: StreamId) -> Iterator[RecordDiff]:
+    """Yield each stock record in the draft with its current value."""
+    for rows in _batched(_iter_draft(tx, STOCK)):
+        current = load_own_records(tx, stream, STOCK, [key for key, _ in rows])
+        yield from (RecordDiff(key, current.get(key), value) for key, value in rows)
+
+
 def to_record_diff(key: bytes, before: ProductState | None, after: ProductState | None, now_ms: int) -> RecordDiff:
     """Describe a change as buyers see it: a product that goes on or off sale appears or disappears."""
     old = None if before is None else before.get_record(now_ms)
     new = None if after is None else after.get_record(now_ms)
     if before is not None and after is not None and bool(before.visibility) != bool(after.visibility):
         old, new = (None, new) if before.visibility else (old, None)
-    return RecordDiff(b"", key, old, new, is_in_draft=True)
+    return RecordDiff(key, old, new)
+
+
+def _iter_draft(tx: Transaction, collection: str) -> Iterator[tuple[bytes, bytes | None]]:
+    """Yield (key, value) in key hash order. Of a key's values the last counts, but a withdrawal never wins."""
+    for key, rows in groupby(tx.pending_edits.iter_draft(collection), itemgetter(1)):
+        value: bytes | None = patches.WITHDRAWAL
+        for row in rows:
+            if row[2] != patches.WITHDRAWAL:
+                value = row[2]
+        yield key, value
 
 
 def _batched(items: Iterable[T]) -> Iterator[list[T]]:

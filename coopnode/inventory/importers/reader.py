@@ -25,7 +25,6 @@ from coopnode.inventory.importers.models import (
     RowResult,
     UnreadColumn,
 )
-from coopnode.inventory.importers.patches import encode_rows
 from coopnode.inventory.importers.tables import TableSource, UnknownColumnsError, UnreadableFileError, format_columns
 from coopnode.inventory.importers.unsupported_formats import reject_unsupported_table
 
@@ -79,24 +78,8 @@ def open_import_file(
     return ImportFile(name, source, rows, context.unread.values, context.doubts.values)
 
 
-def read_listings(
-    path: Path,
-    *,
-    format_name: str = "auto",
-    currency: str = "EUR",
-    lookup_mapping: MappingLookup = lambda _: None,
-    updated_at_ms: int = 0,
-) -> Iterator[RowResult]:
-    """Stream the validated rows of a file; see `open_import_file`. `updated_at_ms` is the timestamp for stock records.
-
-    Raises UnreadableFileError immediately, before iteration starts.
-    """
-    file = open_import_file(path, format_name=format_name, currency=currency, lookup_mapping=lookup_mapping)
-    return (row for row, _ in encode_rows(file.rows, updated_at_ms))
-
-
 def detect_format_name(path: Path, *, format_name: str = "auto", lookup_mapping: MappingLookup = lambda _: None) -> str:
-    """Return the name of the format that `read_listings` would use. Raises UnreadableFileError."""
+    """Return the name of the format that `open_import_file` would use. Raises UnreadableFileError."""
     if format_name != "auto":
         return format_name
     source = _open_file(path, lookup_mapping)

@@ -17,11 +17,12 @@ from msgspec import structs
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
+from coopnode.core.own_records import load_own_records
 from coopnode.inventory.importers import operations as import_operations
-from coopnode.inventory.importers.diff import ImportDiff
+from coopnode.inventory.importers.diff import ImportDiff, RecordDiff
 from coopnode.inventory.importers.patches import WITHDRAWAL, decode_patch
 from coopnode.inventory.importers.pipeline import ImportReport
-from coopnode.inventory.importers.plan import diff_listings
+from coopnode.inventory.importers.plan import diff_listings, diff_stock
 from coopnode.inventory.rpc_schemas import FinishImport
 from coopnode.modules.feeds.download import FetchResult
 from coopnode.modules.feeds.models import CONFIRMED_DOUBTS_PREFIX, FeedConfig, MissingProductPolicy
@@ -34,7 +35,6 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
-from coopnode.storage.trie.draft_diff import RecordDiff, diff_draft, load_own_records
 
 RemovedKeys = list[tuple[str, bytes]]
 """(collection, key) of records that are no longer in the source."""
@@ -258,12 +258,10 @@ def _compare_draft(
     for key in removed:
         published = tx.catalogs.get(stream, LISTING, key)
         if published is not None:
-            diff.add_listing(RecordDiff(b"", key, published, None, is_in_draft=False))
+            diff.add_listing(RecordDiff(key, published, None, is_in_draft=False))
     stocked = sold_out = 0
-    quantities = (
-        RecordDiff(b"", key, tx.catalogs.get(stream, STOCK, key), None, is_in_draft=True) for key in removed_locations
-    )
-    for pair in chain(diff_draft(tx, stream, STOCK), quantities):
+    quantities = (RecordDiff(key, tx.catalogs.get(stream, STOCK, key), None) for key in removed_locations)
+    for pair in chain(diff_stock(tx, stream), quantities):
         diff.add_stock(pair)
         if _has_stock(pair.key, pair.published):
             stocked += 1

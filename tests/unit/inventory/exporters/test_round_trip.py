@@ -16,12 +16,12 @@ from coopnode.inventory.exporters.registry import FORMATS
 from coopnode.inventory.importers import cell_escaping
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel
-from coopnode.inventory.importers.reader import read_listings
 from coopnode.modules.formats.exporters.google_merchant import is_in_stock
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.protocol.orders.totals import compute_total
+from tests.support.import_files import read_listings
 from tests.support.imported_listings import encode_records
 from tests.support.members import HYPOTHESIS_SETTINGS
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from coopnode.inventory.importers.models import BadRow, ImportedListing, RowResult, WithdrawnRow
-from coopnode.inventory.importers.reader import read_listings
+from tests.support.import_files import read_listings
 
 ROOT = Path(__file__).parents[4]
 EXAMPLES = ROOT / "examples" / "formats"

@@ -13,8 +13,8 @@ import pytest
 
 from coopnode.inventory.importers import archives
 from coopnode.inventory.importers.models import ImportedListing
-from coopnode.inventory.importers.reader import read_listings
 from coopnode.inventory.importers.tables import UnreadableFileError
+from tests.support.import_files import read_listings
 from tests.unit.inventory.importers.sample_files import EXAMPLES
 
 TABLE = "sku,title,price\nA1,Bread,4.20\n"

@@ -10,8 +10,9 @@ from coopnode.common.errors import ParseError
 from coopnode.inventory.importers.column_mapping import FIELD_LABELS, MappingReason, suggest_mapping, validate_mapping
 from coopnode.inventory.importers.formats.native_csv import ALIASES, read_mapped
 from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel, ReadContext
-from coopnode.inventory.importers.reader import open_table, read_listings
+from coopnode.inventory.importers.reader import open_table
 from coopnode.inventory.importers.tables import UnreadableFileError
+from tests.support.import_files import read_listings
 from tests.unit.inventory.importers.sample_files import EXAMPLES, summarize_offers, write_file
 
 POS_EXPORT = EXAMPLES / "till-export.csv"

@@ -10,8 +10,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from coopnode.inventory.importers.models import ImportedListing
-from coopnode.inventory.importers.reader import read_listings
 from coopnode.inventory.importers.tables import UnreadableFileError
+from tests.support.import_files import read_listings
 from tests.support.imported_listings import encode_records
 from tests.support.members import HYPOTHESIS_SETTINGS
 from tests.unit.inventory.importers.sample_files import EXAMPLES

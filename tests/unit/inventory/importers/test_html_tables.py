@@ -8,8 +8,8 @@ import pytest
 
 from coopnode.inventory.importers import html_tables
 from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel, RowResult
-from coopnode.inventory.importers.reader import read_listings
 from coopnode.inventory.importers.tables import UnreadableFileError
+from tests.support.import_files import read_listings
 
 PAGE = """<html xmlns:x="urn:schemas-microsoft-com:office:excel"><head><meta charset="utf-8"></head><body><table>
 <tr><td colspan="4"><b>Mill Street till</b></td></tr>

@@ -8,8 +8,8 @@ import pytest
 
 from coopnode.inventory.importers import json_reader
 from coopnode.inventory.importers.json_reader import open_json
-from coopnode.inventory.importers.reader import read_listings
 from coopnode.inventory.importers.tables import UnreadableFileError
+from tests.support.import_files import read_listings
 from tests.unit.inventory.importers.sample_files import EXAMPLES, write_file
 
 

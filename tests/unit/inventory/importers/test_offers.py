@@ -9,9 +9,10 @@ import pytest
 from coopnode.common.errors import ParseError
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.models import BadRow, ImportedListing, SkippedRow
-from coopnode.inventory.importers.reader import open_import_file, read_listings
+from coopnode.inventory.importers.reader import open_import_file
 from coopnode.inventory.importers.tables import UnreadableFileError
 from coopnode.protocol.catalog.listings import ListingRecord
+from tests.support.import_files import read_listings
 from tests.support.members import InMemoryCoop
 from tests.unit.inventory.importers.importing_shop import ImportingShop
 from tests.unit.inventory.importers.sample_files import (

@@ -9,9 +9,10 @@ import pytest
 
 from coopnode.inventory.importers.file_type import estimate_row_count, open_source
 from coopnode.inventory.importers.models import BadRow, ImportedListing, RowResult, SkippedRow
-from coopnode.inventory.importers.reader import FORMATS, read_listings
+from coopnode.inventory.importers.reader import FORMATS
 from coopnode.inventory.importers.tables import TableSource, UnreadableFileError
 from coopnode.protocol.catalog import records
+from tests.support.import_files import read_listings
 from tests.support.imported_listings import encode_records
 from tests.unit.inventory.importers.sample_files import summarize_bad_rows
 

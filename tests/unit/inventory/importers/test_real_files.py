@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from coopnode.inventory.importers.models import BadRow, DatedPrice, ImportedListing, ImportedStockLevel
-from coopnode.inventory.importers.reader import read_listings
+from tests.support.import_files import read_listings
 from tests.unit.inventory.importers.sample_files import SHARED
 
 pytestmark = pytest.mark.skipif(not SHARED.exists(), reason="shared: real sample files are not available")

@@ -12,8 +12,8 @@ import pytest
 
 from coopnode.inventory.importers import spreadsheet_worker, spreadsheets
 from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel
-from coopnode.inventory.importers.reader import read_listings
 from coopnode.inventory.importers.tables import UnreadableFileError
+from tests.support.import_files import read_listings
 from tests.unit.inventory.importers.sample_files import EXAMPLES, read_example
 
 

@@ -8,9 +8,9 @@ from pathlib import Path
 from aiohttp import web
 
 from coopnode.inventory.importers.models import ImportedListing
-from coopnode.inventory.importers.reader import read_listings
 from coopnode.modules.feeds.models import build_feed_config
 from coopnode.modules.feeds.shopify import ShopifyConnector
+from tests.support.import_files import read_listings
 from tests.unit.modules.feeds.fake_shopify import (
     CLIENT_CREDENTIALS,
     MAIN,

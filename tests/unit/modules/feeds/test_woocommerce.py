@@ -12,13 +12,13 @@ import pytest
 from aiohttp import web
 
 from coopnode.inventory.importers.models import ImportedListing
-from coopnode.inventory.importers.reader import read_listings
 from coopnode.modules.feeds import connector_protocol
 from coopnode.modules.feeds.connector_protocol import FeedRequest, FeedResponse, FeedSourceError
 from coopnode.modules.feeds.models import FeedConfig, FeedKind
 from coopnode.modules.feeds.run_log import FeedRunStatus
 from coopnode.modules.feeds.woocommerce import WooCommerceConnector
 from coopnode.node.rpc_schemas import GetStatus
+from tests.support.import_files import read_listings
 from tests.support.rpc import rpc
 from tests.unit.modules.feeds.fake_woocommerce import KEYS, FakeWooCommerce, load_recorded_shop, make_product
 from tests.unit.modules.feeds.harness import FeedHarness, serve_http

@@ -11,10 +11,10 @@ import pytest
 from lxml import etree
 
 from coopnode.inventory.importers.models import ImportedListing
-from coopnode.inventory.importers.reader import read_listings
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.invoices import builder, files, parties
 from coopnode.sales.invoices.models import DocumentFormat, OrderDocument
+from tests.support.import_files import read_listings
 from tests.unit.protocol.order_harness import START_MS, OrderHarness
 from tests.unit.sales.invoices import en16931_rules
 

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from coopnode.inventory.importers.reader import read_listings
 from coopnode.sales.orders.rpc_schemas import GetOrder, ListOrders
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.sales.taxes.rpc_schemas import SetTaxRate
+from tests.support.import_files import read_listings
 from tests.support.rpc import rpc
 from tests.unit.inventory.importers.sample_files import listings_by_sku, write_file
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin

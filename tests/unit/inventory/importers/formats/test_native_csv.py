@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, RowResult, SkippedRow
-from coopnode.inventory.importers.reader import read_listings
 from coopnode.inventory.importers.tables import UnreadableFileError
+from tests.support.import_files import read_listings
 from tests.unit.inventory.importers.sample_files import read_example, summarize_bad_rows, write_file
 
 

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from coopnode.inventory.importers.models import ImportedListing, SkippedRow
-from coopnode.inventory.importers.reader import read_listings
 from coopnode.protocol.catalog.listings import ListingRecord
+from tests.support.import_files import read_listings
 from tests.unit.inventory.importers.sample_files import EXAMPLES, listings_by_sku, read_example, write_file
 
 BOLT: ListingRecord = {

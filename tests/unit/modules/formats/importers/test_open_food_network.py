@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel
-from coopnode.inventory.importers.reader import read_listings
+from tests.support.import_files import read_listings
 from tests.unit.inventory.importers.sample_files import read_example, summarize_bad_rows, write_file
 
 HEADER = "producer,sku,name,units,unit_type,price,on_hand\n"

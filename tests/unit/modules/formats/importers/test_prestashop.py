@@ -8,8 +8,8 @@ from zipfile import ZipFile
 import pytest
 
 from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel, SkippedRow
-from coopnode.inventory.importers.reader import read_listings
 from coopnode.inventory.importers.tables import UnreadableFileError
+from tests.support.import_files import read_listings
 from tests.unit.inventory.importers.sample_files import (
     EXAMPLES,
     listings_by_sku,

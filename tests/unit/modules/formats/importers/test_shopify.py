@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, RowResult, SkippedRow
-from coopnode.inventory.importers.reader import read_listings
+from tests.support.import_files import read_listings
 from tests.unit.inventory.importers import sample_files
 from tests.unit.inventory.importers.sample_files import summarize_bad_rows
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow
-from coopnode.inventory.importers.reader import read_listings
+from tests.support.import_files import read_listings
 from tests.unit.inventory.importers.sample_files import read_example, write_file
 
 

@@ -14,7 +14,7 @@ from coopnode.inventory.importers.models import (
     SkippedRow,
     WithdrawnRow,
 )
-from coopnode.inventory.importers.reader import read_listings
+from tests.support.import_files import read_listings
 from tests.unit.inventory.importers import sample_files
 
 SAMPLE_FILE = sample_files.SHARED / "woocommerce_sample_products.csv"

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel, SkippedRow
-from coopnode.inventory.importers.reader import read_listings
 from coopnode.modules.formats.importers.woocommerce import FORMAT
 from coopnode.modules.formats.importers.woocommerce_headers import translate_columns
+from tests.support.import_files import read_listings
 from tests.unit.inventory.importers.sample_files import EXAMPLES, read_example, write_file
 
 LOCALIZED_HEADERS = {

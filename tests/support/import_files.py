@@ -1,0 +1,29 @@
+"""Read inventory files without a node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+from coopnode.inventory.importers.column_mapping import MappingLookup
+from coopnode.inventory.importers.models import (
+    RowResult,
+)
+from coopnode.inventory.importers.patches import encode_rows
+from coopnode.inventory.importers.reader import open_import_file
+
+
+def read_listings(
+    path: Path,
+    *,
+    format_name: str = "auto",
+    currency: str = "EUR",
+    lookup_mapping: MappingLookup = lambda _: None,
+    updated_at_ms: int = 0,
+) -> Iterator[RowResult]:
+    """Stream the validated rows of a file; see `open_import_file`. `updated_at_ms` is the timestamp for stock records.
+
+    Raises UnreadableFileError immediately, before iteration starts.
+    """
+    file = open_import_file(path, format_name=format_name, currency=currency, lookup_mapping=lookup_mapping)
+    return (row for row, _ in encode_rows(file.rows, updated_at_ms))
