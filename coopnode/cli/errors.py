@@ -19,7 +19,6 @@ from typing import IO, Any
 import click
 
 from coopnode.common.errors import NodeError
-from coopnode.common.safe_text import sanitize_text
 
 _DISK_FULL_ERRNOS = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
 _KNOWN_ERRORS = (
@@ -35,6 +34,8 @@ class CommandError(click.ClickException):
     """A failed command, with a machine-readable code."""
 
     def __init__(self, message: str, code: str) -> None:
+        from coopnode.common.safe_text import sanitize_text
+
         super().__init__(sanitize_text(message))
         self.code = code
         self.as_json = False
