@@ -12,6 +12,7 @@ from typing import Annotated, Any, Literal, Union, get_args, get_origin
 from msgspec import NODEFAULT, Struct, structs
 
 from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.protocol.durations import DAY_MS
 
 
 @dataclass(frozen=True)
@@ -39,6 +40,28 @@ class Option:
     show_default: bool = False
 
 
+@dataclass(frozen=True)
+class Input:
+    """Annotates a field as an input of its admin form: `fee_minor: Annotated[int, Input("Fee", "amount", "fee")]`.
+
+    The limits guide the browser. The operation's handler enforces them, for every front end.
+    """
+
+    label: str
+    """Extracted for translation."""
+    kind: Literal["text", "amount", "percentage", "quantity", "date", "currency", "email", "tel", "time", "url"] = (
+        "text"
+    )
+    """An `int` field receives minor units of the request's `currency` for an amount, basis points for a percentage,
+    thousandths for a quantity, and the day's last millisecond in UTC for a date. A `str` field receives the text."""
+    name: str = ""
+    """What the form calls it, if not the field's name."""
+    _: KW_ONLY
+    max_length: int | None = None
+    limits: tuple[int, int | None] | None = None
+    """The smallest and the largest whole number."""
+
+
 @dataclass(frozen=True, slots=True)
 class InputField:
     """A field of a request."""
@@ -50,6 +73,12 @@ class InputField:
     is_required: bool
     default: object
     parameter: Argument | Option | None
+    input: Input | None
+
+    @property
+    def form_name(self) -> str:
+        """Its name in a form."""
+        return (self.input and self.input.name) or self.name
 
 
 def iter_input_fields(request_type: type[Struct]) -> Iterator[InputField]:
@@ -61,8 +90,9 @@ def iter_input_fields(request_type: type[Struct]) -> Iterator[InputField]:
         is_repeated = get_origin(hint) in (list, tuple, Sequence)
         value_type = get_args(hint)[0] if is_repeated else hint
         parameter = next((note for note in notes if isinstance(note, Argument | Option)), None)
+        form_input = next((note for note in notes if isinstance(note, Input)), None)
         default = None if field.default is NODEFAULT else field.default
-        yield InputField(field.name, value_type, is_repeated, field.required, default, parameter)
+        yield InputField(field.name, value_type, is_repeated, field.required, default, parameter, form_input)
 
 
 def parse_date_ms(text: str, field: str = "") -> int:
@@ -73,6 +103,11 @@ def parse_date_ms(text: str, field: str = "") -> int:
         raise InvalidInputError(
             "'{text}' is not a valid date. Enter the date in the form 2026-12-31.", text=truncate_input(text)
         ).for_field(field) from None
+
+
+def parse_last_day_ms(text: str, field: str = "") -> int:
+    """Like `parse_date_ms`, for the day's last millisecond."""
+    return parse_date_ms(text, field) + DAY_MS - 1
 
 
 def parse_percentage(text: str, field: str = "") -> int:

@@ -199,11 +199,16 @@ def parse_quantity(text: str, *, decimal: str | None = None) -> int:
     return quantity_milli
 
 
+def parse_typed_quantity(text: str) -> int:
+    """Like `parse_quantity`, for a form's field. It accepts all that `format_milli` returns."""
+    # "1,000" may mean a thousand. Forms never fill in trailing zeros, so their own values are not ambiguous.
+    return parse_quantity(text, decimal=None if text.strip().endswith("0") else ".,")
+
+
 def parse_quantity_input(text: str) -> Quantity:
     """Parse a quantity to order, ship or return that a user typed: "3", "0.35", "0,35". Raises InvalidInputError."""
     try:
-        # "1,000" may mean a thousand. Forms never fill in trailing zeros, so their own values are not ambiguous.
-        quantity_milli = parse_quantity(text, decimal=None if text.strip().endswith("0") else ".,")
+        quantity_milli = parse_typed_quantity(text)
     except ParseError:
         raise InvalidInputError("Enter the quantity as a number, such as 3 or 0.35.") from None
     return decode_decimal(Decimal(quantity_milli) / 1_000)

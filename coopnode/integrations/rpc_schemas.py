@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 from msgspec import Struct, field
 
 from coopnode.common.i18n import Message
-from coopnode.common.inputs import Argument, Option
+from coopnode.common.inputs import Argument, Input, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
@@ -55,11 +55,11 @@ class AddApiToken(RpcRequest[IssuedSecret], tag="token.add"):
 
     permission = Permission.SECURITY_WRITE
     sensitive_action = Message("Created an API token")
-    name: str
+    name: Annotated[str, Input("Name", max_length=60)]
     scopes: list[str] = field(default_factory=list)
     role: str = ""
     """Adds the scopes among this role's permissions, as they are now."""
-    expires_days: int | None = None
+    expires_days: Annotated[int | None, Input("Days until it expires (optional)", limits=(1, 3650))] = None
 
 
 class RevokeApiToken(RpcRequest[ApiTokenList], tag="token.revoke"):
@@ -130,8 +130,8 @@ class AddWebhook(RpcRequest[IssuedSecret], tag="webhook.add"):
 
     permission = Permission.SECURITY_WRITE
     sensitive_action = Message("Added a webhook")
-    name: str
-    url: str
+    name: Annotated[str, Input("Name", max_length=60)]
+    url: Annotated[str, Input("URL", "url")]
     events: list[str]
     """Event types, or patterns such as `order.*`."""
 

@@ -34,7 +34,7 @@ def disable_feature(tx: Transaction, context: NodeContext, request: DisableFeatu
     module = _require_module(request.name)
     if obligations := _list_obligations(tx, context, module)[:MAX_NAMED_OBLIGATIONS]:
         raise NodeError(
-            "'{feature}' is still in use. Finish or remove these first: {obligations}",
+            "'{feature}' is still in use ({obligations}). Finish or remove these first.",
             feature=module.title,
             obligations=reduce(
                 lambda first, second: Message("{first}, {second}", first=first, second=second), obligations

@@ -10,7 +10,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
-from coopnode.common.inputs import parse_date_ms
+from coopnode.common.inputs import parse_date_ms, parse_last_day_ms
 from coopnode.common.money import format_minor, parse_price_input
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
@@ -259,7 +259,7 @@ def _build_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
             raise InvalidInputError("The date cannot be in the future.")
         record["at_ms"] = min(now_ms, date_ms + DAY_MS // 2)
     if request.until.strip():
-        record["until_ms"] = parse_date_ms(request.until, "until") + DAY_MS - 1
+        record["until_ms"] = parse_last_day_ms(request.until, "until")
     if proposal := request.proposal.strip():
         record["poll"] = _find_spending_poll(tx, context, proposal)
     if not record.get("url", "https://").startswith(("https://", "http://")):

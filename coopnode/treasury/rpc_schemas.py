@@ -12,7 +12,7 @@ from msgspec import Struct
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
-from coopnode.common.inputs import Argument, Option
+from coopnode.common.inputs import Argument, Input, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
@@ -273,20 +273,20 @@ class RecordJournalEntry(RpcRequest[RecordedJournalEntry], tag="treasury.record"
 
     permission = Permission.TREASURY_WRITE
     kind: str
-    amount: str
-    currency: str = ""
+    amount: Annotated[str, Input("Amount", "amount")]
+    currency: Annotated[str, Input("Currency", "currency")] = ""
     member: str = ""
-    name: str = ""
+    name: Annotated[str, Input("Or enter a name", max_length=100)] = ""
     """The payer or payee, if not a member."""
-    period: str = ""
+    period: Annotated[str, Input("Billing month", max_length=7)] = ""
     """The period that the payment is for, if it is a fee, a share of the surplus or a monthly bill."""
     proposal: str = ""
     """ID or ID prefix of the proposal that approved an expense."""
-    description: str = ""
-    date: str = ""
-    until: str = ""
+    description: Annotated[str, Input("Description", max_length=400)] = ""
+    date: Annotated[str, Input("Date", "date")] = ""
+    until: Annotated[str, Input("End date", "date")] = ""
     """The last day on which a donor is displayed as a sponsor."""
-    url: str = ""
+    url: Annotated[str, Input("Link", "url", max_length=400)] = ""
     allow_excess: bool = False
     """Record an outflow although it exceeds what was approved or is due. All members see it flagged."""
 

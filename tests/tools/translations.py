@@ -50,6 +50,7 @@ MESSAGE_SOURCES = tuple(
 """Packages with messages that can appear on a web page or in an email."""
 KEYWORDS: dict[str, tuple[int, ...] | None] = {
     "_": None,
+    "Input": None,
     "Message": None,
     "flash": (2,),
     "gettext": None,

@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from coopnode.catalog.schemas import MemberSchema
 from coopnode.common.i18n import Message
-from coopnode.common.inputs import Option
+from coopnode.common.inputs import Input, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.governance.schemas import MembershipSchema, TellersResponse
@@ -49,8 +49,8 @@ class CreateInvitation(RpcRequest[CreatedInvitation], tag="coop.invite"):
     """Create an invitation. The endpoints default to this node's URLs."""
 
     permission = Permission.GOVERNANCE_VOTE
-    uses: int = 1
-    days: int = 14
+    uses: Annotated[int, Input("Number of businesses", limits=(1, 100))] = 1
+    days: Annotated[int, Input("Days until it expires", limits=(1, 366))] = 14
     endpoints: list[str] | None = None
 
 

@@ -97,7 +97,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.page_route(PATH, list_group_buys, ListGroupBuys)
     page = AdminPage(admin, f"{PATH}/view", "admin/group_buy.html", load_group_buy)
     yield page.route(GetGroupBuy)
-    editor = AdminPage(admin, f"{PATH}/new", "admin/group_buy_new.html", load_new)
+    editor = AdminPage(admin, f"{PATH}/new", "admin/group_buy_new.html", load_new, inputs=CreateGroupBuy)
     yield editor.route(Permission.PURCHASING_READ)
     yield admin.form_route(PATH, editor.catch(create_group_buy), CreateGroupBuy)
     yield action_route("join", JoinGroupBuy, _GROUP_BUY_JOINED, _parse_share)

@@ -6,10 +6,13 @@ its key or a prefix of it.
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.inputs import Input
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
@@ -110,12 +113,12 @@ class CreateGroupBuy(RpcRequest[CreatedGroupBuy], tag="group_buy.create"):
     member: str
     """The seller's name or ID prefix."""
     products: tuple[GroupBuyProductDraft, ...]
-    title: str = ""
+    title: Annotated[str, Input("Title", max_length=200)] = ""
     """Defaults to the name of the only product, or else of the seller."""
     text: str = ""
-    days: int = 14
+    days: Annotated[int, Input("Duration (days)", max_length=3)] = 14
     allows_withdrawal: bool = False
-    pickup_location: str = ""
+    pickup_location: Annotated[str, Input("Pickup location", max_length=200)] = ""
     """Defaults to the organizer's address."""
 
 

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common.inputs import Input
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.sales.orders.rpc_schemas import OrderView
@@ -41,17 +44,17 @@ class SetPickupRoute(RpcRequest[PublishResult], tag="pickup_route.set"):
     """Create or replace a pickup route."""
 
     permission = Permission.SETTINGS_WRITE
-    name: str
-    fee_minor: int
+    name: Annotated[str, Input("Name", max_length=100)]
+    fee_minor: Annotated[int, Input("Base fee", "amount", "fee")]
     """Base fee per route."""
-    currency: str
-    per_stop_minor: int = 0
-    per_km_minor: int = 0
-    within_m: int | None = None
+    currency: Annotated[str, Input("Currency", "currency")]
+    per_stop_minor: Annotated[int, Input("Fee per seller", "amount", "per_stop")] = 0
+    per_km_minor: Annotated[int, Input("Fee per kilometer", "amount", "per_km")] = 0
+    within_m: Annotated[int | None, Input("Range (km)", "quantity", "within_km")] = None
     """Maximum distance of the sellers and the buyer from this member."""
-    max_weight_g: int | None = None
+    max_weight_g: Annotated[int | None, Input("Maximum load (kg)", "quantity", "max_kg")] = None
     """Maximum load."""
-    tax_bp: int | None = None
+    tax_bp: Annotated[int | None, Input("Tax included in the fees (%)", "percentage", "tax")] = None
     """Tax rate included in the fees."""
     countries: tuple[str, ...] = ()
     """ISO 3166-1 codes; empty for any country."""

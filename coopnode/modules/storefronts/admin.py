@@ -13,14 +13,13 @@ from msgspec.structs import asdict
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.common.inputs import parse_date_ms, parse_percentage
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.modules.storefronts import rpc_schemas, views
-from coopnode.protocol.durations import DAY_MS
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import parse_form
 from coopnode.web.admin.images import MAX_UPLOAD_BYTES, ImageUploader
 from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
 from coopnode.web.middleware.redirects import see_other
@@ -28,7 +27,6 @@ from coopnode.web.rendering.flash import REMOVED, SAVED, flash
 
 PATH = "/admin/storefronts"
 ADD_ITEM_PATH = f"{PATH}/items"
-LICENSE_FIELDS = ("name", "members", "commission", "category", "tag", "countries", "until")
 _LICENSE_GRANTED = flash("license_granted", "License granted. They can now list your products.")
 _RESPONSE_SENT = flash("response_sent", "Your response has been sent.")
 _LICENSE_REQUESTED = flash(
@@ -169,7 +167,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(f"{PATH}/{key}", done=SAVED)
 
     yield admin.form_route(f"{PATH}/logo", upload_logo, rpc_schemas.SetStorefront, max_bytes=MAX_UPLOAD_BYTES)
-    overview = AdminPage(admin, PATH, "admin/storefronts.html", load_overview)
+    overview = AdminPage(admin, PATH, "admin/storefronts.html", load_overview, inputs=rpc_schemas.GrantLicense)
     yield overview.route(rpc_schemas.ListStorefronts)
     yield admin.form_route(
         "/admin/storefront", overview.catch(save_storefront, refill=False), rpc_schemas.SetStorefront
@@ -220,13 +218,6 @@ def _parse_section_form(storefront: str, form: Form) -> rpc_schemas.SetSection:
 
 def _parse_license_form(form: Form) -> rpc_schemas.GrantLicense:
     """Parse the form that lets other members offer this member's products. Raises InvalidInputError."""
-    values = {name: form.get(name, "").strip() for name in LICENSE_FIELDS}
-    return rpc_schemas.GrantLicense(
-        name=values["name"],
-        members=tuple(member.strip() for member in values["members"].split(",") if member.strip()),
-        commission_bp=parse_percentage(values["commission"] or "0", "commission"),
-        category=values["category"],
-        tag=values["tag"],
-        countries=tuple(map(regions.parse_country, values["countries"].replace(",", " ").split())),
-        until_ms=parse_date_ms(values["until"], "until") + DAY_MS - 1 if values["until"] else None,
-    )
+    members = tuple(member.strip() for member in form.get("members", "").split(",") if member.strip())
+    countries = tuple(map(regions.parse_country, form.get("countries", "").replace(",", " ").split()))
+    return parse_form(rpc_schemas.GrantLicense, form, members=members, countries=countries)

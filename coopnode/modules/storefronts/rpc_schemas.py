@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.catalog.schemas import ListingSchema, PriceSchema
-from coopnode.common.inputs import Option
+from coopnode.common.inputs import Input, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.storefronts.schemas import ListingRefSchema, StorefrontListResponse, StorefrontSchema
@@ -261,16 +261,16 @@ class GrantLicense(RpcRequest[GrantedLicense], tag="storefront.license.grant"):
     """Let other members show this member's listings in their storefronts. Empty filters match all listings."""
 
     permission = Permission.PRODUCTS_WRITE
-    name: str = ""
+    name: Annotated[str, Input("Name of this resale license", max_length=100)] = ""
     """Reusing a name replaces that license. Defaults to the names of `members`."""
-    members: tuple[str, ...] = ()
-    commission_bp: int = 0
-    category: str = ""
+    members: Annotated[tuple[str, ...], Input("Members", max_length=2000)] = ()
+    commission_bp: Annotated[int, Input("Commission (%)", "percentage", "commission", max_length=6)] = 0
+    category: Annotated[str, Input("Limit to category", max_length=500)] = ""
     """A category path, such as "Food > Bread"."""
-    tag: str = ""
+    tag: Annotated[str, Input("Limit to tag", max_length=100)] = ""
     skus: tuple[str, ...] = ()
     countries: tuple[str, ...] = ()
-    until_ms: int | None = None
+    until_ms: Annotated[int | None, Input("End date", "date", "until")] = None
 
 
 class RevokeLicense(RpcRequest[PublishResult], tag="storefront.license.revoke"):

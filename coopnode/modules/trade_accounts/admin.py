@@ -77,7 +77,7 @@ def _create_customer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     customer_path = PATH + "/{customer:[0-9a-f]+}"
     yield admin.page_route(PATH, list_customers, ListCustomers)
-    page = AdminPage(admin, customer_path, "admin/customer.html", load)
+    page = AdminPage(admin, customer_path, "admin/customer.html", load, inputs=SetCustomerTerms)
     yield page.route(GetCustomer)
     yield page.action("", SetCustomerTerms, _TERMS_SAVED, _parse_terms)
     yield page.action("/move", DecideCustomerMove, SAVED, _parse_move, refill=False)

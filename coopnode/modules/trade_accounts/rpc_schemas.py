@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
-from coopnode.common.inputs import Option
+from coopnode.common.inputs import Input, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.sales.schemas import PostalAddress
@@ -132,11 +132,11 @@ class SetCustomerTerms(RpcRequest[CustomerView], tag="customer.set"):
     permission = Permission.PAYMENTS_WRITE
     customer: str
     status: str | None = None
-    credit_limit: str | None = None
-    currency: str | None = None
-    payment_days: int | None = None
+    credit_limit: Annotated[str | None, Input("Credit limit", "amount")] = None
+    currency: Annotated[str | None, Input("Currency", "currency")] = None
+    payment_days: Annotated[int | None, Input("Days to pay", max_length=3)] = None
     monthly_invoice: bool | None = None
-    exemption_reason: str | None = None
+    exemption_reason: Annotated[str | None, Input("Tax exemption", max_length=300)] = None
     vat_id_verified: bool | None = None
     price_list: str | None = None
     note: str = ""

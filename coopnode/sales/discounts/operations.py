@@ -14,7 +14,7 @@ from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
-from coopnode.common.inputs import parse_date_ms, parse_percentage
+from coopnode.common.inputs import parse_last_day_ms, parse_percentage
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
@@ -27,7 +27,6 @@ from coopnode.protocol.catalog.discounts import (
     MUTUAL,
     DiscountRule,
 )
-from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.limits import MAX_KEY_BYTES
 from coopnode.sales.cart.pricing_inputs import SellerTerms
@@ -108,7 +107,7 @@ def _parse_conditions(request: SetDiscount) -> DiscountRule:
         "skus": list(dict.fromkeys(request.skus)),
         "min_quantity": int(min_quantity) if min_quantity else None,
         "applies_to_tiers": request.applies_to_tiers,
-        "until_ms": parse_date_ms(last_day, "until") + DAY_MS - 1 if last_day else None,
+        "until_ms": parse_last_day_ms(last_day, "until") if last_day else None,
     }
 
 

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.inputs import Input
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
@@ -46,21 +49,21 @@ class SetDiscount(RpcRequest[PublishResult], tag="discount.set"):
     """Create or replace a discount. Amounts and dates are given as the user typed them."""
 
     permission = Permission.PRODUCTS_WRITE
-    name: str
+    name: Annotated[str, Input("Name", max_length=90)]
     audience: str = "members"
     """One of the audiences in `protocol.catalog.discounts`."""
     criterion: str = ""
-    percent: str = ""
-    price: str = ""
+    percent: Annotated[str, Input("Percentage off", "percentage", max_length=10)] = ""
+    price: Annotated[str, Input("Or fixed unit price", "amount")] = ""
     """A fixed unit price, instead of `percent`."""
-    currency: str = ""
-    category: str = ""
+    currency: Annotated[str, Input("Currency", "currency")] = ""
+    category: Annotated[str, Input("Category", max_length=500)] = ""
     """A category path, such as "Food > Bread"."""
-    tag: str = ""
-    skus: tuple[str, ...] = ()
-    min_quantity: str = ""
+    tag: Annotated[str, Input("Tag", max_length=100)] = ""
+    skus: Annotated[tuple[str, ...], Input("SKUs", max_length=5000)] = ()
+    min_quantity: Annotated[str, Input("Minimum quantity", max_length=9)] = ""
     applies_to_tiers: bool = False
-    until: str = ""
+    until: Annotated[str, Input("End date", "date")] = ""
     """The last valid day, such as "2026-12-31"."""
 
 

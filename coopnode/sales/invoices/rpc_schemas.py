@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Annotated, Any
 
 from msgspec import Struct, field
 
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import Input
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.sales.orders.rpc_schemas import OrderView
@@ -86,30 +87,30 @@ class SetInvoiceSettings(RpcRequest[InvoiceSettingsView], tag="invoice.settings.
     """Update the settings for future invoices. None leaves a setting unchanged."""
 
     permission = Permission.INVOICES_WRITE
-    name: str | None = None
+    name: Annotated[str | None, Input("Legal business name", max_length=100)] = None
     address: str | None = None
-    postcode: str | None = None
-    city: str | None = None
+    postcode: Annotated[str | None, Input("Postal code", max_length=16)] = None
+    city: Annotated[str | None, Input("City", max_length=100)] = None
     country: str | None = None
-    email: str | None = None
-    phone: str | None = None
-    vat_id: str | None = None
-    tax_number: str | None = None
-    registration: str | None = None
-    peppol: str | None = None
-    exemption_reason: str | None = None
-    exemption_code: str | None = None
+    email: Annotated[str | None, Input("Email", "email", max_length=200)] = None
+    phone: Annotated[str | None, Input("Phone", "tel", max_length=40)] = None
+    vat_id: Annotated[str | None, Input("VAT ID", max_length=20)] = None
+    tax_number: Annotated[str | None, Input("Tax number", max_length=100)] = None
+    registration: Annotated[str | None, Input("Company registration", max_length=100)] = None
+    peppol: Annotated[str | None, Input("Peppol ID", max_length=90)] = None
+    exemption_reason: Annotated[str | None, Input("Tax exemption note", max_length=500)] = None
+    exemption_code: Annotated[str | None, Input("Tax exemption code", max_length=40)] = None
     tax_free_eu_sales: str | None = None
-    reverse_charge_tag: str | None = None
+    reverse_charge_tag: Annotated[str | None, Input("Product tag for domestic reverse charge", max_length=60)] = None
     tax_free_exports: bool | None = None
-    account_holder: str | None = None
+    account_holder: Annotated[str | None, Input("Account holder", max_length=70)] = None
     iban: str | None = None
     bic: str | None = None
-    payment_days: int | None = None
+    payment_days: Annotated[int | None, Input("Payment terms (days)", max_length=3)] = None
     note: str | None = None
-    prefix: str | None = None
+    prefix: Annotated[str | None, Input("Invoice prefix", max_length=12)] = None
     automatic: bool | None = None
-    retention_years: int | None = None
+    retention_years: Annotated[int | None, Input("Retention period (years)", max_length=2)] = None
 
     def list_permissions(self) -> list[Permission]:
         """Bank details need a further permission."""

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import Input
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
@@ -16,19 +19,19 @@ class PaymentMethodSettings(Struct, frozen=True):
 
     kind: str
     """One of pickup, invoice, transfer, link and stripe."""
-    name: str = ""
+    name: Annotated[str, Input("Name (optional)", max_length=100)] = ""
     """Defaults to the kind, which buyers see translated."""
-    due_days: int | None = None
+    due_days: Annotated[int | None, Input("Days to pay", max_length=3)] = None
     """Days to pay, counted from the invoice for the kind invoice and otherwise from acceptance."""
     iban: str = ""
     """For transfer and invoice. Defaults to the account in the invoice settings."""
     bic: str = ""
-    account_holder: str = ""
-    url: str = ""
+    account_holder: Annotated[str, Input("Account holder", max_length=70)] = ""
+    url: Annotated[str, Input("Payment page", "url", max_length=2000)] = ""
     """For link."""
-    text: str = ""
+    text: Annotated[str, Input("Instructions for the buyer (optional)", max_length=400)] = ""
     """Instructions for the buyer."""
-    currency: str = ""
+    currency: Annotated[str, Input("Currency", "currency")] = ""
     """Restricts the method to orders in this currency."""
     members_only: bool = False
 

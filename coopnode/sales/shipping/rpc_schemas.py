@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common.inputs import Input
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
@@ -41,14 +44,14 @@ class SetShippingMethod(RpcRequest[PublishResult], tag="shipping.set"):
     """Create or replace a shipping method."""
 
     permission = Permission.SETTINGS_WRITE
-    name: str
-    fee_minor: int
-    currency: str
-    free_from_minor: int | None = None
+    name: Annotated[str, Input("Shipping method", max_length=100)]
+    fee_minor: Annotated[int, Input("Shipping rate", "amount", "fee")]
+    currency: Annotated[str, Input("Currency", "currency")]
+    free_from_minor: Annotated[int | None, Input("Free shipping threshold", "amount", "free_from")] = None
     """Order value from which shipping is free."""
-    minimum_minor: int | None = None
+    minimum_minor: Annotated[int | None, Input("Minimum order", "amount", "minimum")] = None
     """Minimum order value."""
-    within_m: int | None = None
+    within_m: Annotated[int | None, Input("Delivery radius (km)", "quantity", "within_km")] = None
     """Delivery radius."""
     countries: tuple[str, ...] = ()
     """ISO 3166-1 codes; empty for the member's own country."""
@@ -56,7 +59,7 @@ class SetShippingMethod(RpcRequest[PublishResult], tag="shipping.set"):
     """Minimum and maximum delivery time."""
     weight_rates: tuple[tuple[int, int], ...] = ()
     """(grams, fee for orders heavier than that)"""
-    max_weight_g: int | None = None
+    max_weight_g: Annotated[int | None, Input("Maximum weight (kg)", "quantity", "max_weight")] = None
     tax_included: bool = True
     """Whether the fees include tax."""
 
@@ -115,14 +118,14 @@ class SetDeliveryDays(RpcRequest[PublishResult], tag="delivery_days.set"):
     """The name of a shipping method, or "pick-up"."""
     weekdays: tuple[int, ...]
     """1 is Monday."""
-    cutoff_days: int = 1
+    cutoff_days: Annotated[int, Input("Orders close (days before)", limits=(0, 28))] = 1
     """How many days before the delivery orders close."""
-    cutoff_time: str = "12:00"
+    cutoff_time: Annotated[str, Input("Cut-off time", "time")] = "12:00"
     time_zone: str = ""
     """An IANA name; empty for that of the other schedules or of the profile's location."""
-    hours: str = ""
+    hours: Annotated[str, Input("Hours shown to buyers", max_length=40)] = ""
     """Shown to buyers, such as 14:00-18:00."""
-    capacity: int | None = None
+    capacity: Annotated[int | None, Input("Orders per day", limits=(1, None))] = None
     """Orders per day."""
     closed: tuple[str, ...] = ()
     """Dates such as 2027-12-24, or periods such as 2027-08-02..2027-08-15."""

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.common.inputs import Input
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
@@ -36,10 +39,10 @@ class SetTaxRate(RpcRequest[PublishResult], tag="tax.set"):
     permission = Permission.INVOICES_WRITE
     destination: str
     """A country (ISO 3166-1) such as FR, or a state (ISO 3166-2) such as US-NY."""
-    percent: str
-    postcode: str = ""
+    percent: Annotated[str, Input("Tax rate (%)", "percentage", max_length=10)]
+    postcode: Annotated[str, Input("Postal codes starting with", max_length=16)] = ""
     """Limits the rate to postal codes that start with this."""
-    tax_class: str = ""
+    tax_class: Annotated[str, Input("Tax class", max_length=40)] = ""
     """Limits the rate to products of this tax class, or to those without one whose own rate is this, such as 7."""
 
 

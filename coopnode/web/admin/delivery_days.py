@@ -27,7 +27,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             form = defaults if edited is None else _to_form_values(edited)
         return {"result": result, "form": form, "time_zones": regions.list_time_zones()}
 
-    page = AdminPage(admin, PATH, "admin/delivery_days.html", load)
+    page = AdminPage(admin, PATH, "admin/delivery_days.html", load, inputs=SetDeliveryDays)
     yield page.route(ListDeliveryDays)
     yield page.action("", SetDeliveryDays, SAVED)
     yield page.button("/remove", RemoveDeliveryDays, REMOVED)

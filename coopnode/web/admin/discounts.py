@@ -33,7 +33,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         criteria = parameters.get_criteria(node.context.membership.roster.policy) if node.context.membership else {}
         return {**asdict(result), "form": values, "criteria": criteria}
 
-    page = AdminPage(admin, PATH, "admin/discounts.html", load)
+    page = AdminPage(admin, PATH, "admin/discounts.html", load, inputs=SetDiscount)
     yield page.route(ListDiscounts)
     yield page.action("", SetDiscount, _DISCOUNT_SAVED, _parse_form)
     yield page.button("/remove", RemoveDiscount, REMOVED)

@@ -5,14 +5,23 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from datetime import UTC, datetime
 from functools import partial
 from typing import TypeVar
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
-from coopnode.common.errors import InvalidInputError, NodeError, ParseError, TranslatableError, truncate_input
+from coopnode.common import money, regions
+from coopnode.common.errors import (
+    InvalidInputError,
+    NodeError,
+    ParseError,
+    TranslatableError,
+    parsing_input,
+    truncate_input,
+)
 from coopnode.common.i18n import Message
-from coopnode.common.inputs import iter_input_fields
+from coopnode.common.inputs import InputField, iter_input_fields, parse_last_day_ms, parse_percentage
 
 StructT = TypeVar("StructT", bound=Struct)
 
@@ -38,6 +47,8 @@ class FormErrors(dict[str, Message]):
         """Return the errors of a form that one problem stopped, if any. It is also shown at the field that it names."""
         if not error:
             return cls()
+        if isinstance(error, InvalidFormError):
+            return cls({"": error.message, **error.errors})
         if isinstance(error, NodeError):
             return cls({"": error.message, error.field: error.message})
         return cls({"": Message(error) if isinstance(error, str) else Message("{reason:sentence}", reason=error)})
@@ -53,32 +64,89 @@ class FormErrors(dict[str, Message]):
             self.setdefault(field, error.message)
 
 
+class InvalidFormError(InvalidInputError):
+    """Some fields of a form are invalid. Its own message and field are those of the first."""
+
+    def __init__(self, errors: FormErrors) -> None:
+        field = next(iter(errors))
+        super().__init__(errors[field])
+        self.field, self.errors = field, errors
+
+
 def parse_form(request_type: type[StructT], form: Mapping[str, str], /, **given: object) -> StructT:
     """Build a request from the form fields of the same names. Raises InvalidInputError, naming the field.
 
-    Reads texts, whole numbers, lists of them (one per line), and checkboxes for flags that are off by default. Pass as
-    *given* the fields of other types, and those that the browser must not choose.
+    Reads texts, whole numbers, lists of them (one per line), checkboxes for flags that are off by default, and the
+    kinds of `Input`. Pass as *given* the fields of other types, and those that the browser must not choose.
     """
+    errors = FormErrors()
     for field in iter_input_fields(request_type):
-        if field.name in given or not (field.name in form or field.is_required):
+        if field.name in given or not (field.form_name in form or field.is_required):
             continue
-        text = form.get(field.name, "").replace("\r\n", "\n").strip()
-        parse = str if field.value_type is str else partial(_parse_integer, field.name)
-        if field.value_type is bool and not field.default:
-            given[field.name] = bool(text)
-        elif field.value_type not in (str, int):
-            continue
-        elif field.is_repeated:
-            given[field.name] = tuple(parse(line.strip()) for line in text.splitlines() if line.strip())
-        elif text or field.is_required or field.value_type is str:
-            given[field.name] = parse(text)
+        text = form.get(field.form_name, "").replace("\r\n", "\n").strip()
+        parse = partial(_parse_value, field, form)
+        with errors.catch():
+            if field.value_type is bool and not field.default:
+                given[field.name] = bool(text)
+            elif field.value_type not in (str, int):
+                continue
+            elif field.is_repeated:
+                given[field.name] = tuple(parse(line.strip()) for line in text.splitlines() if line.strip())
+            elif text or field.is_required or field.value_type is str:
+                given[field.name] = parse(text)
+    if errors:
+        raise InvalidFormError(errors)
     return request_type(**given)
+
+
+def format_form(request_type: type[Struct], saved: Struct) -> dict[str, str]:
+    """Return the texts for editing *saved*, which has a field for each `Input` of the request. See `parse_form`."""
+    values = structs.asdict(saved)
+    return {
+        field.form_name: _format_value(field.input.kind, values[field.name], values.get("currency", ""))
+        for field in iter_input_fields(request_type)
+        if field.input and values[field.name] is not None
+    }
+
+
+def read_currency(form: Mapping[str, str]) -> str:
+    """Return the ISO 4217 code in the field `currency`. Raises InvalidInputError, naming the field."""
+    try:
+        return regions.parse_currency(form.get("currency", ""))
+    except InvalidInputError as error:
+        raise error.for_field("currency") from None
 
 
 def read_integer(form: Mapping[str, str], name: str) -> int | None:
     """Return the whole number in a field, or None if it is empty. Raises InvalidInputError, naming the field."""
     text = form.get(name, "").strip()
     return _parse_integer(name, text) if text else None
+
+
+def _parse_value(field: InputField, form: Mapping[str, str], text: str) -> int | str:
+    name, kind = field.form_name, field.input and field.input.kind
+    if field.value_type is str:
+        return read_currency(form) if kind == "currency" and (text or field.is_required) else text
+    if kind == "amount":
+        return money.parse_price_input(text, read_currency(form), name)
+    if kind == "percentage":
+        return parse_percentage(text, name)
+    if kind == "quantity":
+        with parsing_input(name):
+            return money.parse_typed_quantity(text)
+    return parse_last_day_ms(text, name) if kind == "date" else _parse_integer(name, text)
+
+
+def _format_value(kind: str, value: int | str, currency: str) -> str:
+    if isinstance(value, str):
+        return value
+    if kind == "amount":
+        return money.format_amount(value, currency)
+    if kind == "percentage":
+        return money.format_tax_rate(value)
+    if kind == "quantity":
+        return money.format_milli(value)
+    return f"{datetime.fromtimestamp(value // 1_000, UTC):%Y-%m-%d}" if kind == "date" else str(value)
 
 
 def _parse_integer(name: str, text: str) -> int:

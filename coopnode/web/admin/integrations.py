@@ -61,11 +61,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         issued = await admin.execute(request, parse_form(rpc_schemas.RotateWebhookSecret, form))
         return await webhooks.render(request, issued=issued)
 
-    tokens = AdminPage(admin, TOKENS_PATH, "admin/tokens.html", load_tokens)
+    tokens = AdminPage(admin, TOKENS_PATH, "admin/tokens.html", load_tokens, inputs=rpc_schemas.AddApiToken)
     yield tokens.route(rpc_schemas.ListApiTokens)
     yield tokens.form("", add_token, rpc_schemas.AddApiToken)
     yield tokens.button("/revoke", rpc_schemas.RevokeApiToken, REMOVED)
-    webhooks = AdminPage(admin, WEBHOOKS_PATH, "admin/webhooks.html", load_webhooks)
+    webhooks = AdminPage(admin, WEBHOOKS_PATH, "admin/webhooks.html", load_webhooks, inputs=rpc_schemas.AddWebhook)
     yield webhooks.route(rpc_schemas.ListWebhooks)
     yield webhooks.form("", save_webhook, rpc_schemas.AddWebhook)
     yield webhooks.form("/rotate", rotate_secret, rpc_schemas.RotateWebhookSecret, refill=False)

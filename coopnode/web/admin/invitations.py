@@ -69,7 +69,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(PATH, done=AWAITING_BLOCK)
 
     yield admin.form_route(f"{PATH}/attest", attest_applicant, AttestMember)
-    page = AdminPage(admin, PATH, "admin/invitations.html", load)
+    page = AdminPage(admin, PATH, "admin/invitations.html", load, inputs=CreateInvitation)
     yield page.route(ListInvitations)
     yield page.form("", create_invitation, CreateInvitation)
     yield page.button("/revoke", RevokeInvitation, flash("invitation_revoked", "Invitation revoked."))

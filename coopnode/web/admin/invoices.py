@@ -72,7 +72,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         )
 
     yield from _create_invoice_form_routes(admin)
-    page = AdminPage(admin, PATH, "admin/invoice_settings.html", load)
+    page = AdminPage(admin, PATH, "admin/invoice_settings.html", load, inputs=SetInvoiceSettings)
     yield page.route(GetInvoiceSettings)
     yield page.form("", save_settings, SetInvoiceSettings)
     void_path = "/admin/orders/{order}/invoice/{invoice}/void"

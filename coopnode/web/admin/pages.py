@@ -2,7 +2,7 @@
 
 Example::
 
-    page = AdminPage(admin, "/admin/taxes", "admin/taxes.html", ListTaxRates)
+    page = AdminPage(admin, "/admin/taxes", "admin/taxes.html", ListTaxRates, inputs=SetTaxRate)
     yield page.route(ListTaxRates)
     yield page.action("", SetTaxRate, SAVED)
     yield page.button("/remove", RemoveTaxRate, REMOVED)
@@ -17,10 +17,12 @@ from functools import wraps
 from typing import Any
 
 from aiohttp import web
+from msgspec import Struct
 from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError, ParseError
+from coopnode.common.inputs import iter_input_fields
 from coopnode.common.rpc import RequestT, RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.storage import Transaction
@@ -82,6 +84,8 @@ class AdminPage:
     template: str
     load: type[RpcRequest[Any]] | Callable[[web.Request, Form], Awaitable[PageValues]]
     """The query whose result's fields the template shows, or a function of the request and the rejected form."""
+    inputs: type[Struct] | None = None
+    """The request whose fields the template shows with `forms.input`."""
 
     def route(self, access: Access) -> web.RouteDef:
         """Return the GET route."""
@@ -146,6 +150,8 @@ class AdminPage:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             values = (loaded(tx, catalog) if callable(loaded) else loaded) | extra
+            if self.inputs:
+                values["input_fields"] = {field.form_name: field for field in iter_input_fields(self.inputs)}
             return values | {"form": FormValues(values.get("form", form or {})), "errors": errors or {}}
 
         return await self.admin.render_page(request, self.template, build, status=400 if errors else 200)

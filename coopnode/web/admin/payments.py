@@ -44,7 +44,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "form": {name: form.get(name, "") for name in PaymentMethodSettings.__struct_fields__},
         }
 
-    page = AdminPage(admin, PATH, "admin/payments.html", load)
+    page = AdminPage(admin, PATH, "admin/payments.html", load, inputs=PaymentMethodSettings)
     yield page.route(ListPaymentMethods)
     yield page.action("", AddPaymentMethod, SAVED, _parse_form)
     yield page.button("/remove", RemovePaymentMethod, REMOVED)

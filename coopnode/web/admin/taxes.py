@@ -17,7 +17,7 @@ PATH = "/admin/taxes"
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the tax table routes."""
-    page = AdminPage(admin, PATH, "admin/taxes.html", ListTaxRates)
+    page = AdminPage(admin, PATH, "admin/taxes.html", ListTaxRates, inputs=SetTaxRate)
     yield page.route(ListTaxRates)
     yield page.action("", SetTaxRate, SAVED, _parse_form)
     yield page.button("/remove", RemoveTaxRate, REMOVED)

@@ -81,7 +81,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         content_type = "text/csv" if export_format == "csv" else "text/plain"
         return download_response(result.text, f"treasury.{FILE_EXTENSIONS[export_format]}", content_type)
 
-    page = AdminPage(admin, PATH, "admin/treasury.html", load)
+    page = AdminPage(admin, PATH, "admin/treasury.html", load, inputs=RecordJournalEntry)
     yield page.route(GetTreasuryReport)
     yield page.action("", RecordJournalEntry, _JOURNAL_ENTRY_RECORDED)
     yield page.action("/reverse", ReverseJournalEntry, _JOURNAL_ENTRY_RECORDED, refill=False)

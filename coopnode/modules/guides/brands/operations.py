@@ -17,7 +17,7 @@ from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.common.inputs import parse_date_ms
+from coopnode.common.inputs import parse_last_day_ms
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
@@ -26,7 +26,6 @@ from coopnode.governance.guide_markup import get_image_name
 from coopnode.modules.guides import rpc_schemas
 from coopnode.protocol.catalog import office_records as catalog_office_records
 from coopnode.protocol.catalog.office_records import BRAND, BRAND_LICENSE, STEWARD
-from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import Transaction
 
 MAX_BRAND_KEY_BYTES = 40
@@ -176,7 +175,7 @@ def grant_brand_license(tx: Transaction, context: NodeContext, request: rpc_sche
         "category": [part.strip() for part in request.category.split(">") if part.strip()],
         "tag": request.tag.strip(),
         "skus": [sku.strip() for sku in request.skus if sku.strip()],
-        "until_ms": parse_date_ms(request.until, "until") + DAY_MS - 1 if request.until else "",
+        "until_ms": parse_last_day_ms(request.until, "until") if request.until else "",
     }
     fields = {field: value for field, value in fields.items() if value not in ("", [])}
     if "until_ms" in fields and fields["until_ms"] < context.env.now_ms():

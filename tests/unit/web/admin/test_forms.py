@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 import pytest
 from msgspec import Struct
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.web.admin.forms import parse_form
+from coopnode.common.inputs import Input
+from coopnode.web.admin.forms import FormErrors, format_form, parse_form
 
 
 class Sample(Struct):
@@ -32,3 +35,26 @@ def test_bad_number_names_its_field(text: str) -> None:
     with pytest.raises(InvalidInputError) as raised:
         parse_form(Sample, {"days": text})
     assert raised.value.field == "days"
+
+
+class Terms(Struct):
+    fee_minor: Annotated[int, Input("Fee", "amount", "fee")]
+    currency: Annotated[str, Input("Currency", "currency")]
+    share_bp: Annotated[int, Input("Share", "percentage", "share")] = 0
+    weight_g: Annotated[int | None, Input("Weight", "quantity", "kg")] = None
+    until_ms: Annotated[int | None, Input("Last day", "date", "until")] = None
+
+
+def test_inputs_are_converted_in_both_directions() -> None:
+    form = {"fee": "4.500", "currency": "KWD", "share": "12.5", "kg": "1.234", "until": "1970-01-02"}
+    terms = Terms(4_500, "KWD", 1_250, 1_234, 172_799_999)
+    assert parse_form(Terms, form) == terms
+    assert format_form(Terms, terms) == form
+    assert parse_form(Terms, {"fee": "4,50", "currency": "eur", "kg": "", "share_bp": "7"}) == Terms(450, "EUR")
+
+
+@pytest.mark.parametrize("bad", [{"fee": "4.5001", "share": "101", "kg": "1,000", "until": "soon"}, {"currency": ""}])
+def test_every_bad_input_gets_its_own_error(bad: dict[str, str]) -> None:
+    with pytest.raises(InvalidInputError) as raised:
+        parse_form(Terms, {"fee": "4", "currency": "EUR"} | bad)
+    assert FormErrors.of(raised.value).keys() == {"", *bad}

@@ -136,3 +136,11 @@ async def test_leaving_needs_the_name_of_the_coop(admin: AdminSession) -> None:
     assert pending or context.require_membership().roster.members[context.member_id].status == LEFT
     for path in ("/admin/membership", "/admin/peers"):
         assert (await admin.get(path)).status == 200
+
+
+async def test_form_fields_follow_their_declaration(admin: AdminSession) -> None:
+    shipping = (await admin.get("/admin/shipping")).text
+    assert '<label for="fee">Shipping rate</label>' in shipping
+    assert 'name="fee" inputmode="decimal" required maxlength="20"' in shipping
+    assert 'name="minimum" inputmode="decimal" maxlength="20"' in shipping
+    assert 'name="expires_days" type="number" min="1" max="3650"' in (await admin.get("/admin/tokens")).text
