@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from functools import wraps
 from inspect import cleandoc
@@ -52,10 +52,8 @@ class CliContext:
         client = connect(
             self.data_dir, lambda: get_key_passphrase(self.data_dir) if key_passphrase is None else key_passphrase
         )
-        try:
+        with closing(client):
             yield client
-        finally:
-            client.close()
 
     def execute(self, request: RpcRequest[ResultT]) -> ResultT:
         """Run one RPC operation on the node and return its result."""

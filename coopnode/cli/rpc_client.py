@@ -37,10 +37,7 @@ class RpcClient(Protocol):
 def connect(data_dir: DataDirectory, get_passphrase: Callable[[], str | None]) -> RpcClient:
     """Return a client for the node. `get_passphrase` is called only if the node is not running."""
     data_dir.check_exists()
-    client = SocketRpcClient.find(data_dir)
-    if client is not None:
-        return client
-    client = _wait_for_lock(data_dir)
+    client = SocketRpcClient.find(data_dir) or _wait_for_lock(data_dir)
     if client is not None:
         return client
     from coopnode.cli.rpc_local import LocalRpcClient

@@ -25,7 +25,7 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.common.rpc import ResultT, RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
-from coopnode.core.context import NodeContext, open_context
+from coopnode.core.context import open_context
 from coopnode.governance.members.rpc_schemas import JoinCoop, JoinResult, RecoveredIdentity, RecoverKeys
 from coopnode.inventory import periodic_tasks as inventory_tasks
 from coopnode.node import registry, upgrade_backup
@@ -36,29 +36,24 @@ from coopnode.storage import Transaction
 
 
 class LocalRpcClient:
-    """Runs operations in this process on a locked data directory."""
+    """Runs operations in this process on a locked data directory. A command may then run a node on its `context`."""
 
     is_running = False
 
     def __init__(self, data_dir: DataDirectory, passphrase: str | None) -> None:
         upgrade_notice = upgrade_backup.backup_before_upgrade(data_dir, passphrase, Environment())
-        self._context, self._lock = open_context(data_dir, Environment(), passphrase)
-        self._context.consensus.heartbeats.is_node_running = False
+        self.context, self._lock = open_context(data_dir, Environment(), passphrase)
+        self.context.consensus.heartbeats.is_node_running = False
         if upgrade_notice:
             output.print_note(upgrade_notice)
         try:
-            self._context = handover.complete_handover(self._context)
+            self.context = handover.complete_handover(self.context)
             # As at node startup: publish pending changes now if no peer needs to be consulted.
-            self._context.write_offline(self._context.process_pending)
-            inventory_tasks.catch_up(self._context)
+            self.context.write_offline(self.context.process_pending)
+            inventory_tasks.catch_up(self.context)
         except BaseException:
             self.close()
             raise
-
-    @property
-    def context(self) -> NodeContext:
-        """The `NodeContext` that this client opened, for commands that then run the node in this process."""
-        return self._context
 
     def execute(self, request: RpcRequest[ResultT]) -> ResultT:
         """Run an RPC operation in this process. Raises NodeError if it needs a running node."""
@@ -75,52 +70,52 @@ class LocalRpcClient:
                 result: ResultT = run(request)
         finally:
             for event in actor.events:
-                audit.write_event(self._context, event)
+                audit.write_event(self.context, event)
         return result
 
     def _join_coop(self, request: JoinCoop) -> JoinResult:
         from coopnode.governance.members import founding
 
-        return asyncio.run(founding.join_coop(self._context, request))
+        return asyncio.run(founding.join_coop(self.context, request))
 
     def _join_successor(self, request: JoinSuccessor) -> PlannedSuccession:
         from coopnode.node.succession import operations as succession
 
-        fetched = asyncio.run(succession.fetch_successor(self._context, request))
-        return self._context.write(succession.join_successor, self._context, *fetched)
+        fetched = asyncio.run(succession.fetch_successor(self.context, request))
+        return self.context.write(succession.join_successor, self.context, *fetched)
 
     def _recover_keys(self, request: RecoverKeys) -> RecoveredIdentity:
         from coopnode.governance.members import keys
 
-        member_names = asyncio.run(fetch_chain(self._context, request.invitation))
-        return self._context.write(keys.recover_keys, self._context, request, member_names)
+        member_names = asyncio.run(fetch_chain(self.context, request.invitation))
+        return self.context.write(keys.recover_keys, self.context, request, member_names)
 
     def _run_in_transaction(self, request: RpcRequest[Any]) -> Any:
         operation = registry.find_operation(get_operation_name(type(request)))
         if operation is None:
             raise NodeError(
-                "No node is running in {path}. Start it with `coopnode run`.", path=self._context.data_dir.path
+                "No node is running in {path}. Start it with `coopnode run`.", path=self.context.data_dir.path
             )
         if operation.is_read_only:
-            return self._context.database.read(operation.run, self._context, request)
-        return self._context.write_offline(operation.run, self._context, request)
+            return self.context.database.read(operation.run, self.context, request)
+        return self.context.write_offline(operation.run, self.context, request)
 
     def close(self) -> None:
         """Close the database and release the lock."""
-        self._context.database.close()
+        self.context.database.close()
         self._lock.release()
 
     def _search(self, request: SearchListings) -> ListingSearchResponse:
-        indexer = SearchIndexer(self._context.data_dir.index, self._context.database)
+        indexer = SearchIndexer(self.context.data_dir.index, self.context.database)
         try:
             indexer.catch_up_sync()
-            hits = self._context.database.read(
-                SearchService(indexer, self._context).search_listings, request.text, request.limit, request.offset
+            hits = self.context.database.read(
+                SearchService(indexer, self.context).search_listings, request.text, request.limit, request.offset
             )
         finally:
             indexer.index.close()
 
         def load_results(tx: Transaction) -> Json:
-            return CatalogReader(tx, self._context).build_search_page(hits, request.limit, request.offset)
+            return CatalogReader(tx, self.context).build_search_page(hits, request.limit, request.offset)
 
-        return msgspec.convert(self._context.database.read(load_results), ListingSearchResponse)
+        return msgspec.convert(self.context.database.read(load_results), ListingSearchResponse)

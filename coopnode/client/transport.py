@@ -85,9 +85,7 @@ class HttpTransport:
         etag, body, link = self._cache.pop(url, ("", b"", ""))
         with closing(self._open(url, {"If-None-Match": etag} if etag else {})) as response:
             if response.status != http.client.NOT_MODIFIED:
-                etag, body, link = response.headers["ETag"] or "", response.read(), response.headers["Link"] or ""
-                if response.headers["Content-Encoding"] == "gzip":
-                    body = zlib.decompress(body, wbits=31)
+                etag, body, link = response.headers["ETag"] or "", _read_body(response), response.headers["Link"] or ""
         if etag:
             self._cache[url] = etag, body, link
             if len(self._cache) > MAX_CACHED_RESPONSES:
@@ -100,8 +98,7 @@ class HttpTransport:
         if body is not None:
             headers = {**headers, "Content-Type": "application/json"}
         with closing(self._open(url, headers, body, method)) as response:
-            content = response.read()
-            return zlib.decompress(content, wbits=31) if response.headers["Content-Encoding"] == "gzip" else content
+            return _read_body(response)
 
     def _open(
         self, url: str, headers: dict[str, str], body: bytes | None = None, method: str = "GET"
@@ -132,12 +129,15 @@ class HttpTransport:
         return response
 
 
+def _read_body(response: http.client.HTTPResponse | urllib.error.HTTPError) -> bytes:
+    body = response.read()
+    return zlib.decompress(body, wbits=31) if response.headers["Content-Encoding"] == "gzip" else body
+
+
 def _parse_error(error: urllib.error.HTTPError) -> NodeError:
     """Convert an HTTP error response to a NodeError."""
     with error:
-        body = error.read()
-        if error.headers["Content-Encoding"] == "gzip":
-            body = zlib.decompress(body, wbits=31)
+        body = _read_body(error)
     try:
         problem = msgspec.json.decode(body, type=ProblemDetails)
     except msgspec.DecodeError:

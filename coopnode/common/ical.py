@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from datetime import UTC, date, datetime, timedelta
+from datetime import date, timedelta
 from typing import TYPE_CHECKING
+
+from coopnode.common.i18n import to_datetime
 
 if TYPE_CHECKING:
     from icalendar import Event, vText
@@ -43,14 +45,6 @@ def build_event(
         alarm.add("trigger", -reminder)
         event.add_component(alarm)
     return event
-
-
-def to_datetime(time_ms: int) -> datetime | None:
-    """Convert a timestamp to UTC, or return None if it is out of range."""
-    try:
-        return datetime.fromtimestamp(time_ms // 1000, UTC)
-    except (OverflowError, ValueError, OSError):
-        return None
 
 
 def _build_text(text: str) -> vText:

@@ -8,12 +8,12 @@ full, and the small collections of all members, such as profiles, shipping metho
 
 from __future__ import annotations
 
-import math
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from coopnode.common.distances import GeoPointE7, haversine_m
 from coopnode.protocol.catalog.records import LISTING, MEMBERS_ONLY_COLLECTIONS, PROFILE, STOCK
 from coopnode.protocol.catalog.replica_modes import CollectionFilter, ReplicaMode, accept_all_collections
 from coopnode.protocol.catalog.trie import SubtreeSummary
@@ -28,7 +28,6 @@ Enough for about five years of trade with a thousand members.
 """
 MAX_SHARED_BYTES = 4 * 1024 * 1024
 """Size limit for any other collection that is stored although out of scope."""
-EARTH_RADIUS_KM = 6371.0
 _COUNTRY_PATTERN = re.compile("[A-Za-z]{2}")
 _ID_PREFIX_PATTERN = re.compile("[0-9a-f]{6,40}")
 """A member ID prefix."""
@@ -50,8 +49,8 @@ class ReplicaRegion:
         place = profile.get("place")
         if place is None:
             return False
-        latitude, longitude = place["lat_e7"] / 1e7, place["lon_e7"] / 1e7
-        return haversine_km(self.latitude, self.longitude, latitude, longitude) <= self.radius_km
+        center = GeoPointE7(round(self.latitude * 1e7), round(self.longitude * 1e7))
+        return haversine_m(center, GeoPointE7(place["lat_e7"], place["lon_e7"])) <= self.radius_km * 1_000
 
 
 def parse_region(text: str) -> ReplicaRegion:
@@ -68,14 +67,6 @@ def parse_region(text: str) -> ReplicaRegion:
         f"{text!r} is not a region: use a two-letter country code such as DE, or latitude, longitude and radius "
         "in kilometers such as 52.52,13.40,30"
     )
-
-
-def haversine_km(latitude: float, longitude: float, other_latitude: float, other_longitude: float) -> float:
-    """Return the great-circle distance, accurate to about 0.5%."""
-    a, b = math.radians(latitude), math.radians(other_latitude)
-    haversine = math.sin((b - a) / 2) ** 2
-    haversine += math.cos(a) * math.cos(b) * math.sin(math.radians(other_longitude - longitude) / 2) ** 2
-    return 2 * EARTH_RADIUS_KM * math.asin(min(1.0, math.sqrt(haversine)))
 
 
 @dataclass(frozen=True, slots=True)

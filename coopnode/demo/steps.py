@@ -157,11 +157,8 @@ class DemoScenario:
         with self._timed_step("inventories imported"):
             for node in self.nodes:
                 for file in get_stock_files(node.shop):
-                    client = node.get_client()
-                    if client is None:
-                        raise DemoFailedError(f"The node of '{node.shop.name}' is not responding.")
                     options = ImportOptions("EUR", keep_going=True)
-                    report = run_import(client.execute, node.data_dir, file, options, lambda _: True).report
+                    report = run_import(node.execute, node.data_dir, file, options, lambda _: True).report
                     if not report.imported:
                         raise DemoFailedError(f"{file.name} contains no products.")
                     skipped = f", {output.pluralize(report.invalid, 'invalid row')} skipped" if report.invalid else ""

@@ -9,7 +9,8 @@ from collections.abc import Collection, Iterable, Iterator
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from coopnode.common.ical import build_event, render_calendar, to_datetime
+from coopnode.common.i18n import to_datetime
+from coopnode.common.ical import build_event, render_calendar
 from coopnode.governance.schemas import ProposalSchema
 
 if TYPE_CHECKING:

@@ -77,10 +77,8 @@ def check_draft(draft: ReportDraft) -> ReportDraft:
     if draft.category not in set(ReportCategory):
         raise InvalidInputError("Select what is wrong with this listing.").for_field("category")
     explanation = parse_text(draft.explanation, "explanation", is_required=True)
-    name, email = (
-        parse_text(draft.name, "name", is_required=False, max_bytes=MAX_NAME_BYTES),
-        normalize_email(draft.email),
-    )
+    name = parse_text(draft.name, "name", is_required=False, max_bytes=MAX_NAME_BYTES)
+    email = normalize_email(draft.email)
     if draft.email.strip() and not email:
         raise InvalidInputError("Enter a valid email address, or leave the field empty.").for_field("email")
     if not draft.is_in_good_faith:

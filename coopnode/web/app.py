@@ -7,12 +7,12 @@ The routes defined here skip Host, Origin and cookie checks. Most are public and
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Callable, Iterable
 from functools import partial
 from typing import TYPE_CHECKING
 
 from aiohttp import web
-from aiohttp.typedefs import Middleware
+from aiohttp.typedefs import Handler, Middleware
 
 from coopnode.common.config import HTTPS_AUTO
 from coopnode.common.garbage_collector import reduce_collections
@@ -62,7 +62,6 @@ if TYPE_CHECKING:
 METRICS_KEY = web.AppKey("metrics", MetricsCollector)
 TUNNEL_APP_KEY = web.AppKey("tunnel_app", web.Application)
 TUNNEL_SERVER_KEY = web.AppKey("tunnel_server", tunnel_server.TunnelServer)
-Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 def create_app(node: NodeRuntime) -> web.Application:

@@ -142,8 +142,7 @@ class ControlOperations:
     async def _start_sync(self, request: StartSync) -> StartSyncResult:
         """Start syncing with all connected peers, replacing any earlier manually started sync."""
         membership = self._node.context.require_membership()
-        if self._manual_sync is not None:
-            self._manual_sync.stop()
+        self.stop()
         self._manual_sync = OnDemandSync(self._node, self._node.gossiper, self._node.sync_scheduler)
         others = sum(member_id != self._node.context.member_id for member_id in membership.roster.active)
         return StartSyncResult(peers_contacted=self._manual_sync.start(), other_members=others)

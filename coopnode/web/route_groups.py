@@ -27,7 +27,7 @@ def add_route_groups(app: web.Application, tunnel_app: web.Application, services
     def create_admin_routes(manifest: Manifest, file: str) -> Iterable[web.RouteDef]:
         from coopnode.web.admin.auth import AdminAuth
 
-        return list(manifest.import_file(file).create_routes(AdminAuth(node, services.cache)))
+        return list(manifest.import_file(file).create_routes(AdminAuth(node)))
 
     async def is_enabled(module: Module) -> bool:
         is_running = any(find_owner(type(service)) is module for service in node.services)

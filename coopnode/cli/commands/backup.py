@@ -106,10 +106,8 @@ def restore(state: CliContext, *, file: Path, directory: Path | None) -> None:
         raise NodeError("The node in {path} is running. Stop it first: `coopnode stop`.", path=target.path)
     passphrase = prompt_passphrase() if node_backup.read_backup_info(file).is_encrypted else None
     result = node_backup.restore_backup(file, passphrase, target, Environment())
-    if output.wants_json():
-        previous_path = None if result.previous_path is None else str(result.previous_path)
-        output.print_json({"data_dir": str(target.path), "member": result.info.member, "previous_path": previous_path})
-        return
+    previous_path = None if result.previous_path is None else str(result.previous_path)
+    output.exit_if_json({"data_dir": str(target.path), "member": result.info.member, "previous_path": previous_path})
     output.print_line(
         f"Restored '{result.info.name}' to {target.path} from the backup of {result.info.created_at_text}."
     )

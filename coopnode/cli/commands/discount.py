@@ -46,10 +46,9 @@ def set_discount(state: CliContext, name: str, *, criterion: str, mutual: bool, 
 
     All members can read it. For confidential prices, use `coopnode price-list`.
     """
-    chosen = {"criterion": bool(criterion), "mutual": mutual}
-    if sum(chosen.values()) > 1:
+    if criterion and mutual:
         raise InvalidInputError("Use only one of --criterion and --mutual.")
-    audience = next((kind for kind, is_chosen in chosen.items() if is_chosen), "members")
+    audience = "criterion" if criterion else "mutual" if mutual else "members"
     request = SetDiscount(name=name, audience=audience, criterion=criterion, **fields)
     message = f"Saved discount '{name}'. It is visible to members only."
     output.print_published(state.execute(request), message)

@@ -54,8 +54,7 @@ def enable(state: CliContext, address: str | None, *, accept_terms: bool) -> Non
         output.print_note("The node will ask the router to open your shop and the admin login to the Internet.")
     config_module.update_setting(path, "acme_accepted_terms", _ask_for_terms(config, accept_terms=accept_terms))
     previous_file = path.read_bytes()
-    for name, value in settings.items():  # valid after each step
-        config_module.update_setting(path, name, value)
+    config_module.update_settings(path, settings)
     client = SocketRpcClient.find(state.data_dir)
     if client is None:
         output.print_line(f"HTTPS is on. When the node starts, it obtains a certificate for {config.public_url}.")
@@ -88,7 +87,7 @@ def disable(state: CliContext) -> None:
 
     A running node is restarted. Other members then reach it through a port mapping or a relay.
     """
-    from coopnode.common.config import HTTPS_OFF, update_setting
+    from coopnode.common.config import HTTPS_OFF, update_settings
 
     state.data_dir.check_exists()
     config = state.load_config()
@@ -99,8 +98,7 @@ def disable(state: CliContext) -> None:
         return
     settings = {"https": HTTPS_OFF, "public_url": ""}
     _check_not_overridden(settings)
-    for name, value in settings.items():  # valid after each step
-        update_setting(state.data_dir.config, name, value)
+    update_settings(state.data_dir.config, settings)
     _restart_if_running(state)
     output.print_line(f"HTTPS is off, and your shop is no longer at {config.public_url}.")
 

@@ -117,7 +117,7 @@ def install(
     from coopnode.node.systemd import ServiceDefinition
 
     if account is not None and not unit.is_system:
-        raise InvalidInputError("Only root can use --as. Without it, the node runs as you.")
+        raise InvalidInputError("Only root can use --user. Without it, the node runs as you.")
     account = (account or DEFAULT_ACCOUNT) if unit.is_system else None
     data_dir = _resolve_data_dir(state, unit, account)
     definition = ServiceDefinition(_get_program(), data_dir.path.absolute(), account, passphrase_file)
@@ -222,7 +222,7 @@ def _check_installable(unit: SystemdUnit, data_dir: DataDirectory, definition: S
     if private_dir is not None:
         raise NodeError(
             "coopnode is installed in {private_dir}, which the account '{default_account}' cannot access. "
-            "Install it system-wide, for example in /opt/coopnode, or use --as.",
+            "Install it system-wide, for example in /opt/coopnode, or use --user.",
             private_dir=private_dir,
             default_account=DEFAULT_ACCOUNT,
         )

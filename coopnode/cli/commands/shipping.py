@@ -121,7 +121,7 @@ def _parse_weight_rates(texts: tuple[str, ...], currency: str) -> tuple[tuple[in
 
 def _parse_days(text: str) -> tuple[int, int]:
     min_days, _, max_days = text.partition("-")
-    if not (min_days.isdigit() and (max_days or min_days).isdigit()):
+    if not (min_days.isdecimal() and (max_days or min_days).isdecimal()):
         raise InvalidInputError("'{text}' is not a valid number of days: use 2 or 1-3.", text=text)
     return int(min_days), int(max_days or min_days)
 

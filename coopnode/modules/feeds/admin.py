@@ -70,7 +70,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         feed = await admin.execute(request, GetFeedLog(request.match_info["name"], RUNS_SHOWN))
         webhook = await admin.execute(request, GetFeedWebhook(feed.name))
         values = {"feed": feed, "preview": preview, "webhook": webhook}
-        return await admin.render_page(request, "admin/feed.html", lambda *_: values)
+        return await admin.render_page(request, "admin/feed.html", values)
 
     async def start_run(operation: RunFeed | AcceptFeedChanges) -> Any:
         get_scheduler(node).wake(operation.name, FeedTrigger.MANUAL, accept=isinstance(operation, AcceptFeedChanges))

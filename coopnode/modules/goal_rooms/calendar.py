@@ -14,7 +14,8 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from coopnode.common.errors import NotFoundError
-from coopnode.common.ical import build_event, render_calendar, to_datetime
+from coopnode.common.i18n import to_datetime
+from coopnode.common.ical import build_event, render_calendar
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from coopnode.modules.goal_rooms import schemas
-from coopnode.web.api.endpoints import JSON, ApiEndpoint
+from coopnode.web.api.endpoints import ApiEndpoint
 
 ROOM_OPEN = ApiEndpoint(
     "room_open",
     "/api/v1/rooms",
     "Open a goal room as a guest buyer.",
     schemas.OpenRoomResponse,
-    request_media_types=(JSON,),
     body_type=schemas.OpenRoomRequest,
     is_mutating=True,
     can_return_404=True,
@@ -27,7 +26,6 @@ ROOM_ACTION = ApiEndpoint(
     "/api/v1/rooms/{access_token}",
     "Perform an action in a goal room as a guest.",
     schemas.RoomActionResponse,
-    request_media_types=(JSON,),
     body_type=schemas.RoomActionRequest,
     is_mutating=True,
     can_return_404=True,

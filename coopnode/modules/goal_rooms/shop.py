@@ -41,9 +41,9 @@ PATH, NEW_GOAL_PATH = "/room", "/goal"
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the guest goal room routes."""
-    node, cache = services.node, services.cache
+    node = services.node
     limits = services.get(GuestRoomLimits)
-    auth = AdminAuth(node, cache)
+    auth = AdminAuth(node)
 
     # New room
 
@@ -69,7 +69,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "errors": FormErrors.of(error_message),
             }
 
-        return mark_no_store(await render_page(node, cache, request, "shop/new_goal_room.html", build, status=status))
+        return mark_no_store(await render_page(node, request, "shop/new_goal_room.html", build, status=status))
 
     async def create_room(request: web.Request) -> web.Response:
         """Create a goal room for a guest and redirect to it. Fields: `problem`, `goal`, `name`, `email`, `invite`."""
@@ -126,7 +126,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "can_send_email": can_send_email(node),
             }
 
-        response = mark_no_store(await render_page(node, cache, request, "goal_room/layout.html", build, status=status))
+        response = mark_no_store(await render_page(node, request, "goal_room/layout.html", build, status=status))
         response.headers["X-Robots-Tag"] = "noindex"
         return response
 

@@ -29,9 +29,9 @@ MAX_VERSION = 1_000_000
 
 def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the guide page routes."""
-    node, cache = services.node, services.cache
+    node = services.node
     images = services.get(ImageProxy)
-    auth = AdminAuth(node, cache)
+    auth = AdminAuth(node)
 
     async def list_guides(request: web.Request) -> web.Response:
         """Show the co-op's guides and brands."""
@@ -46,7 +46,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "is_editor": is_member and operations.is_editor(tx, node.context),
             }
 
-        return await render_page(node, cache, request, "shop/guides.html", build, cacheable=not is_member)
+        return await render_page(node, request, "shop/guides.html", build, cacheable=not is_member)
 
     async def show_guide(request: web.Request) -> web.Response:
         """Show one guide. Query parameters: `language`, and `version` for an earlier revision."""
@@ -62,7 +62,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "is_editor": is_member and operations.is_editor(tx, node.context),
             }
 
-        return await render_page(node, cache, request, "shop/guide.html", build, cacheable=not is_member)
+        return await render_page(node, request, "shop/guide.html", build, cacheable=not is_member)
 
     async def get_guide_image(request: web.Request) -> web.Response:
         """Return an image in a guide, by the name the guide uses for it."""

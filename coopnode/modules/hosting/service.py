@@ -11,13 +11,14 @@ import asyncio
 import os
 import re
 from collections import defaultdict
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from urllib.parse import unquote
 
 import aiohttp
 from aiohttp import hdrs, web
+from aiohttp.typedefs import Handler
 from yarl import URL
 
 from coopnode.common.data_dir import DataDirectory
@@ -46,7 +47,6 @@ from coopnode.web.rendering.headers import LANGUAGE_COOKIE
 from coopnode.web.request_bodies import read_posted_form
 from coopnode.web.services.container import WebServices
 
-Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 DISK_USAGE_TTL_MS = 60_000
 """How long a tenant's measured disk usage is cached."""
 _PEER_PATHS = ("/gossip/", "/circuit/", "/coop/")

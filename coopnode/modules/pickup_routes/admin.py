@@ -38,7 +38,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def show_deliveries(request: web.Request) -> web.StreamResponse:
         """List the open consolidated deliveries with their stops."""
         orders = (await admin.execute(request, ListRouteDeliveries())).orders
-        return await admin.render_page(request, "admin/route_deliveries.html", lambda *_: {"deliveries": orders})
+        return await admin.render_page(request, "admin/route_deliveries.html", {"deliveries": orders})
 
     yield admin.page_route(f"{PATH}/deliveries", show_deliveries, ListRouteDeliveries)
     page = AdminPage(admin, PATH, "admin/pickup_routes.html", load, inputs=SetPickupRoute)

@@ -27,7 +27,7 @@ MAX_SHOWN_DOCUMENTS = 50
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes of the PunchOut settings."""
-    auth = BuyerAuth(services.node, services.cache)
+    auth = BuyerAuth(services.node)
     node = auth.node
 
     def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:

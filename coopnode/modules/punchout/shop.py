@@ -53,7 +53,7 @@ def get_site_url(node: NodeRuntime, request: web.Request) -> str:
 
 class _PunchOutPages:
     def __init__(self, node: NodeRuntime, cache: CatalogCache) -> None:
-        self._node, self._cache, self._auth = node, cache, BuyerAuth(node, cache)
+        self._node, self._cache, self._auth = node, cache, BuyerAuth(node)
         self._parser_slot = asyncio.Semaphore(
             1
         )  # the credentials are inside the document, so anyone can have one parsed
@@ -103,7 +103,7 @@ class _PunchOutPages:
         )
 
     async def _locate(self, request: web.Request, town: str) -> Json:
-        lookup = await look_up_location(self._node, self._cache, town, get_client_key(request))
+        lookup = await look_up_location(self._node, town, get_client_key(request))
         return build_destination("", lookup.to_location())
 
     async def handle_oci(self, request: web.Request) -> web.Response:
@@ -184,7 +184,7 @@ class _PunchOutPages:
                 "cancel_fields": cancel_fields,
             }
 
-        page = await render_page(node, self._cache, request, "shop/punchout_transfer.html", build)
+        page = await render_page(node, request, "shop/punchout_transfer.html", build)
         # Browsers also apply form-action to redirects, and many systems redirect to another of their hosts.
         page.headers["Content-Security-Policy"] = DEFAULT_CSP.replace("form-action 'self'", "form-action *")
         return mark_no_store(page)

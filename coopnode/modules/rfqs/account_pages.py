@@ -29,7 +29,7 @@ from coopnode.web.shop.cart import load_cart
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes of the list of requests and of each request's comparison."""
-    auth = BuyerAuth(services.node, services.cache)
+    auth = BuyerAuth(services.node)
     node, context = auth.node, auth.node.context
 
     def build_list(tx: Transaction, catalog: CatalogReader, access: CompanyAccess, _request: web.Request) -> Json:

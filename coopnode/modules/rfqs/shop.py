@@ -17,7 +17,7 @@ RFQS_PER_PAGE = 50
 
 def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return its route."""
-    node, cache = services.node, services.cache
+    node = services.node
 
     async def show_rfqs(request: web.Request) -> web.Response:
         """Show the members' open requests for quotation."""
@@ -26,6 +26,6 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             return postings.get_rfq_page(tx, node.context, catalog, RFQS_PER_PAGE, offset, help_last=True)
 
-        return await render_page(node, cache, request, "shop/rfqs.html", build)
+        return await render_page(node, request, "shop/rfqs.html", build)
 
     return [web.get("/rfqs", show_rfqs)]

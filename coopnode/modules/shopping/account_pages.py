@@ -27,7 +27,7 @@ LISTS_PATH = f"{ACCOUNT_PATH}/lists"
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes of the saved shopping lists. All of a company's users see the lists that one of them shares."""
-    node, auth = services.node, BuyerAuth(services.node, services.cache)
+    node, auth = services.node, BuyerAuth(services.node)
 
     def get_account_id(tx: Transaction, session: BuyerSession, form: Form) -> int:
         if "shared" not in form:

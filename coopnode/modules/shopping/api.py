@@ -136,7 +136,7 @@ class ShoppingApi:
 
     async def _locate(self, text: str) -> SearchLocation | None:
         """Look up a location that the member entered. Returns None for "". Raises NodeError."""
-        return (await look_up_location(self._node, self._cache, text, None)).require_location()
+        return (await look_up_location(self._node, text, None)).require_location()
 
 
 def _to_shopping_list(request: ListMatchRequest) -> ShoppingList:

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from coopnode.modules.shopping import schemas
-from coopnode.web.api.endpoints import JSON, ApiEndpoint
+from coopnode.web.api.endpoints import ApiEndpoint
 
 SHOPPING_LIST_MATCH = ApiEndpoint(
     "list_match",
     "/api/v1/shopping-lists/match",
     "Find sellers for a shopping list.",
     schemas.ListMatchResponse,
-    request_media_types=(JSON,),
     body_type=schemas.ListMatchRequest,
 )
 SHOPPING_LIST_PLAN = ApiEndpoint(
@@ -18,7 +17,6 @@ SHOPPING_LIST_PLAN = ApiEndpoint(
     "/api/v1/shopping-lists/plan",
     "Plan a trip for a shopping list.",
     schemas.TripPlanResponse,
-    request_media_types=(JSON,),
     body_type=schemas.TripPlanRequest,
 )
 ENDPOINTS = (SHOPPING_LIST_MATCH, SHOPPING_LIST_PLAN)

@@ -26,7 +26,7 @@ PATH = f"{ACCOUNT_PATH}/standing-orders"
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes for a buyer's standing orders."""
-    auth = BuyerAuth(services.node, services.cache)
+    auth = BuyerAuth(services.node)
     node = auth.node
 
     async def show_standing_orders(request: web.Request, session: BuyerSession) -> web.Response:

@@ -12,6 +12,7 @@ from contextlib import suppress
 from urllib.parse import urlsplit
 
 from aiohttp import hdrs, web
+from aiohttp.typedefs import Handler
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.core import own_records
@@ -25,7 +26,7 @@ from coopnode.protocol.catalog.records import STOREFRONT
 from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import StorageError, Transaction
 from coopnode.web.middleware.redirects import add_via, see_other
-from coopnode.web.middleware.responses import Handler, is_api_request
+from coopnode.web.middleware.responses import is_api_request
 from coopnode.web.rendering.headers import DOMAIN_STOREFRONT_KEY, HOME_PAGE_KEY
 
 SAVE_INTERVAL_S = 30.0

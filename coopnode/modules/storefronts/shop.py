@@ -65,9 +65,7 @@ def _parse_storefront(node: NodeRuntime, request: web.Request) -> StorefrontRefe
 
 async def show_storefront(node: NodeRuntime, request: web.Request) -> web.Response:
     """Show a storefront, by default one of this node's member. Query parameters: `q`, `category`, `after`."""
-    return await render_page(
-        node, node.catalog_cache, request, "shop/storefront.html", _prepare(node, request), cacheable=True
-    )
+    return await render_page(node, request, "shop/storefront.html", _prepare(node, request), cacheable=True)
 
 
 async def show_embed(node: NodeRuntime, request: web.Request) -> web.Response:
@@ -105,16 +103,14 @@ async def show_embed(node: NodeRuntime, request: web.Request) -> web.Response:
             problem = None if sections else Message("This storefront has no such section.")
         return values | {"problem": problem, "earns_commission": any(item.commission_bp for item in items)}
 
-    page = await render_page(node, node.catalog_cache, request, EMBED_TEMPLATE, build, is_anonymous=True)
+    page = await render_page(node, request, EMBED_TEMPLATE, build, is_anonymous=True)
     return _allow_framing(page, " ".join(("'self'", *storefront.embed_origins)))
 
 
 async def _render_refusal(node: NodeRuntime, request: web.Request, problem: Message | str, status: int) -> web.Response:
     """Return a page that any site may frame, because it holds nothing but the message."""
     values = {"problem": problem, "self_title": ""}
-    page = await render_page(
-        node, node.catalog_cache, request, EMBED_TEMPLATE, lambda *_: values, status=status, is_anonymous=True
-    )
+    page = await render_page(node, request, EMBED_TEMPLATE, values, status=status, is_anonymous=True)
     return _allow_framing(page, "*")
 
 

@@ -53,7 +53,7 @@ def _create_customer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         page = max(1, _parse_number(request.query.get("page", "")) or 1)
         values = {"form": form, "page": page, "page_size": PAGE_SIZE, "total": len(accounts)}
         values["accounts"] = accounts[(page - 1) * PAGE_SIZE : page * PAGE_SIZE]
-        return await admin.render_page(request, "admin/customers.html", lambda *_: values)
+        return await admin.render_page(request, "admin/customers.html", values)
 
     async def load(request: web.Request, form: Form) -> PageValues:
         """Show a customer's application, terms, balance and prepaid credit."""

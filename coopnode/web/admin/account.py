@@ -22,6 +22,7 @@ from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import flash
+from coopnode.web.rendering.templates import SESSION_TOKEN_KEY
 
 PATH = "/admin/account"
 CredentialChange = Callable[[Transaction, UserRow], list[str] | None]
@@ -126,11 +127,9 @@ def _create_totp_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, totp.generate_secret(admin.node.context.env), FormErrors())
 
     async def render(request: web.Request, secret: str, errors: FormErrors) -> web.StreamResponse:
-        def build(_tx: Transaction, _catalog: CatalogReader) -> Json:
-            uri = totp.get_provisioning_uri(secret, admin.get_user(request).username, admin.node.context.config.name)
-            return {"secret": secret, "uri": uri, "qr_code": Markup(render_qr_svg(uri)), "errors": errors}  # noqa: S704
-
-        return await admin.render_page(request, "admin/totp.html", build, status=400 if errors else 200)
+        uri = totp.get_provisioning_uri(secret, admin.get_user(request).username, admin.node.context.config.name)
+        values = {"secret": secret, "uri": uri, "qr_code": Markup(render_qr_svg(uri)), "errors": errors}  # noqa: S704
+        return await admin.render_page(request, "admin/totp.html", values, status=400 if errors else 200)
 
     async def enable_totp(request: web.Request, form: Form) -> web.StreamResponse:
         """Require a code from the authenticator app with the password, and show the recovery codes."""
@@ -173,9 +172,9 @@ async def _change_credentials(admin: AdminAuth, request: web.Request, change: Cr
         return codes, admin_sessions.end_other_sessions(tx, env, token)
 
     codes, new_token = await admin.node.write(apply)
-    admin.use_session_token(request, new_token)
+    request[SESSION_TOKEN_KEY] = new_token
     if codes:
-        response = await admin.render_page(request, "admin/recovery_codes.html", lambda *_: {"codes": codes})
+        response = await admin.render_page(request, "admin/recovery_codes.html", {"codes": codes})
     else:
         response = see_other(PATH, done=_CREDENTIALS_CHANGED)
     return admin.set_session_cookie(request, response, new_token)

@@ -19,7 +19,7 @@ from aiohttp import hdrs, web
 from coopnode.accounts import audit, passkeys
 from coopnode.accounts.actors import Actor, PermissionDeniedError, StaleAuthenticationError
 from coopnode.accounts.rpc_schemas import AuditChannel, AuditOutcome
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common.config import NodeConfig
 from coopnode.common.errors import NodeError
 from coopnode.common.permissions import Permission
@@ -66,9 +66,8 @@ _STATE_KEY = web.RequestKey("admin", _AdminRequest)
 class AdminAuth:
     """Controls access to admin routes and renders their pages."""
 
-    def __init__(self, node: NodeRuntime, cache: CatalogCache) -> None:
+    def __init__(self, node: NodeRuntime) -> None:
         self.node = node
-        self.cache = cache
 
     # Routes
 
@@ -262,10 +261,6 @@ class AdminAuth:
         """Return the session cookie's value."""
         return templates.get_visitor(request, self.node).session_token
 
-    def use_session_token(self, request: web.Request, token: str) -> None:
-        """Use a replaced session token for the rest of this request."""
-        request[templates.SESSION_TOKEN_KEY] = token
-
     async def start_session(
         self, request: web.Request, response: web.Response, user: UserRow, *, is_fresh: bool
     ) -> None:
@@ -340,15 +335,10 @@ class AdminAuth:
     # Helpers for handlers
 
     async def render_page(
-        self,
-        request: web.Request,
-        template: str,
-        build: Callable[[Transaction, CatalogReader], Json],
-        *,
-        status: int = 200,
+        self, request: web.Request, template: str, build: templates.ContextBuilder | Json, *, status: int = 200
     ) -> web.Response:
         """Render an admin template."""
-        return await templates.render_page(self.node, self.cache, request, template, build, status=status)
+        return await templates.render_page(self.node, request, template, build, status=status)
 
 
 def set_session_cookie(

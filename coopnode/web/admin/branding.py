@@ -13,6 +13,7 @@ from coopnode.governance.rpc_schemas import CreateProposal, SetPolicyEffect
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.admin.images import MAX_UPLOAD_BYTES, ImageUploader
+from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.colors import DEFAULT_ACCENT, DEFAULT_BANNER
 from coopnode.web.rendering.flash import PROPOSED
@@ -28,15 +29,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         membership = node.context.membership
         return read_branding(membership and membership.roster.policy.get(BRANDING_PARAMETER))
 
-    async def show_branding(request: web.Request) -> web.StreamResponse:
+    async def load(_request: web.Request, form: Form) -> PageValues:
         """Show the co-op's logo and colors, and the form for proposing new ones."""
         current = get_current()
-        form = {"accent": f"#{current.accent or DEFAULT_ACCENT}", "banner": f"#{current.banner or DEFAULT_BANNER}"}
-        return await render(request, form, FormErrors())
-
-    async def render(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
-        values = {"form": form, "errors": errors}
-        return await admin.render_page(request, "admin/branding.html", lambda *_: values, status=400 if errors else 200)
+        saved = {"accent": f"#{current.accent or DEFAULT_ACCENT}", "banner": f"#{current.banner or DEFAULT_BANNER}"}
+        return {"form": form or saved}
 
     async def propose_branding(request: web.Request, form: Form) -> web.StreamResponse:
         """Submit a proposal with the chosen colors, and with the uploaded logo or else the current one."""
@@ -52,7 +49,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     request, CreateProposal(title=form.get("title", "").strip(), effect=effect)
                 )
                 return see_other(f"/votes/{proposal.id}", done=PROPOSED)
-        return await render(request, form, errors)
+        return await page.render(request, form, errors)
 
-    yield admin.page_route(PATH, show_branding, Permission.GOVERNANCE_READ)
+    page = AdminPage(admin, PATH, "admin/branding.html", load)
+    yield page.route(Permission.GOVERNANCE_READ)
     yield admin.form_route(PATH, propose_branding, CreateProposal, max_bytes=MAX_UPLOAD_BYTES)

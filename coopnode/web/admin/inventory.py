@@ -91,7 +91,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     "total": len(skus),
                     "list_url": lists.get_list_url(INVENTORY_PATH, form),
                 }
-                return await admin.render_page(request, "admin/bulk_result.html", lambda *_: result)
+                return await admin.render_page(request, "admin/bulk_result.html", result)
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             items = []

@@ -66,7 +66,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render(request: web.Request, values: Json, status: int = 200) -> web.Response:
         fields = {"fields": column_mapping.FIELD_LABELS, "last_import": await admin.execute(request, GetLastImport())}
         return await admin.render_page(
-            request, "admin/inventory_import.html", lambda *_: _DEFAULT_CONTEXT | fields | values, status=status
+            request, "admin/inventory_import.html", _DEFAULT_CONTEXT | fields | values, status=status
         )
 
     async def upload_file(request: web.Request) -> web.StreamResponse:

@@ -68,7 +68,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return row.thread_id
 
         return await invoices.render_document(
-            admin.node, admin.cache, request, find_thread_id, order_path, is_seller=side != OrderSide.BUYER
+            admin.node, request, find_thread_id, order_path, is_seller=side != OrderSide.BUYER
         )
 
     yield from _create_invoice_form_routes(admin)

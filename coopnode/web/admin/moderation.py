@@ -20,10 +20,10 @@ from coopnode.moderation.rpc_schemas import (
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import holds
 from coopnode.storage import Transaction
+from coopnode.web.admin import lists
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
-from coopnode.web.api.catalog import parse_int_param
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import PROPOSED, flash
 
@@ -44,7 +44,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load_queue(request: web.Request, form: Form) -> PageValues:
         """Show the reports, and the decisions about this member's own listings."""
-        page = parse_int_param(request, "page", 1, 1, 1_000_000)
+        page = lists.parse_page(request)
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             listing = ListReports(include_decided=True, limit=PAGE_SIZE, offset=(page - 1) * PAGE_SIZE)
@@ -60,10 +60,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def show_log(request: web.Request) -> web.StreamResponse:
         """Show the holds, and what each member hides on their site."""
-        page = parse_int_param(request, "page", 1, 1, 1_000_000)
+        page = lists.parse_page(request)
         log = await admin.execute(request, GetModerationLog())
         values = {"log": log, "page": page, "page_size": PAGE_SIZE}
-        return await admin.render_page(request, "admin/moderation_log.html", lambda *_unused: values)
+        return await admin.render_page(request, "admin/moderation_log.html", values)
 
     async def load_form(request: web.Request, form: Form) -> PageValues:
         """Show the form for hiding or holding what `member` and `sku` name."""

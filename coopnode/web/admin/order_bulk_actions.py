@@ -51,7 +51,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         if not failures:
             return lists.return_to_list(LIST_PATH, form, _ORDERS_UPDATED)
         values = {"failures": failures, "total": len(selection), "list_url": lists.get_list_url(LIST_PATH, form)}
-        return await admin.render_page(request, "admin/bulk_result.html", lambda *_: values)
+        return await admin.render_page(request, "admin/bulk_result.html", values)
 
     async def accept(request: web.Request, form: Form) -> web.StreamResponse:
         """Accept the selected orders in full."""

@@ -62,7 +62,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "page": page,
             "page_size": lists.PAGE_SIZE,
         }
-        return await admin.render_page(request, "admin/orders.html", lambda *_: values)
+        return await admin.render_page(request, "admin/orders.html", values)
 
     async def show_order(request: web.Request) -> web.StreamResponse:
         """Show an order and mark it as read. `reply` prefills the message with a saved reply."""
@@ -113,9 +113,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show the outstanding quantities of all accepted orders, by product."""
         day = request.query.get("date", "")
         pick_list = await admin.execute(request, GetPickList(day))
-        return await admin.render_page(
-            request, "admin/pick_list.html", lambda *_: {"pick_list": pick_list, "selected_date": day}
-        )
+        return await admin.render_page(request, "admin/pick_list.html", {"pick_list": pick_list, "selected_date": day})
 
     async def export_orders(request: web.Request) -> web.StreamResponse:
         """Download orders as CSV, one row per line item. Takes the list's filters and `accounting`."""

@@ -89,12 +89,11 @@ class ProductEditor:
 
     async def _add_images(self, request: web.Request, form: Form, product: ProductForm, errors: FormErrors) -> None:
         for upload in (await read_posted_form(request)).files.get("file", []):
-            if isinstance(upload, web.FileField):
-                with upload.file, errors.catch("file"):
-                    try:
-                        product.add_image((await self._uploader.store(upload.file)).hex())
-                    except InvalidInputError as error:
-                        raise InvalidInputError("{name}: {reason}", name=upload.filename, reason=error) from error
+            with upload.file, errors.catch("file"):
+                try:
+                    product.add_image((await self._uploader.store(upload.file)).hex())
+                except InvalidInputError as error:
+                    raise InvalidInputError("{name}: {reason}", name=upload.filename, reason=error) from error
         if form.get("suggested_image"):
             with errors.catch("file"):
                 product.add_image(form["suggested_image"])

@@ -9,6 +9,7 @@ import msgspec
 from aiohttp import web
 
 from coopnode.catalog import opening_hours
+from coopnode.catalog.places.geocoding import DEGREE_E7
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import CoordinatesSchema
 from coopnode.common.errors import InvalidInputError
@@ -21,7 +22,6 @@ from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
 
 TEXT_FIELDS = ("text", "address", "country", "phone", "email", "url", "opening_hours")
-DEGREE_E7 = 10_000_000
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:

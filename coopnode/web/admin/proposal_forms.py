@@ -103,23 +103,22 @@ class ProposalForms:
     def list_available(self) -> list[ProposalForm]:
         """Return the proposal forms that can be used now, omitting those with an empty drop-down list."""
         forms = [
-            *(
-                self._question_form(),
-                self._options_form(),
-                self._number_form(),
-                self._policy_form(),
-                self._spending_form(),
-                self._election_form(),
-            ),
-            *(
-                self._recall_form(),
-                self._admission_form(),
-                self._criterion_form(),
-                self._category_form(),
-                self._suspension_form(),
-                self._expulsion_form(),
-            ),
-            *(self._reinstatement_form(), self._key_recovery_form(), self._appeal_form(), self._rule_form()),
+            self._question_form(),
+            self._options_form(),
+            self._number_form(),
+            self._policy_form(),
+            self._spending_form(),
+            self._election_form(),
+            self._recall_form(),
+            self._admission_form(),
+            self._criterion_form(),
+            self._category_form(),
+            self._suspension_form(),
+            self._expulsion_form(),
+            self._reinstatement_form(),
+            self._key_recovery_form(),
+            self._appeal_form(),
+            self._rule_form(),
         ]
         return [form for form in forms if all(field.choices is None or field.choices for field in form.fields)]
 

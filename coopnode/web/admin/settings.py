@@ -104,9 +104,7 @@ class SettingsPage:
             **extra,
         }
         template = f"admin/settings/{self.name}.html"
-        return await self.admin.render_page(
-            request, template, lambda _tx, _catalog: page, status=400 if errors else 200
-        )
+        return await self.admin.render_page(request, template, page, status=400 if errors else 200)
 
     async def _load_status(self) -> Json:
         node = self.admin.node
@@ -155,7 +153,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def show_overview(request: web.Request) -> web.StreamResponse:
         """Link to the settings pages that the user may open."""
-        return await admin.render_page(request, "admin/settings/overview.html", lambda *_: {})
+        return await admin.render_page(request, "admin/settings/overview.html", {})
 
     yield admin.page_route(PATH, show_overview, Permission.ADMIN_ACCESS)
     yield admin.page_route(general.path, general.show, Permission.SETTINGS_READ)
@@ -198,7 +196,7 @@ def _create_restart_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "public_url": saved.public_url,
             "trial_minutes": TRIAL_MINUTES if node.context.data_dir.settings_trial.exists() else 0,
         }
-        response = await admin.render_page(request, "admin/settings/restarting.html", lambda _tx, _catalog: page)
+        response = await admin.render_page(request, "admin/settings/restarting.html", page)
         if shutdown := request.app.get(SHUTDOWN_KEY):
             shutdown.restart()
         return response

@@ -37,7 +37,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show a hosted seller's export page, with a newly generated code that will encrypt the archive."""
         require_tenant()
         code = archive_encryption.format_code(node.context.env.random_bytes(archive_encryption.CODE_BYTES))
-        return await admin.render_page(request, "admin/tenant_export.html", lambda *_: {"code": code})
+        return await admin.render_page(request, "admin/tenant_export.html", {"code": code})
 
     async def request_export(_request: web.Request, form: Form) -> web.StreamResponse:
         """Ask the hosting node to send this hosted seller's export archive as a download."""

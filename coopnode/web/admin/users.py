@@ -45,7 +45,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         if not node.context.config.public_url:  # the address in the owner's browser is the best guess at one that works
             url = url.replace(node.local_url, f"{request.scheme}://{request.host}", 1)
         values = {"link": link, "url": url, "qr_code": Markup(render_qr_svg(url))}  # noqa: S704
-        return await admin.render_page(request, "admin/user_invitation.html", lambda *_: values)
+        return await admin.render_page(request, "admin/user_invitation.html", values)
 
     async def invite_user(request: web.Request, form: Form) -> web.StreamResponse:
         """Add a user and show their one-time link."""
@@ -85,9 +85,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             )
         values = {"result": result, "form": form, "errors": errors, "page": page, "page_size": ENTRIES_PER_PAGE}
         values["retention_days"] = audit.RETENTION_DAYS
-        return await admin.render_page(
-            request, "admin/audit_log.html", lambda *_: values, status=400 if errors else 200
-        )
+        return await admin.render_page(request, "admin/audit_log.html", values, status=400 if errors else 200)
 
     users = AdminPage(admin, PATH, "admin/users.html", ListUsers)
     yield users.route(ListUsers)

@@ -53,12 +53,10 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         shipping_methods = {
             bytes.fromhex(member): shipping_method for member, shipping_method in body.shipping_methods.items()
         }
-        cart, location = (
-            ShoppingCart(
-                country=body.country, consolidate=body.consolidate, region=body.region, postcode=body.postcode
-            ).add_items(items, shipping_methods),
-            parse_location(body.near),
-        )
+        cart = ShoppingCart(
+            country=body.country, consolidate=body.consolidate, region=body.region, postcode=body.postcode
+        ).add_items(items, shipping_methods)
+        location = parse_location(body.near)
 
         def build(tx: Transaction) -> CartEstimateResponse:
             return checkout.estimate_cart(tx, CatalogReader(tx, node.context, cache), cart, location)

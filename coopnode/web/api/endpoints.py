@@ -53,10 +53,8 @@ class ApiEndpoint(Generic[ResponseT]):
     media_type: str = JSON
     has_json_ld: bool = False
     """Whether the response is also available as schema.org JSON-LD."""
-    request_media_types: tuple[str, ...] = ()
-    """Accepted request body types; empty for a GET endpoint."""
     body_type: type[ApiRequest] | None = None
-    """Type of the JSON body, used for data that must not appear in a URL."""
+    """Type of the JSON body, used for data that must not appear in a URL. None for a GET endpoint."""
     is_mutating: bool = False
     """Whether it changes state, in which case cross-origin requests are rejected."""
     requires_coop: bool = True
@@ -67,7 +65,7 @@ class ApiEndpoint(Generic[ResponseT]):
     @property
     def method(self) -> str:
         """The HTTP method."""
-        return "POST" if self.request_media_types else "GET"
+        return "POST" if self.body_type else "GET"
 
     @property
     def openapi_path(self) -> str:
@@ -203,7 +201,6 @@ CART_ESTIMATE = ApiEndpoint(
     "/api/v1/cart/estimate",
     "Estimate the cost of a multi-seller cart, including shipping.",
     sales_schemas.CartEstimateResponse,
-    request_media_types=(JSON,),
     body_type=sales_schemas.CartEstimateRequest,
 )
 CHECKOUT = ApiEndpoint(
@@ -211,7 +208,6 @@ CHECKOUT = ApiEndpoint(
     "/api/v1/checkout",
     "Check out as a guest, placing one order per seller.",
     sales_schemas.CheckoutResponse,
-    request_media_types=(JSON,),
     body_type=sales_schemas.CheckoutRequest,
     is_mutating=True,
     can_return_404=True,
@@ -228,7 +224,6 @@ ORDER_EVENT = ApiEndpoint(
     "/api/v1/orders/{access_token}",
     "Submit an order event as the buyer.",
     sales_schemas.CheckoutResponse,
-    request_media_types=(JSON,),
     body_type=sales_schemas.OrderEventRequest,
     is_mutating=True,
     can_return_404=True,
@@ -238,7 +233,6 @@ TRANSFER_FILE: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "/api/v1/orders/{access_token}/transfers",
     "Get an ISO 20022 pain.001 file with all bank transfers that are due for a checkout.",
     media_type=XML,
-    request_media_types=(JSON,),
     body_type=sales_schemas.TransferFileRequest,
     can_return_404=True,
 )

@@ -117,16 +117,12 @@ def _build_operation(endpoint: ApiEndpoint[Any], schema_refs: dict[type[msgspec.
         "tags": [endpoint.openapi_path.split("/")[1]],
     }
     path_params = [
-        {"name": name, "in": "path", "required": True, "schema": _build_schema(PATH_PARAMS.get(name, str))}
+        {"name": name, "in": "path", "required": True, "schema": msgspec.json.schema(PATH_PARAMS.get(name, str))}
         for name in endpoint.path_params
     ]
     spec["parameters"] = [*path_params, *_build_query_params(endpoint)]
     problems = [400, 406, 414, 429, 500, 503]
-    problems += (
-        [404] * endpoint.can_return_404
-        + [409] * endpoint.requires_coop
-        + [413, 415] * bool(endpoint.request_media_types)
-    )
+    problems += [404] * endpoint.can_return_404 + [409] * endpoint.requires_coop + [413, 415] * bool(endpoint.body_type)
     media_types: tuple[str, ...] = (endpoint.media_type,)
     if isinstance(endpoint, AdminEndpoint):
         media_types = endpoint.media_types
@@ -135,10 +131,9 @@ def _build_operation(endpoint: ApiEndpoint[Any], schema_refs: dict[type[msgspec.
         problems += [401, 403] + [422] * endpoint.is_mutating
     error_responses = {str(status): {"$ref": f"#/components/responses/Problem{status}"} for status in sorted(problems)}
     content = {} if endpoint.response_type is None else {"schema": schema_refs[endpoint.response_type]}
-    if endpoint.request_media_types:
-        body = {} if endpoint.body_type is None else {"schema": schema_refs[endpoint.body_type]}
-        spec["requestBody"] = {"required": True, "content": dict.fromkeys(endpoint.request_media_types, body)}
-    if endpoint.request_media_types or isinstance(endpoint, AdminEndpoint):  # never cached
+    if endpoint.body_type:
+        spec["requestBody"] = {"required": True, "content": {JSON: {"schema": schema_refs[endpoint.body_type]}}}
+    if endpoint.body_type or isinstance(endpoint, AdminEndpoint):  # never cached
         success: Json = {"200": {"description": "Success.", "content": dict.fromkeys(media_types, content)}}
         spec["responses"] = success | error_responses
         return spec
@@ -188,8 +183,4 @@ def _build_header_param(name: str, description: str) -> Json:
 
 
 def _build_response_header(description: str, kind: Any = str) -> Json:
-    return {"description": description, "schema": _build_schema(kind)}
-
-
-def _build_schema(kind: Any) -> Json:
-    return msgspec.json.schema(kind)
+    return {"description": description, "schema": msgspec.json.schema(kind)}

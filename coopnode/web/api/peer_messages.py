@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from typing import Annotated
 
 from aiohttp import web
+from aiohttp.typedefs import Handler
 from msgspec import Meta
 
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -27,7 +28,7 @@ from coopnode.protocol.messaging.envelopes import FETCH, STORED, MessagePacket
 from coopnode.storage import Transaction
 from coopnode.web.api.catalog import require_coop
 from coopnode.web.api.endpoints import MSGPACK
-from coopnode.web.api.routing import Handler, parse_query
+from coopnode.web.api.routing import parse_query
 
 
 class RelayPollRequest(ApiRequest, frozen=True, kw_only=True):
@@ -53,10 +54,8 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
 
     async def poll_envelopes(request: web.Request) -> web.Response:
         """Return the encrypted messages that this node relays for a member. With `wait`, long-poll for them."""
-        wait_s, envelope = (
-            parse_query(request, RelayPollRequest).wait,
-            messaging_envelopes.decode_packet(await _read_body(request)),
-        )
+        wait_s = parse_query(request, RelayPollRequest).wait
+        envelope = messaging_envelopes.decode_packet(await _read_body(request))
         arrived = asyncio.Event()
         pollers[envelope.member_id].add(arrived)  # register before the first check so that no arrival is missed
         node.recent_changes.close_callbacks.add(arrived.set)  # otherwise shutdown would wait for this poll

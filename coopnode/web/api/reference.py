@@ -26,12 +26,12 @@ _CONSTRAINTS = ("default", "minimum", "maximum", "maxLength", "maxItems")
 
 def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the route of the reference page."""
-    node, catalog_cache = services.node, services.cache
+    node = services.node
 
     async def show_reference(request: web.Request) -> web.Response:
         """Show all endpoints and schemas of the HTTP API."""
         return await templates.render_page(
-            node, catalog_cache, request, "api_reference.html", lambda *_: {"reference": _render_html()}
+            node, request, "api_reference.html", lambda *_: {"reference": _render_html()}
         )
 
     return [web.get(PATH, show_reference)]

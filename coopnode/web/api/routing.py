@@ -7,11 +7,12 @@ used, and unknown parameters are ignored.
 from __future__ import annotations
 
 import re
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Iterator
 from typing import Any, TypeVar
 
 import msgspec
 from aiohttp import web
+from aiohttp.typedefs import Handler
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
@@ -19,7 +20,6 @@ from coopnode.common.schemas import ApiRequest, Json, get_query_schemas, to_json
 from coopnode.web.api.endpoints import JSON, ApiEndpoint
 from coopnode.web.request_bodies import read_body
 
-Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 RequestT = TypeVar("RequestT", bound=ApiRequest)
 GET_PREFLIGHT_HEADERS = {
     "Access-Control-Allow-Methods": "GET, HEAD",
@@ -39,9 +39,9 @@ _ERROR_FIELD = re.compile(r"missing required field `(\w+)`|at `\$\.(\w+)")
 
 def bind_operation(operation: ApiEndpoint[Any], handler: Handler) -> Iterator[web.RouteDef]:
     """Yield the routes for an API endpoint, including the CORS preflight if the endpoint is read-only."""
-    if operation.request_media_types:
+    if operation.body_type:
         yield web.post(operation.path, handler)
-        if operation.body_type is not None and not operation.is_mutating:
+        if not operation.is_mutating:
             yield web.options(operation.path, _post_preflight)
         return
     yield web.get(operation.path, handler)

@@ -82,11 +82,8 @@ def abort_on_error(request: web.Request) -> Iterator[None]:
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the streaming routes."""
     node, cache = services.node, services.cache
-    export_limiter, event_limiter, read_lock = (
-        StreamLimiter(*EXPORT_LIMITS),
-        StreamLimiter(*EVENT_STREAM_LIMITS),
-        asyncio.Lock(),
-    )
+    export_limiter, event_limiter = StreamLimiter(*EXPORT_LIMITS), StreamLimiter(*EVENT_STREAM_LIMITS)
+    read_lock = asyncio.Lock()
 
     async def export_listings(request: web.Request) -> web.StreamResponse:
         """Stream all listings, one per line."""
@@ -113,9 +110,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 for member_id in members:
                     cursor: bytes | None = sha256(sku.encode()).digest() if member_id.hex() == last_member else b""
                     while cursor is not None:
-                        async with (
-                            read_lock
-                        ):  # one export at a time, at a 50% duty cycle, since buyers share the reader threads
+                        # One export at a time, at a 50% duty cycle, since buyers share the reader threads.
+                        async with read_lock:
                             started_ms = node.context.env.monotonic_ms()
                             lines, cursor = await node.read(read_chunk, member_id, cursor)
                             await asyncio.sleep((node.context.env.monotonic_ms() - started_ms) / 1_000)
@@ -228,12 +224,8 @@ async def _encode_change(node: NodeRuntime, event: CatalogChangeEvent) -> bytes:
         ]
 
     poll_events = [_encode_event(poll) for poll in await node.read(read_opened_polls)]
-    return b"".join(
-        [
-            *poll_events,
-            _encode_event({"kind": "block", "block": event.block_slot}, _format_event_id(node, event.number)),
-        ]
-    )
+    block_event = _encode_event({"kind": "block", "block": event.block_slot}, _format_event_id(node, event.number))
+    return b"".join(poll_events) + block_event
 
 
 def _encode_event(payload: Json, event_id: str = "") -> bytes:

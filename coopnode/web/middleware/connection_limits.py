@@ -17,7 +17,7 @@ from functools import lru_cache, partial
 from typing import Any
 
 from aiohttp import web
-from aiohttp.typedefs import Middleware
+from aiohttp.typedefs import Handler, Middleware
 
 from coopnode.common.config import NodeConfig, parse_networks
 from coopnode.common.environment import Environment
@@ -31,7 +31,6 @@ from coopnode.web.middleware.rate_limit import (
     is_private_address,
     is_trusted_proxy,
 )
-from coopnode.web.middleware.responses import Handler
 
 MAX_LINE_BYTES = 128 * 1024
 """Maximum request line. Generous, so that an overlong URL gets a readable error."""
@@ -195,12 +194,8 @@ class ConnectionLimiter:
             or (not awaiting_body and unsent != progress.unsent_bytes)
         )
         if progressed or not (awaiting_body or unsent):
-            progress.at_ms, progress.request, progress.read_bytes, progress.unsent_bytes = (
-                now_ms,
-                request,
-                read_bytes,
-                unsent,
-            )
+            progress.at_ms, progress.request = now_ms, request
+            progress.read_bytes, progress.unsent_bytes = read_bytes, unsent
         return now_ms - progress.at_ms >= STALL_TIMEOUT_MS
 
     def _abort_one(self, connections: list[web.RequestHandler]) -> int:

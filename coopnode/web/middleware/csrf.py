@@ -11,13 +11,13 @@ routes need none of them.
 
 from __future__ import annotations
 
-import ipaddress
 from collections.abc import Mapping
 from urllib.parse import urlsplit
 
 from aiohttp import web
 
 from coopnode.common.errors import NodeError
+from coopnode.p2p.address_policy import parse_ip
 from coopnode.web.middleware import admin_sessions
 
 CSRF_FIELD = "form"
@@ -50,7 +50,7 @@ def check_host(request: web.Request, public_url: str) -> None:
 def is_ip_or_localhost(request: web.Request) -> bool:
     """Return whether the Host header is an IP address or `localhost`, which DNS rebinding cannot produce."""
     hostname = _get_hostname(f"//{request.host}")
-    return hostname in LOCAL_HOSTNAMES or _is_ip_address(hostname)
+    return hostname in LOCAL_HOSTNAMES or parse_ip(hostname) is not None
 
 
 def check_origin(request: web.Request, public_url: str) -> None:
@@ -88,14 +88,6 @@ def _csrf_error() -> NodeError:
         status=403,
         code="csrf_failed",
     )
-
-
-def _is_ip_address(name: str) -> bool:
-    try:
-        ipaddress.ip_address(name)
-    except ValueError:
-        return False
-    return True
 
 
 def _get_hostname(url: str) -> str:

@@ -12,14 +12,13 @@ from contextlib import AsyncExitStack, ExitStack
 from dataclasses import dataclass
 
 from aiohttp import hdrs, web
-from aiohttp.typedefs import Middleware
+from aiohttp.typedefs import Handler, Middleware
 
 from coopnode.common.errors import NodeError
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.request_limiter import MAX_CONCURRENT_REQUESTS, PeerRequestLimiter, QueueFullError
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.web.middleware.rate_limit import get_client_key
-from coopnode.web.middleware.responses import Handler
 
 SEARCH_ROUTES = frozenset(
     (

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
 from ipaddress import ip_address
 
 from aiohttp import web
+from aiohttp.typedefs import Handler
 
 from coopnode.p2p.secure_socket import CHANNEL_PATH
 from coopnode.protocol.p2p.circuits import CIRCUIT_PATH
@@ -14,9 +14,7 @@ PEER_PATH_PREFIXES = (CHANNEL_PATH, CIRCUIT_PATH)
 
 
 @web.middleware
-async def peer_only_middleware(
-    request: web.Request, handler: Callable[[web.Request], Awaitable[web.StreamResponse]]
-) -> web.StreamResponse:
+async def peer_only_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Serve only the encrypted channel and relayed circuits on connections to any address other than loopback."""
     # The socket's own address cannot be influenced by headers or by the `trusted_proxies` setting.
     local_address = request.get_extra_info("sockname")

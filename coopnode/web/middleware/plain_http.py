@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from aiohttp import hdrs, web
-from aiohttp.typedefs import Middleware
+from aiohttp.typedefs import Handler, Middleware
 from yarl import URL
 
 from coopnode.common.errors import NodeError, NotFoundError
@@ -11,7 +11,6 @@ from coopnode.node.https.addresses import get_host_name
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.address_policy import AddressKind, classify_ip, parse_ip
 from coopnode.p2p.secure_socket import CHANNEL_PATH
-from coopnode.web.middleware.responses import Handler
 
 CHALLENGE_PATH_PREFIX = "/.well-known/acme-challenge/"
 """RFC 8555, 8.3."""

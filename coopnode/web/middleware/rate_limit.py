@@ -111,7 +111,7 @@ def resolve_forwarded_for(address: str, header_values: list[str], proxies: Netwo
 @lru_cache(MAX_TRACKED_CLIENTS)  # called several times per request, and parsing an address dominates the cost
 def is_trusted_proxy(text: str, proxies: Networks) -> bool:
     """Return whether the address is localhost or a trusted proxy."""
-    address = _parse_address(text)
+    address = parse_client_address(text)
     return address is not None and (address.is_loopback or any(address in subnet for subnet in proxies))
 
 
@@ -119,7 +119,7 @@ def detect_untrusted_proxy(request: web.Request) -> str:
     """Return the address of a proxy on the local network that is not in `trusted_proxies`, or ""."""
     if "X-Forwarded-For" not in request.headers:
         return ""
-    address = _parse_address(request.remote or "")
+    address = parse_client_address(request.remote or "")
     if address is None or not is_private_address(str(address)):
         return ""
     return "" if is_trusted_proxy(str(address), request.app.get(TRUSTED_PROXIES_KEY, ())) else str(address)
@@ -127,7 +127,7 @@ def detect_untrusted_proxy(request: web.Request) -> str:
 
 def is_private_address(text: str) -> bool:
     """Return whether the address is private, and so may be a proxy in front of all buyers."""
-    address = _parse_address(text)
+    address = parse_client_address(text)
     return address is not None and address.is_private
 
 
@@ -136,14 +136,15 @@ def address_to_client_key(text: str) -> str | None:
     """Return the rate limit key for an IP address or relayed tunnel, or None for localhost and invalid addresses."""
     if text.startswith(RELAY_CLIENT_PREFIX):
         return text
-    address = _parse_address(text)
+    address = parse_client_address(text)
     if address is None or address.is_loopback:
         return None
     return address.exploded[:19] if isinstance(address, IPv6Address) else str(address)
 
 
 @lru_cache(MAX_TRACKED_CLIENTS)
-def _parse_address(text: str) -> IPv4Address | IPv6Address | None:
+def parse_client_address(text: str) -> IPv4Address | IPv6Address | None:
+    """Parse an IP address without its zone or its IPv4 mapping, or return None."""
     try:
         address = ip_address(text.partition("%")[0])
     except ValueError:

@@ -14,12 +14,11 @@ from dataclasses import dataclass, field
 from itertools import zip_longest
 
 from aiohttp import ETag, hdrs, web
-from aiohttp.typedefs import Middleware
+from aiohttp.typedefs import Handler, Middleware
 
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.web.middleware import responses
-from coopnode.web.middleware.responses import Handler
 from coopnode.web.rendering.headers import (
     CACHEABLE_AGES_KEY,
     DOMAIN_STOREFRONT_KEY,

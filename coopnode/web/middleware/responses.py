@@ -13,12 +13,12 @@ import json
 import logging
 import re
 import zlib
-from collections.abc import Awaitable, Callable, Mapping, MutableMapping
+from collections.abc import Mapping, MutableMapping
 from functools import cache
 from urllib.parse import unquote_to_bytes
 
 from aiohttp import ETag, hdrs, web
-from aiohttp.typedefs import Middleware
+from aiohttp.typedefs import Handler, Middleware
 
 from coopnode.catalog.search.index import CorruptIndexError
 from coopnode.common import i18n
@@ -72,7 +72,6 @@ _HEADER_FORMATS = {
 }
 """Content-Type goes to Python's email parser, which recurses on comments and decodes RFC 2047 and RFC 2231 values."""
 _BROKEN_ESCAPE = re.compile("%(?![0-9A-Fa-f]{2})")
-Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 def is_api_request(request: web.Request) -> bool:
@@ -159,11 +158,8 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
     except NodeError as error:
         status, code, detail = error.status, error.code, error.message
     except (StorageUnavailableError, StaleDatabaseError):  # buyers cannot fix this; the admin pages show the details
-        status, code, detail = (
-            503,
-            "storage",
-            Message("The shop cannot save changes right now. Nothing was changed. Try again later."),
-        )
+        status, code = 503, "storage"
+        detail = Message("The shop cannot save changes right now. Nothing was changed. Try again later.")
     except StorageError as error:
         status, code, detail = 503, "storage", getattr(error, "message", str(error))
     except CorruptIndexError as error:
@@ -291,8 +287,7 @@ async def _compress_response(response: web.Response, body: bytes) -> None:
 
 def gzip_body(body: bytes) -> bytes:
     """Compress with the fastest gzip level, since responses are small and numerous."""
-    compressor = zlib.compressobj(1, wbits=31)
-    return compressor.compress(body) + compressor.flush()
+    return zlib.compress(body, 1, wbits=31)
 
 
 def matches_etag(request: web.Request, etag: str, *, allow_wildcard: bool = True) -> bool:

@@ -7,13 +7,14 @@ the `metrics_allowed_networks` addresses. Proxied requests are rejected because 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from ipaddress import IPv6Address, ip_address, ip_network
+from ipaddress import ip_network
 
 from aiohttp import HttpVersion11, hdrs, web
 
 from coopnode.common import metrics as metrics_module
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web.middleware import csrf
+from coopnode.web.middleware.rate_limit import parse_client_address
 from coopnode.web.monitoring.metrics import MetricsCollector
 from coopnode.web.monitoring.readiness import ReadinessChecker
 
@@ -55,12 +56,8 @@ def can_read_metrics(request: web.Request, allowed_networks: Sequence[str]) -> b
     # By default nginx adds no proxy headers, but it uses HTTP/1.0 upstream.
     if request.version < HttpVersion11 or any(name in request.headers for name in PROXY_HEADERS):
         return False
-    try:
-        address = ip_address((request.remote or "").partition("%")[0])
-    except ValueError:
+    if (address := parse_client_address(request.remote or "")) is None:
         return False
-    if isinstance(address, IPv6Address):
-        address = address.ipv4_mapped or address
     # Check the Host header too: proxies often preserve it, and it defeats DNS rebinding in a local browser.
     is_local = address.is_loopback and csrf.is_ip_or_localhost(request)
     return is_local or any(address in ip_network(subnet) for subnet in allowed_networks)

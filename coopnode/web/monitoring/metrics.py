@@ -46,7 +46,6 @@ class MetricsCollector:
     def __init__(self, node: NodeRuntime, request_metrics: RequestMetrics, readiness: ReadinessChecker) -> None:
         self._node, self._request_metrics, self._readiness = node, request_metrics, readiness
         self._index_current_at_ms: int | None = None
-        """Returns the number of ready workers. Replaced when there is a worker pool."""
 
     async def collect(self) -> NodeMetrics:
         """Return the current metrics."""

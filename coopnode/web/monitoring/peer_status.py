@@ -147,11 +147,7 @@ def _format_throttled(
     name = catalog.get_member_name(entry.author) if entry.author else _("Applicants")
     quota = node.context.get_quota(entry.author)
     if entry.kind == "heads":
-        rule = publication_status.describe_rate_quota(quota, "heads")
-        rule = (
-            f"{rule}, {publication_status.describe_rate_quota(quota, 'changes')}, "
-            f"{publication_status.describe_rate_quota(quota, 'bytes')}"
-        )
+        rule = ", ".join(publication_status.describe_rate_quota(quota, kind) for kind in ("heads", "changes", "bytes"))
         text = _(
             "{name} has exceeded the co-op's publishing limit ({rule}). Their latest update will be accepted "
             "in {seconds} s.",

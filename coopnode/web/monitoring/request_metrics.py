@@ -11,13 +11,12 @@ from collections import Counter, defaultdict, deque
 from collections.abc import AsyncIterator
 
 from aiohttp import web
-from aiohttp.typedefs import Middleware
+from aiohttp.typedefs import Handler, Middleware
 
 from coopnode.common.metrics import HistogramMetric, MetricFamily
 from coopnode.core.supervision import TaskSupervisor, cancel_tasks, idle
 from coopnode.web.middleware.fair_queue import SEARCH_ROUTES
 from coopnode.web.middleware.rate_limit import detect_untrusted_proxy
-from coopnode.web.middleware.responses import Handler
 
 LATENCY_BUCKETS_S = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
 LOOP_LAG_BUCKETS_S = (0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0)

@@ -62,11 +62,6 @@ def format_unavailable_reason(reason: str, available: Quantity) -> str:
     return labels.get(reason, reason)
 
 
-def format_unit(unit: str) -> str:
-    """Return a unit's symbol, such as "kg", or "" for pieces."""
-    return units.get_unit_symbol(unit) if unit else ""
-
-
 def get_buyer_status(order: CheckoutOrderView) -> BuyerOrderStatus:
     """Return the order's status for display to the buyer."""
     seller_name = order.member_name
@@ -245,5 +240,5 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "payment_status": payment_views.get_payment_status_label,
     "payment_verification": payment_views.describe_verification,
     "transfer_qr": render_transfer_qr,
-    "unit_symbol": format_unit,
+    "unit_symbol": units.get_unit_symbol,
 }

@@ -21,7 +21,7 @@ import coopnode
 from coopnode.accounts import audit, users
 from coopnode.accounts.buyers import sign_in
 from coopnode.catalog.listing_views import ListingView
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n, regions
 from coopnode.common.branding import BRANDING_PARAMETER, CoopBranding, read_branding
 from coopnode.common.features import Module, get_modules
@@ -156,14 +156,8 @@ def _create_jinja_environment() -> jinja2.Environment:
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    jinja_env.filters.update(
-        {
-            **filters.FILTERS,
-            **governance_filters.FILTERS,
-            **order_filters.FILTERS,
-            **treasury_filters.FILTERS,
-        }
-    )
+    for module in (filters, governance_filters, order_filters, treasury_filters):
+        jinja_env.filters.update(module.FILTERS)
     jinja_env.tests["quota"] = lambda name: name.startswith("quota_")
     jinja_env.tests["has_image"] = filters.get_image_path
     jinja_env.tests["stale"] = filters.is_stale
@@ -225,10 +219,9 @@ _TEMPLATES = _create_jinja_environment()
 
 async def render_page(
     node: NodeRuntime,
-    cache: CatalogCache,
     request: web.Request,
     template: str,
-    build: ContextBuilder,
+    build: ContextBuilder | Json,
     *,
     status: int = 200,
     cacheable: bool = False,
@@ -237,7 +230,7 @@ async def render_page(
     """Render a template from one database snapshot, or a placeholder if there is no co-op yet.
 
     Set `cacheable` if the page depends only on the database, and `is_anonymous` to show what a guest would see.
-    *build* may return a `referral` to name the storefront around the page.
+    *build* is the template's values, or a function that reads them. A `referral` names the storefront around the page.
     """
     visitor = PageVisitor() if is_anonymous else get_visitor(request, node)
     membership = node.context.membership
@@ -254,7 +247,7 @@ async def render_page(
         def can(name: str) -> bool:
             return current is not None and current.can(Permission(name))
 
-        catalog = open_catalog(tx, node.context, cache, load_customer_id(tx, node, visitor))
+        catalog = open_catalog(tx, node.context, node.catalog_cache, load_customer_id(tx, node, visitor))
         panel_page = PanelPage(tx, node, catalog, request)
         common = {
             "coop": node.context.config.name if membership is None else membership.roster.name,
@@ -287,7 +280,7 @@ async def render_page(
             else 0,
             "form_token": admin_sessions.get_csrf_token(visitor.session_token) if is_logged_in else "",
         }
-        values = build(tx, catalog)
+        values = build(tx, catalog) if callable(build) else build
         referral = values.get("referral") or get_referral(request, node.context)
         frame = referral and page_frame.run_until_result(tx, panel_page, referral)
         if frame and not template.startswith("admin/"):
@@ -339,3 +332,8 @@ def _render_html(visitor: PageVisitor, status: int, template: str, **values: Any
         "Referrer-Policy": "same-origin",
     }
     return web.Response(text=text, status=status, content_type="text/html", headers=headers)
+
+
+async def find_customer_id(node: NodeRuntime, request: web.Request) -> bytes | None:
+    """Return the ID of the member or company that the visitor buys for, or None for a consumer."""
+    return await node.read(load_customer_id, node, get_visitor(request, node))

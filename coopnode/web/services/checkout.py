@@ -13,7 +13,7 @@ from typing import Any
 from aiohttp import web
 
 from coopnode.catalog.models import SearchLocation
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
 from coopnode.node.runtime import NodeRuntime
@@ -43,9 +43,8 @@ AWAITING_SELLER = (OrderStatus.REQUESTED, OrderStatus.ORDERED)
 class CheckoutService:
     """Estimates carts and places orders for a node's visitors."""
 
-    def __init__(self, node: NodeRuntime, cache: CatalogCache) -> None:
+    def __init__(self, node: NodeRuntime) -> None:
         self._node = node
-        self._cache = cache
         self._checkout_quota = GuestQuota(
             node,
             lambda tx, since_ms: tx.orders.count_guest_checkouts(since_ms),

@@ -45,4 +45,4 @@ class WebServices:
         """Prices carts and places guests' orders."""
         from coopnode.web.services import checkout as checkout_service
 
-        return checkout_service.CheckoutService(self.node, self.cache)
+        return checkout_service.CheckoutService(self.node)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.places import gazetteer, geocoding
 from coopnode.catalog.places.geocoding import FoundPlace
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.core.rpc import parse_member_id
@@ -38,7 +38,7 @@ class LocationLookup:
         return self.to_location()
 
 
-async def look_up_location(node: NodeRuntime, cache: CatalogCache, text: str, client: str | None) -> LocationLookup:
+async def look_up_location(node: NodeRuntime, text: str, client: str | None) -> LocationLookup:
     """Look up coordinates, a member ID, a town, a postal code or an address.
 
     Names are searched in the imported places, then on the geocoding server, and last in the members' addresses.
@@ -51,7 +51,7 @@ async def look_up_location(node: NodeRuntime, cache: CatalogCache, text: str, cl
         return LocationLookup(FoundPlace(*point))
 
     def search_locally(tx: Transaction) -> tuple[FoundPlace | None, tuple[int, int] | None]:
-        catalog = CatalogReader(tx, node.context, cache)
+        catalog = CatalogReader(tx, node.context, node.catalog_cache)
         if is_member_id(text):
             point = _get_point(catalog, parse_member_id(text))
             return point and FoundPlace(*point), None
@@ -68,7 +68,7 @@ async def look_up_location(node: NodeRuntime, cache: CatalogCache, text: str, cl
         except MapServerError:
             error = NodeError(_UNAVAILABLE, status=503, code="geocoder_unavailable")
     if place is None:
-        members = await node.read(lambda tx: CatalogReader(tx, node.context, cache).list_members())
+        members = await node.read(lambda tx: CatalogReader(tx, node.context, node.catalog_cache).list_members())
         point = geocoding.locate_town(text, members)
         place = point and FoundPlace(*point)
     return LocationLookup(place, error if place is None else None)

@@ -9,11 +9,8 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import hmac
-import shutil
-import tempfile
 from collections.abc import Awaitable, Callable, Iterator
 from datetime import UTC, datetime
-from pathlib import Path
 
 from aiohttp import hdrs, web
 
@@ -36,9 +33,11 @@ from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
+from coopnode.web.rendering.headers import download_response
 from coopnode.web.request_bodies import (
     read_posted_form,
 )
+from coopnode.web.services.uploads import read_upload
 
 PATH = "/setup"
 SESSION_MAX_AGE_S = 7 * 86_400
@@ -146,13 +145,7 @@ class SetupWizard:
         if not self._is_authorized(request) or self._draft.sheet is None:
             return see_other(PATH)
         today = f"{datetime.fromtimestamp(self._builder.env.now_ms() // 1_000, UTC):%Y-%m-%d}"
-        headers = {
-            hdrs.CONTENT_DISPOSITION: 'attachment; filename="recovery-sheet.html"',
-            hdrs.CACHE_CONTROL: "no-store",
-        }
-        return web.Response(
-            text=render_recovery_sheet(self._draft.sheet, today), content_type="text/html", headers=headers
-        )
+        return download_response(render_recovery_sheet(self._draft.sheet, today), "recovery-sheet.html", "text/html")
 
     async def _submit_step(self, request: web.Request) -> web.Response:
         """Run a step and go on, or show it again with the errors. A form from a stale tab changes nothing."""
@@ -227,13 +220,7 @@ class SetupWizard:
         if not isinstance(upload, web.FileField):
             raise InvalidInputError("Choose a backup file.").for_field("backup")
 
-        def restore() -> None:
-            with upload.file, tempfile.NamedTemporaryFile(prefix="coopnode-") as copy:  # the upload has no path
-                shutil.copyfileobj(upload.file, copy)
-                copy.flush()
-                self._builder.restore(Path(copy.name), form.get("passphrase") or None)
-
-        await asyncio.to_thread(restore)
+        await read_upload(upload, lambda path: self._builder.restore(path, form.get("passphrase") or None))
         return await self._install(request, None)
 
     async def _finish(self, request: web.Request, form: Form, _errors: FormErrors) -> web.Response:

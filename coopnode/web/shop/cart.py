@@ -31,14 +31,19 @@ from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.frames import get_referral
 from coopnode.web.rendering.headers import DOMAIN_STOREFRONT_KEY, mark_no_store
-from coopnode.web.rendering.templates import CART_PATH, get_cart_cookie_name, get_return_cookie_name, render_page
+from coopnode.web.rendering.templates import (
+    CART_PATH,
+    find_customer_id,
+    get_cart_cookie_name,
+    get_return_cookie_name,
+    render_page,
+)
 from coopnode.web.request_bodies import (
     parse_form,
     read_posted_form,
 )
 from coopnode.web.services.checkout import wait_for_payment_links
 from coopnode.web.services.container import WebServices
-from coopnode.web.services.customers import find_customer_id
 from coopnode.web.services.locations import LocationLookup, look_up_location
 from coopnode.web.shop.catalog import find_alternatives
 
@@ -47,10 +52,10 @@ CHECKOUT_PATH = f"{CART_PATH}/checkout"
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the cart routes."""
-    node, catalog_cache, checkout = services.node, services.cache, services.checkout
+    node, checkout = services.node, services.checkout
 
     async def locate(request: web.Request, cart: ShoppingCart) -> LocationLookup:
-        return await look_up_location(node, catalog_cache, cart.near, get_client_key(request))
+        return await look_up_location(node, cart.near, get_client_key(request))
 
     async def show_cart(request: web.Request) -> web.Response:
         """Show the cart with its estimated cost."""
@@ -83,9 +88,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             }
 
         return mark_no_store(
-            await render_page(
-                node, catalog_cache, request, "shop/cart.html", build, status=400 if error_message else 200
-            )
+            await render_page(node, request, "shop/cart.html", build, status=400 if error_message else 200)
         )
 
     async def add_to_cart(request: web.Request) -> web.Response:

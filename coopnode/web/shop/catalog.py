@@ -53,7 +53,7 @@ HOME_CATEGORIES, HOME_FEATURED, HOME_MEMBERS = 8, 8, 6
 
 def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the catalog page routes."""
-    node, catalog_cache = services.node, services.cache
+    node = services.node
 
     async def show_home(request: web.Request) -> web.Response:
         """Show the home page, or search results if there is a query string."""
@@ -77,7 +77,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "member_count": len(members),
             }
 
-        return await render_page(node, catalog_cache, request, "shop/home.html", build, cacheable=True)
+        return await render_page(node, request, "shop/home.html", build, cacheable=True)
 
     async def show_search(request: web.Request) -> web.Response:
         catalog_api.parse_search_text(request)
@@ -85,7 +85,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         if category_id is not None and tree.get(tuple(category_id.split("/"))) is None:
             raise NotFoundError("This category does not exist.")
         params = SearchParams({**request.query, "category": category_id} if category_id else request.query, tree)
-        location = await look_up_location(node, catalog_cache, params.near, get_client_key(request))
+        location = await look_up_location(node, params.near, get_client_key(request))
         near = location.to_location(params.within_m)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
@@ -114,12 +114,12 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 else list_result_categories(catalog.categories, services.search.search(tx, SearchQuery(limit=1))),
             }
 
-        return await render_page(node, catalog_cache, request, "shop/search.html", build, cacheable=True)
+        return await render_page(node, request, "shop/search.html", build, cacheable=True)
 
     async def show_product(request: web.Request) -> web.Response:
         """Compare all offers of one product."""
         product_id = catalog_api.parse_product_id(request)
-        location = await look_up_location(node, catalog_cache, request.query.get("near", ""), get_client_key(request))
+        location = await look_up_location(node, request.query.get("near", ""), get_client_key(request))
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             query = SearchQuery(near=location.to_location())
@@ -138,7 +138,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             context = _build_comparison(tx, catalog, reference, listings, comparison)
             return context | {"note": listing_service.get_outage_note(node)}
 
-        return await render_page(node, catalog_cache, request, "shop/product.html", build, cacheable=True)
+        return await render_page(node, request, "shop/product.html", build, cacheable=True)
 
     async def show_listing(request: web.Request) -> web.Response:
         """Show one listing. `via` is the referring storefront."""
@@ -160,7 +160,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "selection": selection,
             }
 
-        return await render_page(node, catalog_cache, request, "shop/product.html", build, cacheable=True)
+        return await render_page(node, request, "shop/product.html", build, cacheable=True)
 
     def _build_comparison(
         tx: Transaction,

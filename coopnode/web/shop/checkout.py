@@ -18,7 +18,7 @@ from yarl import URL
 from coopnode.accounts.buyers import saved_details, sign_in
 from coopnode.accounts.buyers.sign_in import BuyerSession
 from coopnode.catalog.models import SearchLocation
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.features import Providers
 from coopnode.common.i18n import Message, get_locale
@@ -122,9 +122,9 @@ class _CheckoutState:
 
 
 class _CheckoutPage:
-    def __init__(self, node: NodeRuntime, cache: CatalogCache, service: CheckoutService) -> None:
-        self._node, self._cache, self._service = node, cache, service
-        self._auth, self._buyer_auth = AdminAuth(node, cache), BuyerAuth(node, cache)
+    def __init__(self, node: NodeRuntime, service: CheckoutService) -> None:
+        self._node, self._service = node, service
+        self._auth, self._buyer_auth = AdminAuth(node), BuyerAuth(node)
 
     async def show(self, request: web.Request) -> web.Response:
         """Show the checkout form."""
@@ -154,7 +154,7 @@ class _CheckoutPage:
             if tx.orders.list_by_cart(cart_id) or guest_hooks.find_business_checkout.run_until_result(tx, cart_id):
                 return None
             customer_id = load_customer_id(tx, node, get_visitor(request, node))
-            return self._build_review(tx, open_catalog(tx, node.context, self._cache, customer_id), state)
+            return self._build_review(tx, open_catalog(tx, node.context, node.catalog_cache, customer_id), state)
 
         review = await node.read(load_review)
         if review is None:
@@ -188,7 +188,7 @@ class _CheckoutPage:
         if (country := form.get("shipping_country", "")) in addresses.list_country_codes():
             region, postcode = form.get("shipping_region", "")[:3], form.get("shipping_postcode", "")[:16]
             cart = dataclasses.replace(cart, country=country, region=region, postcode=postcode)
-        lookup = await look_up_location(self._node, self._cache, cart.near, get_client_key(request))
+        lookup = await look_up_location(self._node, cart.near, get_client_key(request))
         return _CheckoutState(request, form, cart, lookup.to_location(), is_member, buyer, extensions)
 
     def _build_review(self, tx: Transaction, catalog: CatalogReader, state: _CheckoutState) -> CheckoutReview:
@@ -227,7 +227,7 @@ class _CheckoutPage:
             return values
 
         template = next(filter(None, (extension.template for extension in state.extensions)), "shop/checkout.html")
-        page = await render_page(self._node, self._cache, state.request, template, build, status=status)
+        page = await render_page(self._node, state.request, template, build, status=status)
         return mark_no_store(page)
 
     async def _place_orders(self, state: _CheckoutState, review: CheckoutReview) -> None:
@@ -276,8 +276,7 @@ class _CheckoutPage:
             for extension in state.extensions:
                 await extension.confirm(checkout_id)
             response = see_other(purchase.path, remaining=str(len(remaining.items)))
-            await save_cart(node, request, remaining, response)
-            return response
+            return await save_cart(node, request, remaining, response)
         must_pay = await node.read(cart_checkout.is_payment_expected, node.context, access_token)
         response = see_other(f"/order/{access_token}{'/pay' if must_pay else ''}", remaining=str(len(remaining.items)))
         await save_cart(node, request, remaining, response)
@@ -291,8 +290,8 @@ class _CheckoutPage:
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the checkout routes."""
-    node, cache, service = services.node, services.cache, services.checkout
-    page = _CheckoutPage(node, cache, service)
+    node = services.node
+    page = _CheckoutPage(node, services.checkout)
 
     async def handle(request: web.Request) -> web.Response:
         """Show or submit the checkout. A visitor from a procurement system orders there instead."""

@@ -27,7 +27,7 @@ from coopnode.web.services.container import WebServices
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes of the links in emails."""
-    node, cache = services.node, services.cache
+    node = services.node
 
     def read_link(request: web.Request) -> tuple[EmailLinkPurpose, EmailSubscription]:
         purpose = EmailLinkPurpose(request.match_info["purpose"])
@@ -35,7 +35,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def render(request: web.Request, step: str) -> web.Response:
         values = {"step": step, "page_path": request.path}
-        return mark_no_store(await render_page(node, cache, request, "shop/email_link.html", lambda *_unused: values))
+        return mark_no_store(await render_page(node, request, "shop/email_link.html", values))
 
     async def show_link(request: web.Request) -> web.Response:
         """Ask whether to confirm or unsubscribe."""

@@ -6,7 +6,7 @@ this node's provisional tallies are always shown separately.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 from aiohttp import web
 from msgspec.structs import asdict
@@ -40,19 +40,15 @@ def create_view(
     return PublicGovernanceView(tx, node.context, catalog, render_message, is_member=is_member)
 
 
-def create_routes(services: WebServices) -> list[web.RouteDef]:
+def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the governance page routes."""
-    node, cache = services.node, services.cache
+    node = services.node
 
     async def render(
         request: web.Request, template: str, build: Callable[[PublicGovernanceView], Json]
     ) -> web.Response:
         return await render_page(
-            node,
-            cache,
-            request,
-            template,
-            lambda tx, catalog: build(create_view(node, request, tx, catalog)),
+            node, request, template, lambda tx, catalog: build(create_view(node, request, tx, catalog))
         )
 
     async def show_proposals(request: web.Request) -> web.Response:
@@ -76,7 +72,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "liveness": liveness.build_report(tx, node.context, connected),
             }
 
-        return await render_page(node, cache, request, "shop/proposal.html", build)
+        return await render_page(node, request, "shop/proposal.html", build)
 
     async def show_about(request: web.Request) -> web.Response:
         """Show the co-op's members and charter."""
@@ -121,13 +117,10 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         slot = request.match_info["block"]
         return await render(request, "shop/minutes_entry.html", lambda views: {"minutes_block": views.get_block(slot)})
 
-    handlers = [
-        ("/votes", show_proposals),
-        ("/votes/{id}", show_proposal),
-        ("/about", show_about),
-        ("/policy", show_policies),
-        ("/policy/{name}", show_policy),
-        ("/minutes", show_minutes),
-        ("/minutes/{block}", show_block),
-    ]
-    return [web.get(path, handler) for path, handler in handlers]
+    yield web.get("/votes", show_proposals)
+    yield web.get("/votes/{id}", show_proposal)
+    yield web.get("/about", show_about)
+    yield web.get("/policy", show_policies)
+    yield web.get("/policy/{name}", show_policy)
+    yield web.get("/minutes", show_minutes)
+    yield web.get("/minutes/{block}", show_block)

@@ -11,7 +11,6 @@ from collections.abc import Callable
 from aiohttp import web
 from markupsafe import Markup
 
-from coopnode.catalog.queries import CatalogCache
 from coopnode.common import i18n
 from coopnode.common.schemas import Json
 from coopnode.node.runtime import NodeRuntime
@@ -31,7 +30,6 @@ ThreadFinder = Callable[[Transaction], bytes]
 
 async def render_document(
     node: NodeRuntime,
-    cache: CatalogCache,
     request: web.Request,
     find_thread_id: ThreadFinder,
     order_path: str,
@@ -76,5 +74,5 @@ async def render_document(
         file = await node.read(load_file)
         response = download_response(file.content, file.filename, file.media_type)
     else:
-        response = await render_page(node, cache, request, "order_document.html", build_context)
+        response = await render_page(node, request, "order_document.html", build_context)
     return mark_no_store(response)

@@ -24,7 +24,7 @@ from coopnode.web.shop.account.session import ORDERS_COOKIE_MAX_AGE_S
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes of the legal pages and of invitation links."""
-    node, cache = services.node, services.cache
+    node = services.node
 
     async def show_legal_page(request: web.Request) -> web.StreamResponse:
         """Show a member's legal text: the current one, or with `version` the one that an order names."""
@@ -58,14 +58,14 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "parse_markup": parse_markup,
             }
 
-        response = await render_page(node, cache, request, "shop/legal_page.html", build)
+        response = await render_page(node, request, "shop/legal_page.html", build)
         if version:
             response.headers["X-Robots-Tag"] = "noindex"
         return response
 
     async def show_invitation(request: web.Request) -> web.StreamResponse:
         """Explain how to use an invitation link. The invitation is in the fragment, which browsers never send."""
-        return await render_page(node, cache, request, "shop/invitation.html", lambda _tx, _catalog: {})
+        return await render_page(node, request, "shop/invitation.html", {})
 
     for kind in LegalTextKind:
         yield web.get(f"/{kind}", show_legal_page)

@@ -20,7 +20,7 @@ MEMBERS_PER_PAGE, SHOWCASE_SIZE = 100, 12
 
 def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the member page routes."""
-    node, catalog_cache = services.node, services.cache
+    node = services.node
 
     async def list_members(request: web.Request) -> web.Response:
         """Show the co-op's members."""
@@ -43,7 +43,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "coverage": catalog.get_coverage(),
             }
 
-        return await render_page(node, catalog_cache, request, "shop/members.html", build)
+        return await render_page(node, request, "shop/members.html", build)
 
     async def show_member(request: web.Request) -> web.Response:
         """Show one member."""
@@ -62,6 +62,6 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 **get_seller_showcase(services.search, tx, catalog, member_id, SHOWCASE_SIZE),
             }
 
-        return await render_page(node, catalog_cache, request, "shop/member.html", build)
+        return await render_page(node, request, "shop/member.html", build)
 
     return [web.get("/members", list_members), web.get("/members/{member}", show_member)]

@@ -69,7 +69,7 @@ BUYER_EVENT_KINDS = frozenset(
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the order page routes."""
     node, catalog_cache = services.node, services.cache
-    auth, buyer_auth = AdminAuth(node, catalog_cache), BuyerAuth(node, catalog_cache)
+    auth, buyer_auth = AdminAuth(node), BuyerAuth(node)
 
     async def show_orders(request: web.Request) -> web.Response:
         """Show the status of a checkout's orders, or at `/pay` only how to pay them."""
@@ -107,9 +107,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "errors": FormErrors.of(error_message),
             }
 
-        return mark_private(
-            await render_page(node, catalog_cache, request, template, build, status=400 if error_message else 200)
-        )
+        return mark_private(await render_page(node, request, template, build, status=400 if error_message else 200))
 
     async def return_from_provider(request: web.Request) -> web.Response:
         """Take a buyer who comes back from a payment provider to their payment page.
@@ -120,17 +118,12 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         paid = request.query.get("paid", "")
         if re.fullmatch("[A-Za-z0-9_-]+", access_token):
             return mark_no_store(see_other(f"/order/{access_token}/pay", **({"paid": paid} if paid else {})))
-        return mark_no_store(
-            await render_page(node, catalog_cache, request, "shop/payment_return.html", lambda *_unused: {})
-        )
+        return mark_no_store(await render_page(node, request, "shop/payment_return.html", {}))
 
     async def post_order_event(request: web.Request) -> web.Response:
         """Add a buyer's event, such as a cancellation, to one of a checkout's orders."""
         csrf.check_origin(request, node.context.config.public_url)
-        access_token, form = (
-            request.match_info["access_token"],
-            (await read_posted_form(request)).to_dict(),
-        )
+        access_token, form = request.match_info["access_token"], (await read_posted_form(request)).to_dict()
         if (redirect := await check_access(request, access_token, Permission.PURCHASING_WRITE)) is not None:
             return redirect
 
@@ -182,18 +175,15 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def show_erased(request: web.Request) -> web.Response:
         """Confirm that the guest's data was erased."""
-        return mark_no_store(
-            await render_page(node, catalog_cache, request, "shop/data_erased.html", lambda *_unused: {})
-        )
+        return mark_no_store(await render_page(node, request, "shop/data_erased.html", {}))
 
     async def download_order_record(request: web.Request) -> web.Response:
         """Download an order's signed record, which can be verified on its own."""
         access_token, order = request.match_info["access_token"], request.match_info["order"]
         if (redirect := await check_access(request, access_token)) is not None:
             return redirect
-        membership = await node.write(
-            lambda _: node.context.require_membership()
-        )  # read on the writer thread, so its block is already committed
+        # Read on the writer thread, so its block is already committed.
+        membership = await node.write(lambda _: node.context.require_membership())
 
         def build(tx: Transaction) -> bytes:
             return order_file.export_order_record(
@@ -223,14 +213,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         return await render_verification(request, order, "")
 
     async def render_verification(request: web.Request, order: Json | None, error_message: str) -> web.Response:
-        def build(*_unused: object) -> Json:
-            return {"order": order, "errors": FormErrors.of(error_message)}
-
-        return mark_no_store(
-            await render_page(
-                node, catalog_cache, request, "shop/verify_order.html", build, status=400 if error_message else 200
-            )
-        )
+        values, status = {"order": order, "errors": FormErrors.of(error_message)}, 400 if error_message else 200
+        return mark_no_store(await render_page(node, request, "shop/verify_order.html", values, status=status))
 
     async def show_document(request: web.Request) -> web.StreamResponse:
         """Show one of an order's documents, or download it with `format=ubl`."""
@@ -242,9 +226,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             return checkout.get_checkout_order(tx, access_token, order).thread_id
 
         return mark_private(
-            await invoices.render_document(
-                node, catalog_cache, request, find_thread_id, f"/order/{access_token}#{order}"
-            )
+            await invoices.render_document(node, request, find_thread_id, f"/order/{access_token}#{order}")
         )
 
     async def check_access(

@@ -20,13 +20,12 @@ from coopnode.sales.cart.quick_order import QuickOrderLine, QuickOrderMatcher
 from coopnode.storage import Transaction
 from coopnode.web.middleware import csrf
 from coopnode.web.rendering.headers import mark_no_store
-from coopnode.web.rendering.templates import render_page
+from coopnode.web.rendering.templates import find_customer_id, render_page
 from coopnode.web.request_bodies import (
     read_posted_form,
 )
 from coopnode.web.services import listing_lookup
 from coopnode.web.services.container import WebServices
-from coopnode.web.services.customers import find_customer_id
 from coopnode.web.services.uploads import read_upload
 
 PATH = "/quick-order"
@@ -36,7 +35,7 @@ _COMPRESSED_MAGIC = (b"PK", archives.GZIP_MAGIC, b"\xd0\xcf\x11\xe0")
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the quick order routes."""
-    node, cache = services.node, services.cache
+    node = services.node
     file_slot = asyncio.Semaphore(1)  # a spreadsheet is read by a process of its own
 
     async def show_form(request: web.Request) -> web.Response:
@@ -53,7 +52,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             }
 
         status = 200 if error is None else 400
-        return await render_page(node, cache, request, "shop/quick_order.html", build, status=status)
+        return await render_page(node, request, "shop/quick_order.html", build, status=status)
 
     async def review_lines(request: web.Request) -> web.Response:
         """Show the products and prices for the lines in `file`, or else in `text`."""
@@ -69,7 +68,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             def build(tx: Transaction, catalog: CatalogReader) -> Json:
                 return build_review(tx, node, catalog, lines)
 
-            return mark_no_store(await render_page(node, cache, request, "shop/quick_order_review.html", build))
+            return mark_no_store(await render_page(node, request, "shop/quick_order_review.html", build))
         except InvalidInputError as error:
             return mark_no_store(await render_form(request, text, error))
 

@@ -50,7 +50,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             "retention_days": config.guest_retention_days,
             "inactive_days": max(config.guest_retention_days, guest_retention.INACTIVE_DAYS),
         }
-        return mark_private(await render_page(node, cache, request, template, lambda *_unused: values, status=status))
+        return mark_private(await render_page(node, request, template, values, status=status))
 
     async def show_form(request: web.Request) -> web.Response:
         """Show the form for reporting the listing that `member` and `sku` name."""

@@ -28,6 +28,7 @@ MAX_URLS_PER_SHARD = 40_000
 HEX_DIGITS = "0123456789abcdef"
 _XML_DECLARATION = '<?xml version="1.0" encoding="UTF-8"?>\n'
 _SITEMAP_NAMESPACE = 'xmlns="http://www.sitemaps.org/schemas/sitemap/0.9"'
+PRIVATE_PATHS = ("/api/", "/coop/", "/cart", "/account", "/order/", "/room/", "/report", "/email/", "/calendar/")
 STATIC_PAGES = ("/", "/members", "/about", "/votes", "/policy", "/minutes")
 
 
@@ -37,38 +38,18 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def get_robots_txt(_: web.Request) -> web.Response:
         """Return robots.txt."""
-        disallowed = "".join(
-            f"Disallow: {path}\n"
-            for path in (
-                "/api/",
-                "/coop/",
-                "/cart",
-                "/account",
-                "/order/",
-                "/room/",
-                "/report",
-                "/email/",
-                "/calendar/",
-            )
-        )
+        disallowed = "".join(f"Disallow: {path}\n" for path in PRIVATE_PATHS)
         text = f"User-agent: *\n{disallowed}\nSitemap: {get_site_url(node)}/sitemap.xml\n"
         return web.Response(text=text, content_type="text/plain")
 
     async def get_sitemap_index(_: web.Request) -> web.Response:
         """Return the sitemap index, which links to the sitemaps of the co-op's pages and of each member's listings."""
         members = await node.read(lambda tx: CatalogReader(tx, node.context, cache).list_members())
-        pages_entry = f"<sitemap><loc>{get_site_url(node)}/sitemap/pages.xml</loc></sitemap>"
-        return _xml_response(
-            "sitemapindex",
-            [
-                pages_entry,
-                *(
-                    _format_sitemap_entry(get_site_url(node), member, shard)
-                    for member in members
-                    for shard in _get_shards(member)
-                ),
-            ],
-        )
+        site_url = get_site_url(node)
+        entries = [f"<sitemap><loc>{site_url}/sitemap/pages.xml</loc></sitemap>"]
+        for member in members:
+            entries += (_format_sitemap_entry(site_url, member, shard) for shard in _get_shards(member))
+        return _xml_response("sitemapindex", entries)
 
     async def get_pages_sitemap(_: web.Request) -> web.Response:
         """Return the sitemap of the co-op's pages, its categories that have products, and member profiles."""

@@ -46,8 +46,8 @@ MAX_LOOKUPS_PER_MINUTE = 6
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes of the withdrawal function."""
-    node, cache = services.node, services.cache
-    limiter, buyer_auth = ClientRateLimiter(MAX_LOOKUPS_PER_MINUTE), BuyerAuth(node, cache)
+    node = services.node
+    limiter, buyer_auth = ClientRateLimiter(MAX_LOOKUPS_PER_MINUTE), BuyerAuth(node)
 
     async def redirect(_request: web.Request) -> web.Response:
         """Open the withdrawal function."""
@@ -132,7 +132,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def render(
         request: web.Request, template: str, build: Callable[[Transaction, CatalogReader], Json], status: int
     ) -> web.Response:
-        return mark_private(await render_page(node, cache, request, template, build, status=status))
+        return mark_private(await render_page(node, request, template, build, status=status))
 
     async def read_statement(request: web.Request) -> dict[str, str]:
         csrf.check_origin(request, node.context.config.public_url)

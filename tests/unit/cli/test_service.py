@@ -116,7 +116,7 @@ def test_missing_systemd_suggests_running_directly(
 
 
 def test_install_rejects_unusable_configurations(machine: FakeSystem, member: NodeCli, tmp_path: Path) -> None:
-    assert "Only root" in member.invoke("service", "install", "--user", CURRENT_USER).output
+    assert "Only root can use --user" in member.invoke("service", "install", "--user", CURRENT_USER).output
     assert "letters" in member.invoke("service", "install", "--name", "a/b").output
     with member.run_node():
         assert "already running" in member.run_failing("service", "install")

@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from coopnode.common.replica_config import ReplicaRegion, ReplicaScope, haversine_km, parse_region, resolve_member_names
+from coopnode.common.distances import GeoPointE7, haversine_m
+from coopnode.common.replica_config import ReplicaRegion, ReplicaScope, parse_region, resolve_member_names
 from coopnode.protocol.catalog.records import LISTING, PROFILE, STOCK
 from coopnode.protocol.catalog.replica_modes import ReplicaMode, accept_all_collections
 from coopnode.protocol.catalog.trie import SubtreeSummary
@@ -87,8 +88,8 @@ def test_region_is_a_country_or_a_circle() -> None:
     assert not parse_region("52.52,13.40,30").contains_profile({"country": "DE"})
     assert not parse_region("DE").contains_profile({})
     # Distances work across the date line and at the poles.
-    assert haversine_km(0, 179.9, 0, -179.9) == pytest.approx(22.2, abs=0.1)
-    assert haversine_km(90, 0, 90, 180) == pytest.approx(0, abs=0.001)
+    assert haversine_m(GeoPointE7(0, 1_799_000_000), GeoPointE7(0, -1_799_000_000)) == pytest.approx(22_200, abs=100)
+    assert haversine_m(GeoPointE7(900_000_000, 0), GeoPointE7(900_000_000, 1_800_000_000)) == 0
 
 
 @pytest.mark.parametrize(

@@ -19,7 +19,7 @@ from coopnode.web.shop.account.session import BuyerAuth
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes under `/account/company`."""
-    auth = BuyerAuth(services.node, services.cache)
+    auth = BuyerAuth(services.node)
     yield from order_pages.create_list_routes(auth)
     yield from order_pages.create_purchase_routes(auth)
     yield from order_pages.create_spend_routes(auth)

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from aiohttp import web
+from aiohttp.typedefs import Handler
 
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.catalog.search.stock_indexer import run_steps
@@ -32,7 +33,6 @@ from coopnode.storage.trie.collections import CollectionChanges
 from coopnode.web.api import catalog, products
 from coopnode.web.middleware import responses
 from coopnode.web.middleware.connection_limits import MAX_LINE_BYTES
-from coopnode.web.middleware.responses import Handler
 from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY
 from coopnode.web.services.container import WebServices
 from coopnode.web.shop import catalog as catalog_pages

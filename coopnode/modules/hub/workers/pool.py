@@ -16,6 +16,7 @@ from functools import partial
 
 import aiohttp
 from aiohttp import hdrs, web
+from aiohttp.typedefs import Handler
 from yarl import URL
 
 from coopnode.core.supervision import cancel_tasks, idle, waiting
@@ -28,7 +29,6 @@ from coopnode.protocol.encoding import encode
 from coopnode.storage import Transaction
 from coopnode.storage.trie.collections import CollectionChanges
 from coopnode.web.middleware import response_cache, responses
-from coopnode.web.middleware.responses import Handler
 from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY, DOMAIN_STOREFRONT_KEY
 
 log = logging.getLogger(__name__)

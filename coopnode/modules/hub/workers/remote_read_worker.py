@@ -18,7 +18,7 @@ from functools import partial
 from typing import Any, TypeVar, cast
 
 from aiohttp import hdrs, web
-from aiohttp.typedefs import Middleware
+from aiohttp.typedefs import Handler, Middleware
 
 from coopnode.catalog.search.change_poller import ChangePoller, StreamChange
 from coopnode.catalog.search.index import CorruptIndexError
@@ -39,7 +39,6 @@ from coopnode.web.api import catalog, products
 from coopnode.web.listener import PublicListener
 from coopnode.web.middleware import fair_queue, response_cache, responses
 from coopnode.web.middleware.connection_limits import create_limited_runner
-from coopnode.web.middleware.responses import Handler
 from coopnode.web.services.container import WebServices
 from coopnode.web.shop import catalog as catalog_pages
 from coopnode.web.shutdown import SHUTDOWN_TIMEOUT_S

@@ -27,13 +27,12 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import csrf
-from coopnode.web.rendering.templates import render_page
+from coopnode.web.rendering.templates import find_customer_id, render_page
 from coopnode.web.request_bodies import (
     read_posted_form,
 )
 from coopnode.web.services import listing_lookup
 from coopnode.web.services.container import WebServices
-from coopnode.web.services.customers import find_customer_id
 
 PATH = "/list"
 MultiForm = Mapping[str, Sequence[str]]
@@ -42,8 +41,8 @@ MultiForm = Mapping[str, Sequence[str]]
 
 def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the shopping list page routes."""
-    node, cache = services.node, services.cache
-    auth = AdminAuth(node, cache)
+    node = services.node
+    auth = AdminAuth(node)
 
     async def show_list_form(request: web.Request) -> web.Response:
         """Show the shopping list form. A script prefills it when a shared link is opened."""
@@ -77,7 +76,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "note": listing_lookup.get_outage_note(node),
             }
 
-        return await render_page(node, cache, request, "shop/list_matches.html", build)
+        return await render_page(node, request, "shop/list_matches.html", build)
 
     async def apply_saved_preferences(
         request: web.Request, form: MultiForm, shopping_list: ShoppingList
@@ -111,7 +110,7 @@ async def render_list_form(
     if error is not None:
         values["errors"] = FormErrors.of(translate_message(error))
     template, status = "shop/shopping_list.html", 200 if error is None else 400
-    return await render_page(services.node, services.cache, request, template, lambda *_: values, status=status)
+    return await render_page(services.node, request, template, values, status=status)
 
 
 async def read_multi_form(request: web.Request) -> MultiForm:

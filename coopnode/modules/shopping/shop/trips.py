@@ -35,10 +35,9 @@ from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.rendering import maps
 from coopnode.web.rendering.headers import download_response
 from coopnode.web.rendering.maps import MapMarker
-from coopnode.web.rendering.templates import render_page
+from coopnode.web.rendering.templates import find_customer_id, render_page
 from coopnode.web.services import listing_lookup
 from coopnode.web.services.container import WebServices
-from coopnode.web.services.customers import find_customer_id
 from coopnode.web.services.locations import LocationLookup, look_up_location
 
 PATH = "/list/plan"
@@ -113,8 +112,8 @@ class _PlannedTrips:
 
 def create_routes(services: WebServices) -> list[web.RouteDef]:
     """Return the trip planning routes."""
-    node, cache = services.node, services.cache
-    auth = AdminAuth(node, cache)
+    node = services.node
+    auth = AdminAuth(node)
 
     async def show_list_form(request: web.Request) -> web.Response:
         """Show the shopping list form for trip planning. A script prefills it when a link to a plan is opened."""
@@ -147,7 +146,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 "note": listing_lookup.get_outage_note(node),
             }
 
-        return await render_page(node, cache, request, "shop/trip_plan.html", build)
+        return await render_page(node, request, "shop/trip_plan.html", build)
 
     async def download_gpx(request: web.Request) -> web.Response:
         """Download a shopping trip plan as GPX for navigation apps."""
@@ -165,7 +164,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         trip_form, service = TripForm.from_form(form), node.services.get(ShoppingService)
         shopping_list = await asyncio.to_thread(parse_list_form, form)
         start, end = [
-            await look_up_location(node, cache, trip_form[name], get_client_key(request)) for name in ("near", "end")
+            await look_up_location(node, trip_form[name], get_client_key(request)) for name in ("near", "end")
         ]
         trip = trip_form.to_trip(start.require_location(), end.require_location(), node.context.config.currency)
         query = SearchQuery(

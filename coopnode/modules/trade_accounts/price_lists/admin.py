@@ -85,7 +85,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "errors": {} if error is None else {"": error.message},
             "bad_rows": error.rows if isinstance(error, code_tables.InvalidRowsError) else (),
         }
-        return await admin.render_page(request, template, lambda *_: context, status=error.status if error else 200)
+        return await admin.render_page(request, template, context, status=error.status if error else 200)
 
     async def create_price_list(request: web.Request, form: Form) -> web.StreamResponse:
         """Create a list from an uploaded file, or an empty one."""

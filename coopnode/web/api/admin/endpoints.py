@@ -64,7 +64,6 @@ def _declare(
         summary,
         response_type,
         query_type=EmptyRequest if is_mutating or input_type is None else input_type,
-        request_media_types=(JSON,) if is_mutating and input_type else (),
         body_type=input_type if is_mutating else None,
         is_mutating=is_mutating,
         can_return_404=is_mutating or "{" in path,

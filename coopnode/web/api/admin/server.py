@@ -14,6 +14,7 @@ from typing import Any
 
 import msgspec
 from aiohttp import hdrs, web
+from aiohttp.typedefs import Handler
 
 from coopnode.accounts import audit
 from coopnode.accounts.actors import Actor
@@ -33,7 +34,7 @@ from coopnode.web.api.admin import handlers
 from coopnode.web.api.admin.endpoints import ADMIN_ENDPOINTS, AdminEndpoint
 from coopnode.web.api.admin.handlers import HANDLERS, ApiCall
 from coopnode.web.api.endpoints import JSON
-from coopnode.web.api.routing import Handler, parse_json_body, parse_query
+from coopnode.web.api.routing import parse_json_body, parse_query
 from coopnode.web.middleware import responses
 from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_address
 from coopnode.web.rendering.headers import download_response

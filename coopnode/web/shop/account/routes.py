@@ -13,8 +13,8 @@ from coopnode.web.shop.account.session import BuyerAuth
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the routes under `/account`."""
-    node, cache = services.node, services.cache
-    auth = BuyerAuth(node, cache)
+    node = services.node
+    auth = BuyerAuth(node)
     yield from sign_in_pages.create_routes(auth)
     yield from order_pages.create_routes(auth)
     yield from saved_pages.create_address_routes(auth)

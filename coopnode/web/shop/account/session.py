@@ -15,7 +15,7 @@ from aiohttp import hdrs, web
 from coopnode.accounts import passkeys
 from coopnode.accounts.buyers import order_history, sign_in
 from coopnode.accounts.buyers.sign_in import BuyerSession
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.schemas import Json
 from coopnode.node.runtime import NodeRuntime
@@ -50,9 +50,8 @@ _CONFIRM = flash("confirm", "For your security, sign in again to make this chang
 class BuyerAuth:
     """Authenticates buyers and renders their pages."""
 
-    def __init__(self, node: NodeRuntime, cache: CatalogCache) -> None:
+    def __init__(self, node: NodeRuntime) -> None:
         self.node = node
-        self._cache = cache
 
     @property
     def can_send_links(self) -> bool:
@@ -114,7 +113,7 @@ class BuyerAuth:
             }
 
         template, status = f"shop/account/{name}.html", 200 if error is None else error.status
-        return mark_private(await render_page(self.node, self._cache, request, template, build_page, status=status))
+        return mark_private(await render_page(self.node, request, template, build_page, status=status))
 
     # The session
 

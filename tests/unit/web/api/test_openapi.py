@@ -53,7 +53,7 @@ def test_api_routes_match_the_description() -> None:
 async def test_responses_match_their_schemas(net: InMemoryCoop) -> None:
     async with populated_coop(net) as scene:
         for operation in list_endpoints():
-            if operation.request_media_types or operation.media_type == EVENT_STREAM:
+            if operation.body_type or operation.media_type == EVENT_STREAM:
                 continue
             response = await scene.node.get(scene.path_for(operation))
             assert (response.status, response.headers["Content-Type"].partition(";")[0]) == (
