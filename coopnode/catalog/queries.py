@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from hashlib import sha256
-from typing import Any, Protocol, TypeVar, cast
+from typing import Any, NamedTuple, Protocol, TypeVar, cast
 
 from coopnode.catalog.badges import list_badges
 from coopnode.catalog.categories.classifier import classify_listing
@@ -100,8 +100,7 @@ MAX_CACHED_LISTINGS = 2_000
 _parse_head = lru_cache(maxsize=1_024)(head.decode_head)  # Heads are read far more often than they change.
 
 
-@dataclass(frozen=True, slots=True)
-class StoreVersion:
+class StoreVersion(NamedTuple):
     """Identifies a database state. Equal versions imply identical data."""
 
     change_seq: int
@@ -128,6 +127,13 @@ class _MemberSummary:
     """Whether its listings or stock are not replicated on this node."""
 
 
+class _ShownSeller(NamedTuple):
+    """The stored catalog of a member who may sell here."""
+
+    state: StreamState
+    head: SignedHead
+
+
 @dataclass(slots=True)
 class _CachedState:
     """Values computed for one database version. Several threads may fill it concurrently."""
@@ -138,7 +144,7 @@ class _CachedState:
     """When each fully replicated catalog was last signed, oldest first."""
     remote_count: int = 0
     """Number of members whose listings are not replicated. Computed together with `signed_at_ms`."""
-    streams: dict[bytes, StreamState | None] = field(default_factory=dict)
+    sellers: dict[bytes, _ShownSeller] = field(default_factory=dict)
     members: dict[bytes, _MemberSummary] = field(default_factory=dict)
     listings: dict[tuple[bytes, str], ListingView] = field(default_factory=dict)
     extras: dict[str, Any] = field(default_factory=dict)
@@ -151,12 +157,28 @@ class CatalogCache:
     def __init__(self) -> None:
         self._state: _CachedState | None = None
 
-    def get_state(self, version: StoreVersion) -> _CachedState:
-        """Return the cached values for the database *version*. The cache is emptied when the version changes."""
-        state = self._state
-        if state is None or state.version != version:
-            state = self._state = _CachedState(version)
+    def get_state(self, tx: Transaction, version: StoreVersion) -> _CachedState:
+        """Return the cached values for *version*, that of *tx*. Only those of unchanged members outlive a version."""
+        previous = self._state
+        if previous is not None and previous.version == version:
+            return previous
+        state = _CachedState(version)
+        if previous is not None and (changed := _list_changed_members(tx, previous.version, version)) is not None:
+            state.names, state.sellers, state.members = previous.names, previous.sellers.copy(), previous.members.copy()
+            for member_id in changed:
+                state.sellers.pop(member_id, None)
+                state.members.pop(member_id, None)
+        self._state = state
         return state
+
+
+def _list_changed_members(tx: Transaction, old: StoreVersion, new: StoreVersion) -> set[bytes] | None:
+    """Return the members whose catalogs or gossip items have changed, or None if anything else may have too."""
+    is_later = old.change_seq <= new.change_seq and old.item_seq <= new.item_seq
+    if not is_later or old.block_slot < 0 or old._replace(change_seq=new.change_seq, item_seq=new.item_seq) != new:
+        return None
+    authors = tx.gossip_items.list_authors_after(old.item_seq)
+    return {*authors, *(stream.member_id for stream, _ in tx.catalogs.list_changed_since(old.change_seq))}
 
 
 class ListingPricer(Protocol):
@@ -198,7 +220,7 @@ class CatalogReader:
             self.visibility.tag,
             0 if lookups is None else lookups.catalogs.failure_count,
         )
-        self._cache = (cache or CatalogCache()).get_state(self.version)
+        self._cache = (cache or CatalogCache()).get_state(tx, self.version)
 
     @property
     def customer_id(self) -> bytes | None:
@@ -267,10 +289,11 @@ class CatalogReader:
 
         Listings are ordered by the SHA-256 of their keys, so the order is stable under inserts and deletes.
         """
-        head, stream, cursor_hex = self._get_head(member_id), StreamId(member_id, STREAM_PUBLIC), key_hash.hex()
-        prefixes = () if head is None else self._tx.catalogs.list_chunk_prefixes(stream, LISTING)
-        for prefix in prefixes:
-            if head is None or prefix < cursor_hex[: len(prefix)]:
+        if (seller := self._get_seller(member_id)) is None:
+            return [], None
+        head, stream, cursor_hex = seller.head, seller.head.stream, key_hash.hex()
+        for prefix in self._tx.catalogs.list_chunk_prefixes(stream, LISTING):
+            if prefix < cursor_hex[: len(prefix)]:
                 continue
             rows = self._tx.catalogs.get_records_by_prefix(stream, LISTING, prefix)
             remaining = [(key, value) for key, value in rows if sha256(key).digest() > key_hash]
@@ -281,7 +304,7 @@ class CatalogReader:
 
     def list_skus_by_hash_prefix(self, member_id: bytes, hash_prefix: str) -> list[str]:
         """Return the SKUs of a member's listings for which the SKU's hex SHA-256 starts with *hash_prefix*."""
-        if self._get_head(member_id) is None:
+        if self._get_seller(member_id) is None:
             return []
         stream = StreamId(member_id, STREAM_PUBLIC)
         prefixes = self._tx.catalogs.list_chunk_prefixes(stream, LISTING)
@@ -302,11 +325,19 @@ class CatalogReader:
 
     def _decode_listing(self, head: SignedHead, sku: str, listing: bytes, stock: bytes | None) -> ListingView | None:
         """Build a listing without ages from encoded records, or return None if it is invalid or hidden."""
-        listing_record = cast("ListingRecord | None", _decode_record(LISTING, records.make_listing_key(sku), listing))
-        if listing_record is None or not self.visibility.shows_listing(head.stream.member_id, sku, listing_record):
+        member_id, prepared = head.stream.member_id, _prepare_listing(listing)
+        if prepared is None or not self.visibility.shows_listing(member_id, sku, prepared):
             return None
-        stock_record = None if stock is None else _decode_record(STOCK, records.make_stock_key(sku), stock)
-        return self._format_listing(head, sku, listing_record, stock_record)
+        signed_at_ms = head.signed_at_ms
+        return {
+            "member": member_id.hex(),
+            "member_name": self.get_member_name(member_id),
+            "sku": sku,
+            **prepared,
+            "stock": [] if stock is None else _prepare_stock(stock, signed_at_ms),
+            "as_of_ms": signed_at_ms,
+            "state_root": head.state_root.hex(),
+        }
 
     def _add_ages(self, listing: ListingView) -> ListingView:
         stock = [entry | {"age_s": self._compute_age_s(entry["updated_at_ms"])} for entry in listing["stock"]]
@@ -435,34 +466,25 @@ class CatalogReader:
         }
         return _MemberSummary(data, as_of_ms, complete, not {LISTING, STOCK}.isdisjoint(remote_collections))
 
-    def _get_head(self, member_id: bytes) -> SignedHead | None:
-        """Return the signed head (version and root hash) of a member's stored catalog.
-
-        Returns None if there is none or the member may not sell here.
-        """
+    def _get_seller(self, member_id: bytes) -> _ShownSeller | None:
+        """Return a member's stored catalog, or None if there is none or the member may not sell here."""
+        if (seller := self._cache.sellers.get(member_id)) is not None:
+            return seller
         membership = self._context.membership
-        if (
-            membership is None
-            or not membership.roster.is_member(member_id)
-            or not self.visibility.shows_member(member_id)
-        ):
-            return None
-        stream_state = self._get_stream_state(member_id)
-        return None if stream_state is None or stream_state.head is None else _parse_head(stream_state.head)
-
-    def _get_stream_state(self, member_id: bytes) -> StreamState | None:
-        if member_id not in self._cache.streams:
-            self._cache.streams[member_id] = self._tx.catalogs.get_stream(StreamId(member_id, STREAM_PUBLIC))
-        return self._cache.streams[member_id]
+        if membership and membership.roster.is_member(member_id) and self.visibility.shows_member(member_id):
+            state = self._tx.catalogs.get_stream(StreamId(member_id, STREAM_PUBLIC))
+            if state is not None and state.head is not None:
+                seller = self._cache.sellers[member_id] = _ShownSeller(state, _parse_head(state.head))
+        return seller
 
     def _load_listing(self, member_id: bytes, sku: str) -> ListingView | None:
         """Load a listing with its stock. The `age_s` fields are left out, because they depend on the current time."""
-        head = self._get_head(member_id)
+        seller = self._get_seller(member_id)
         try:
             key = records.make_listing_key(sku)
         except ProtocolError:
             return None
-        if head is None or not self.visibility.shows_listing(member_id, sku, None):
+        if seller is None or not self.visibility.shows_listing(member_id, sku, None):
             return None
         if (remote := remote_catalogs.read_listing(self._tx, member_id, sku)) is not None:
             value = remote.listing.value
@@ -470,24 +492,10 @@ class CatalogReader:
                 None if value is None else self._decode_listing(remote.listing.head, sku, value, remote.stock.value)
             )
             return decoded and decoded | {"is_stale": remote.is_stale}
-        stream = StreamId(member_id, STREAM_PUBLIC)
-        listing = cast("ListingRecord | None", self._get_record(stream, LISTING, key))
-        if listing is None or not self.visibility.shows_listing(member_id, sku, listing):
+        read = self._tx.catalogs.get_from_state
+        if (value := read(seller.state, LISTING, key)) is None:
             return None
-        return self._format_listing(head, sku, listing, self._get_record(stream, STOCK, records.make_stock_key(sku)))
-
-    def _format_listing(self, head: SignedHead, sku: str, listing: ListingRecord, stock: Json | None) -> ListingView:
-        """Return a listing and its stock as a JSON-ready dict, without the time-dependent `age_s` fields."""
-        return {
-            "member": head.stream.member_id.hex(),
-            "member_name": self.get_member_name(head.stream.member_id),
-            "sku": sku,
-            **cast(ListingView, _select_fields(listing, LISTING_FIELDS)),
-            "price": format_listing_price(listing),
-            "stock": [] if stock is None else [_format_stock(stock, head)],
-            "as_of_ms": head.signed_at_ms,
-            "state_root": head.state_root.hex(),
-        }
+        return self._decode_listing(seller.head, sku, value, read(seller.state, STOCK, key + b"\0"))
 
     def _decode_row(self, head: SignedHead, key: bytes, value: bytes) -> ListingView | None:
         """Build a listing from its stored key and value and add its stock. Return None if the listing is invalid."""
@@ -506,8 +514,7 @@ class CatalogReader:
 
     def _get_record(self, stream: StreamId, collection: str, key: bytes) -> Json | None:
         """Return a decoded catalog record, or None if it is missing or invalid."""
-        stream_state = self._get_stream_state(stream.member_id)
-        value = None if stream_state is None else self._tx.catalogs.get_from_state(stream_state, collection, key)
+        value = self._tx.catalogs.get(stream, collection, key)
         return None if value is None else _decode_record(collection, key, value)
 
     def _compute_age_s(self, updated_at_ms: int) -> int:
@@ -546,13 +553,28 @@ def _decode_record(collection: str, key: bytes, value: bytes) -> Json | None:
         return None
 
 
-def _format_stock(stock: Json, head: SignedHead) -> StockView:
+@lru_cache(maxsize=512)
+def _prepare_listing(value: bytes) -> ListingView | None:
+    """Return the public fields and the price of an encoded listing, or None if it is invalid. The result is shared."""
+    if (listing := _decode_record(LISTING, b"-", value)) is None:
+        return None
+    prepared = _select_fields(listing, LISTING_FIELDS)
+    prepared["price"] = format_listing_price(cast(ListingRecord, listing))
+    return cast(ListingView, prepared)
+
+
+@lru_cache(maxsize=256)  # Records from one import differ only in quantity.
+def _prepare_stock(value: bytes, signed_at_ms: int) -> list[StockView]:
+    """Return the stock at the default location, or none if its record is invalid. The result is shared."""
+    if (stock := _decode_record(STOCK, b"-\0", value)) is None:
+        return []
     quantity = stock.get("quantity_milli")
-    return {
+    view: StockView = {
         "location": "",
         "quantity_milli": quantity,
         "quantity": None if quantity is None else format_milli(quantity),
         "available": stock["available"] if quantity is None else quantity > 0,
         # Cap at the head's timestamp; a future date would otherwise look fresh indefinitely.
-        "updated_at_ms": min(stock["updated_at_ms"], head.signed_at_ms),
+        "updated_at_ms": min(stock["updated_at_ms"], signed_at_ms),
     }
+    return [view]

@@ -54,6 +54,12 @@ class CatalogVisibility:
             self._fingerprints[member_id].update(fingerprints)
 
     @cached_property
+    def _hidden_members(self) -> set[bytes]:
+        roster = self._roster
+        barred = () if roster is None else (member_id for member_id in roster.members if not roster.can_sell(member_id))
+        return {*barred, *(target.member_id for target in self.targets if not target.sku)}
+
+    @cached_property
     def hidden_sellers(self) -> frozenset[str]:
         """Hex IDs of the current and former members that are not shown."""
         member_ids = () if self._roster is None else self._roster.members
@@ -66,13 +72,11 @@ class CatalogVisibility:
 
     def shows_member(self, member_id: bytes) -> bool:
         """Return False if a member is hidden, on hold or suspended, or has left."""
-        roster = self._roster
-        is_barred = roster is not None and member_id in roster.members and not roster.can_sell(member_id)
-        return not is_barred and "" not in self._skus.get(member_id, ())
+        return member_id not in self._hidden_members
 
     def shows_listing(self, member_id: bytes, sku: str, listing: ListingDetails | None) -> bool:
         """Return whether a listing is shown. Without its decoded record, only its seller and SKU are checked."""
-        if not self.shows_member(member_id) or sku in self._skus.get(member_id, ()):
+        if member_id in self._hidden_members or sku in self._skus.get(member_id, ()):
             return False
         fingerprints = self._fingerprints.get(member_id)
         if not fingerprints or listing is None:

@@ -180,6 +180,8 @@ def format_number(number: ExactNumber | str) -> str:
 
 def format_amount(amount_minor: ExactNumber, currency: str) -> str:
     """Format an amount without its currency, for form fields and files: "4.20", "-1000"."""
+    if type(amount_minor) is int and amount_minor >= 0 and currency_exponent(currency) == 2:
+        return f"{amount_minor // 100}.{amount_minor % 100:02d}"  # Every search result has two, and Decimal is slow.
     return f"{to_decimal(amount_minor, currency):f}"
 
 

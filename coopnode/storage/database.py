@@ -277,6 +277,7 @@ class Database:
         try:
             tx.connection.execute("BEGIN")
             tx.modules.clear_cache()
+            tx.catalogs.begin_read(self._get_data_version(tx.connection))
             return function(tx, *args, **kwargs)
         except sqlite3.Error as error:
             raise translate_error(error, self.path) from error
@@ -284,6 +285,10 @@ class Database:
             tx.catalogs.clear_prefetched()
             if tx.connection.in_transaction:
                 tx.connection.execute("ROLLBACK")
+
+    def _get_data_version(self, reader: sqlite3.Connection) -> int | None:
+        """Return a number that is the same for a connection's snapshots only if they are equal, or None if unknown."""
+        return int(reader.execute("PRAGMA data_version").fetchone()[0])
 
     def vacuum(self) -> None:
         """Run VACUUM if at least a quarter of the pages are free. Takes about as long as copying the database."""

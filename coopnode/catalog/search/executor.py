@@ -101,7 +101,11 @@ class SearchExecutor:
         level, is_partial_match, hits = self._find_matches(seed, window)
         page, last = self._collect_products(hits)
         shown = self._cursor.shown if self._cursor else frozenset()
-        if not self._cursor and search.seller is None and (last is not None or hits.total > MAX_HITS):
+        counts = self._count_facets(level) if search.facets and hits.total else []
+        has_rivals = search.seller is None and not any(
+            facet.name == SELLER and len(facet.counts) == 1 for facet in counts
+        )
+        if not self._cursor and has_rivals and (last is not None or hits.total > MAX_HITS):
             ranked, page = page, self._share_page(hits, page)
             if page != ranked:  # The next page starts at the first result that lost its place.
                 start = list(takewhile(page.__contains__, ranked))
@@ -116,12 +120,7 @@ class SearchExecutor:
             sample = hits.sample_listing_hashes()
             in_stock = sum(map(self._context.is_in_stock, sample)) * total // max(len(sample), 1)
             is_exact = len(sample) == total
-        counts: list[SearchFacet] = []
-        if search.facets and total:
-            query_without = partial(self._filter, self._match_text(self._text.build_filter(level)))
-            counts = facets.count_facets(
-                self._searcher, query_without, self._filters, search.category, self._context.sellers
-            )
+        if counts:
             counts.append(SearchFacet("stock", (FacetCount("yes", in_stock),) if in_stock else (), is_exact))
         return SearchResults(
             in_stock if search.in_stock else total,
@@ -193,6 +192,12 @@ class SearchExecutor:
         seller = self._get_key(next(iter(hits)))[:MEMBER_ID_BYTES]
         looser = engine.exclude_sellers(self._filter(self._text.build_filter(next_level)), [seller.hex()])
         return engine.count_matches(self._searcher, looser) > 0 and not hits.exclude_sellers({seller}).total
+
+    def _count_facets(self, level: int) -> list[SearchFacet]:
+        query_without = partial(self._filter, self._match_text(self._text.build_filter(level)))
+        return facets.count_facets(
+            self._searcher, query_without, self._filters, self._search.category, self._context.sellers
+        )
 
     def _match_text(self, query: Query) -> Query:
         return engine.combine([query], (), [self._text.match_literally()] if self._search.synonyms_only else ())

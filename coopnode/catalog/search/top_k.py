@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import accumulate, groupby, takewhile
+from operator import itemgetter
 from typing import Any, NamedTuple
 
 import tantivy
@@ -95,7 +96,7 @@ class RankedHits:
         matches, window, done, count = self._first_window, self._window, None, 0
         while True:
             boundary = matches[-1][0] if window < self.total and matches else None
-            for value, group in groupby(matches, _get_value):
+            for value, group in groupby(matches, itemgetter(0)):
                 if done is not None and value <= done:
                     continue
                 tie = list(group)
@@ -133,7 +134,7 @@ class RankedHits:
 
     def _break_tie(self, tie: Sequence[_Match], *, in_rounds: bool) -> Iterator[RankedHit]:
         multiplier, offset, prime = self._multiplier, self._offset, self._prime
-        keyed = sorted(
+        keyed = [
             (
                 self._get_round(match[1]) if in_rounds else 0,
                 ((match[1] & _SELLER_MASK) * multiplier + offset) % prime,
@@ -141,7 +142,8 @@ class RankedHits:
                 position,
             )
             for position, match in enumerate(tie)
-        )
+        ]
+        keyed.sort()
         turns, turn, previous = [], 0, (-1, -1)
         for round_number, seller_key, listing_key, position in keyed:
             turn = turn + 1 if previous == (round_number, seller_key) else 0
@@ -149,8 +151,8 @@ class RankedHits:
             turns.append((round_number, turn, seller_key, listing_key, position))
         turns.sort()
         for round_number, turn, seller_key, listing_key, position in turns:
-            value, *identity = tie[position]
-            yield RankedHit._make((value, round_number, turn, seller_key, listing_key, *identity))
+            value, listing_hash, product, family, address = tie[position]
+            yield RankedHit(value, round_number, turn, seller_key, listing_key, listing_hash, product, family, address)
 
     def _get_round(self, listing_hash: int) -> int:
         is_small = listing_hash & _SELLER_MASK in self._small_sellers
@@ -186,7 +188,3 @@ class RankedHits:
         fitting = len(list(takewhile(ROUND_SIZE.__ge__, accumulate(ascending))))
         too_many = ascending[fitting] if fitting < len(ascending) else ROUND_SIZE + 1
         return {int(seller[: SELLER_BITS // 4], 16): seller for seller, count in counts.items() if count < too_many}
-
-
-def _get_value(match: _Match) -> int:
-    return match[0]

@@ -31,6 +31,7 @@ from coopnode.storage.trie.scan import ScanBatch, scan_collection
 MAX_DELTA_BYTES = 8 * MIB
 """Size of the deltas retained per catalog. Peers that are further behind compare Merkle tries instead."""
 MAX_BOUNDED_RECORDS, MAX_BOUNDED_BYTES = 10_000, 4 * 1024 * 1024
+MAX_CACHED_STATES = 1_000
 MAX_DELTA_COUNT = 4_096
 """Maximum number of catalog versions for which deltas are retained."""
 
@@ -91,6 +92,13 @@ class CatalogTable:
         self._db = connection
         self._tries = CollectionStore(connection, chunk_cache)
         self._prefetcher = RecordPrefetcher(connection, chunk_cache or ChunkCache())
+        self._data_version: int | None = None
+        self._states: dict[StreamId, StreamState] = {}
+
+    def begin_read(self, data_version: int | None) -> None:
+        """Let a read-only transaction reuse what earlier ones with the same *data_version* have loaded."""
+        if data_version != self._data_version or len(self._states) > MAX_CACHED_STATES:
+            self._data_version, self._states = data_version, {}
 
     def clear_cache(self) -> None:
         """Discard cached data after a rollback."""
@@ -100,6 +108,8 @@ class CatalogTable:
 
     def get_stream(self, stream: StreamId) -> StreamState | None:
         """Return the stored state of a catalog (its public or members-only part), or None if it is unknown."""
+        if (state := self._states.get(stream)) is not None:
+            return state
         row = self._db.execute(
             "SELECT id, head, desync FROM streams WHERE member_id = ? AND number = ?", (stream.member_id, stream.number)
         ).fetchone()
@@ -111,7 +121,10 @@ class CatalogTable:
                 "SELECT id, name, count, size, root, is_local FROM collections WHERE stream_id = ?", (row[0],)
             )
         }
-        return StreamState(row[0], stream, row[1], collections, row[2])
+        state = StreamState(row[0], stream, row[1], collections, row[2])
+        if self._data_version is not None:
+            self._states[stream] = state
+        return state
 
     def list_streams(self, *, include_incomplete: bool = False) -> list[StreamState]:
         """Return all synced catalogs and, with *include_incomplete*, those still being fetched for the first time."""
@@ -238,6 +251,10 @@ class CatalogTable:
 
     def get(self, stream: StreamId, collection: str, key: bytes) -> bytes | None:
         """Return the encoded value of a catalog record, or None."""
+        if self._data_version is not None:
+            state = self.get_stream(stream)
+            stored = None if state is None else state.collections.get(collection)
+            return None if stored is None else self._tries.get(stored.collection_id, key, stored.local_summary.hash)
         if (locator := (stream, collection, key)) in self._prefetcher.records:
             return self._prefetcher.records[locator]
         row = self._db.execute(
@@ -252,8 +269,8 @@ class CatalogTable:
 
         *state* must have been read in the same database snapshot.
         """
-        if (locator := (state.stream, collection, key)) in self._prefetcher.records:
-            return self._prefetcher.records[locator]
+        if self._data_version is not None or (state.stream, collection, key) in self._prefetcher.records:
+            return self.get(state.stream, collection, key)
         stored = state.collections.get(collection)
         return None if stored is None else self._tries.get(stored.collection_id, key)
 

@@ -87,6 +87,10 @@ class GossipItemTable(Table):
         """Return up to *limit* gossip items that arrived after sequence number *seq*, in order."""
         return list(self._select("WHERE seq > ? ORDER BY seq LIMIT ?", (seq, limit)))
 
+    def list_authors_after(self, seq: int) -> list[bytes]:
+        """Return the members to whom the gossip items belong that arrived after sequence number *seq*."""
+        return self._list(bytes, "SELECT DISTINCT member_id FROM gossip_items WHERE seq > ?", (seq,))
+
     def list_by_kind(self, kind: ItemKind, member_id: bytes | None = None) -> list[StoredItem]:
         """Return all gossip items of a kind, optionally only those of one member."""
         if member_id is None:

@@ -16,7 +16,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from coopnode.protocol.catalog import chunks, trie
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY, SubtreeSummary
@@ -44,6 +44,7 @@ MERGE_BYTES = 300 * KIB
 # With more changes than this in one chunk, the chunk is reported instead of the individual changes.
 MAX_INDIVIDUAL_CHANGES = 64
 MAX_CACHED_OUTLINES = 256
+MAX_KNOWN_COLLECTIONS = 2_000
 
 
 @dataclass(slots=True)
@@ -70,6 +71,15 @@ class CollectionChanges:
         self.put.update(later.put)
 
 
+class _KnownChunks(NamedTuple):
+    """Chunks without later edits that were found in one version of a collection. Most have the same depth."""
+
+    root: bytes
+    depth: int
+    ids: dict[str, int]
+    """By key hash prefix."""
+
+
 class StaleOutlineError(Exception):
     """The cached trie structure refers to a chunk that another connection has rewritten."""
 
@@ -80,6 +90,7 @@ class CollectionStore:
     def __init__(self, connection: sqlite3.Connection, chunk_cache: ChunkCache | None = None) -> None:
         self._db = connection
         self._outlines: OrderedDict[int, tuple[bytes, TrieOutline]] = OrderedDict()
+        self._known_chunks: dict[int, _KnownChunks] = {}
         self._chunk_cache = ChunkCache() if chunk_cache is None else chunk_cache
 
     def clear_cache(self) -> None:
@@ -89,11 +100,15 @@ class CollectionStore:
 
     # Reads
 
-    def get(self, collection_id: int, key: bytes) -> bytes | None:
-        """Return the value of *key*, or None."""
+    def get(self, collection_id: int, key: bytes, root: bytes | None = None) -> bytes | None:
+        """Return the value of *key*, or None. Given the collection's committed *root* hash, most reads need no SQL."""
         key_hash = _sha256(key).digest()
+        key_hex, known = key_hash.hex(), self._known_chunks.get(collection_id)
+        if known is not None and known.root == root:
+            body = self._chunk_cache.get(known.ids.get(key_hex[: known.depth], 0))
+            if body is not None:
+                return body.get(key)
         # Chunk prefixes do not overlap, so a key can only be in the last chunk that sorts at or before it.
-        key_hex = key_hash.hex()
         row = self._db.execute(
             "SELECT id, prefix, recent, size FROM chunks WHERE collection_id = ? AND staged = 0 AND prefix <= ?"
             " ORDER BY prefix DESC LIMIT 1",
@@ -107,6 +122,12 @@ class CollectionStore:
             ).fetchone()
             if overlay_row is not None:
                 return None if overlay_row[0] is None else bytes(overlay_row[0])
+        elif root is not None:
+            if known is None or known.root != root:
+                if len(self._known_chunks) > MAX_KNOWN_COLLECTIONS:
+                    self._known_chunks.clear()
+                known = self._known_chunks[collection_id] = _KnownChunks(root, len(row[1]), {})
+            known.ids[row[1]] = row[0]
         if row[3] >= chunks.PART_BYTES and self._chunk_cache.is_full and self._chunk_cache.get(row[0]) is None:
             with suppress(PartialReadError):
                 return read_single_record(self._db, row[0], key_hash, key)

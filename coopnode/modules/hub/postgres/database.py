@@ -50,6 +50,9 @@ class PostgresDatabase(Database):
     def _truncate_log(self) -> bool:
         return True  # The server manages its own log.
 
+    def _get_data_version(self, reader: sqlite3.Connection) -> None:
+        return None
+
     def vacuum(self) -> None:
         """Do nothing, because PostgreSQL reuses free space automatically."""
 
