@@ -95,7 +95,7 @@ class SentRfqTable(ModuleTable):
 
     def list_threads(self, status: str) -> list[bytes]:
         """Return the order threads, of all buyers, that have this status."""
-        sql = "SELECT DISTINCT thread FROM sent_rfqs JOIN orders USING (thread) WHERE status = ?"
+        sql = "SELECT DISTINCT thread FROM sent_rfqs JOIN orders USING (thread) WHERE status = ? ORDER BY thread"
         return [row[0] for row in self._execute(sql, (status,))]
 
     def delete(self, account_ids: Iterable[int], thread_ids: Iterable[bytes]) -> None:

@@ -58,7 +58,7 @@ class AccountListTable(ModuleTable):
 
     def list_lists(self, account_id: int) -> list[ShoppingListRow]:
         """Return an account's shopping lists, most recently changed first."""
-        sql = "SELECT name, encoded, updated_at_ms FROM buyer_lists WHERE account_id = ? ORDER BY updated_at_ms DESC"
+        sql = "SELECT name, encoded, updated_at_ms FROM buyer_lists WHERE account_id = ? ORDER BY 3 DESC, name"
         return self._list(ShoppingListRow, sql, (account_id,))
 
     def delete_list(self, account_id: int, name: str) -> None:
