@@ -10,7 +10,8 @@ from __future__ import annotations
 import re
 from binascii import crc32, crc_hqx
 from bisect import bisect_right
-from functools import lru_cache
+from collections.abc import Sequence
+from functools import lru_cache, partial
 
 import msgspec
 
@@ -19,9 +20,10 @@ from coopnode.catalog.categories.classifier import NO_MAPPINGS, CategoryMappings
 from coopnode.catalog.categories.tree import CategoryPath
 from coopnode.catalog.search import ranking, title_terms, tokenizer
 from coopnode.catalog.search.measures import parse_measure
-from coopnode.common.units import BaseAmount, BaseUnit
+from coopnode.common.units import BaseUnit
 from coopnode.protocol.catalog.moderation import compute_fingerprints
-from coopnode.protocol.catalog.records import decode_listing
+from coopnode.protocol.catalog.records import LISTING, decode_record
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 
 TITLE, LABEL, TEXT, SUFFIXES = "title", "label", "text", "suffixes"
 """Full-text fields. LABEL holds brand, category, tags and sizes.
@@ -76,10 +78,10 @@ class IndexDocument(msgspec.Struct, omit_defaults=True, gc=False):
     key: bytes
     seller: str
     listing_hash: int
-    title: str
-    brevity: float
+    product: int
     terms: str
-    product: int = 0
+    title: str = ""
+    brevity: float = 0.0
     family: int | None = None
     label: str = ""
     text: str = ""
@@ -94,53 +96,72 @@ class IndexDocument(msgspec.Struct, omit_defaults=True, gc=False):
 _encode_document = msgspec.json.Encoder().encode
 
 
-def build_document(
-    member_id: bytes, seller: str, key: bytes, value: bytes, mappings: CategoryMappings = NO_MAPPINGS
-) -> str:
-    """Return the JSON index document for an encoded listing. *seller* is the member ID in hex.
+def build_documents(
+    member_id: bytes, rows: Sequence[tuple[bytes, bytes]], mappings: CategoryMappings = NO_MAPPINGS
+) -> list[str]:
+    """Return the JSON index documents for a seller's listings, given as (key, encoded value).
 
-    *mappings* are the seller's choices of co-op categories.
-
-    Raises ProtocolError if the listing is invalid.
+    *mappings* are the seller's choices of co-op categories. Raises ProtocolError if any listing is invalid.
     """
-    listing = msgspec.convert(decode_listing(key, value), SearchableListing)
-    language = listing.language[:2].lower()
-    words, terms, length = title_terms.analyze_title(listing.title, language)
+    listings = [msgspec.convert(decode_record(LISTING, key, value), SearchableListing) for key, value in rows]
+    entries = [
+        (_start_document(member_id, row[0], listing), listing) for row, listing in zip(rows, listings, strict=True)
+    ]
+    # One stage at a time, which keeps its code and tables in the processor's caches.
+    for add in (_add_title, _add_descriptions, partial(_add_category, mappings), _add_prices, _add_product):
+        for document, listing in entries:
+            add(document, listing)
+    return [_encode_document(document).decode() for document, _ in entries]
+
+
+def _start_document(member_id: bytes, key: bytes, listing: SearchableListing) -> IndexDocument:
+    """Return a document with the codes and fingerprints that identify a listing."""
     listing_hash = hash_listing(member_id, key)
-    terms += f"{_BUCKET_TERMS[get_bucket(listing_hash)]} x{tokenizer.normalize_sku_key(key)}"
+    terms = f"{_BUCKET_TERMS[get_bucket(listing_hash)]} x{tokenizer.normalize_sku_key(key)}"
     for fingerprint in compute_fingerprints(listing.title, listing.gtin):
         terms += " #" + fingerprint.hex()
-    document = IndexDocument(member_id + key, seller, listing_hash, " ".join(words), _encode_brevity(length), terms)
-    if language:
-        document.terms += " " + language_term(language)
-        if language in title_terms.COMPOUNDING_LANGUAGES:
-            document.suffixes = document.title[::-1]
-    _add_descriptions(document, listing, key)
-    if path := classify_listing(listing.category, listing.title, language, mappings):
+    if listing.gtin:
+        terms += " " + gtin_term(listing.gtin)
+    if listing.mpn:
+        terms += " " + code_term(tokenizer.normalize_code(listing.mpn))
+    if listing.language:
+        listing.language = listing.language[:2].lower()
+        terms += " " + language_term(listing.language)
+    document = IndexDocument(member_id + key, member_id.hex(), listing_hash, listing_hash, terms)
+    if listing.variant_of:
+        document.family = product_identity.compute_family_id(member_id, listing.variant_of)
+        document.terms += " " + family_term(document.family)
+    return document
+
+
+def _add_title(document: IndexDocument, listing: SearchableListing) -> None:
+    words, terms, length = title_terms.analyze_title(listing.title, listing.language)
+    document.title, document.brevity = " ".join(words), _encode_brevity(length)
+    document.terms += terms
+    if listing.language in title_terms.COMPOUNDING_LANGUAGES:
+        document.suffixes = document.title[::-1]
+
+
+def _add_category(mappings: CategoryMappings, document: IndexDocument, listing: SearchableListing) -> None:
+    if path := classify_listing(listing.category, listing.title, listing.language, mappings):
         document.category, category_terms = _analyze_coop_category(path)
         document.terms += category_terms
+
+
+def _add_product(document: IndexDocument, listing: SearchableListing) -> None:
     amount = unit_prices.get_pack_amount(listing.unit, listing.pack_milli)
-    if listing.price_minor is not None:
-        _add_prices(document, listing, listing.price_minor, amount)
     product_id = product_identity.compute_product_id(
         listing.title, amount, listing.gtin, listing.brand, listing.mpn, listing.attributes or {}, unit=listing.unit
     )
     if product_id >= product_identity.MIN_HASHED_ID:
         document.terms += " " + product_term(product_id)
-    document.product = product_id or listing_hash
-    if listing.variant_of:
-        document.family = product_identity.compute_family_id(member_id, listing.variant_of)
-        document.terms += " " + family_term(document.family)
-    return _encode_document(document).decode()
+    document.product = product_id or document.listing_hash
 
 
-def _add_descriptions(document: IndexDocument, listing: SearchableListing, key: bytes) -> None:
-    """Add the codes, labels and description."""
+def _add_descriptions(document: IndexDocument, listing: SearchableListing) -> None:
+    """Add the labels and description."""
     label, text, terms = _analyze_pack(listing.unit, listing.pack_milli), listing.text, document.terms
-    if listing.gtin:
-        terms += " " + gtin_term(listing.gtin)
-    if listing.mpn:
-        terms += " " + code_term(tokenizer.normalize_code(listing.mpn))
+    key = document.key[MEMBER_ID_BYTES:]
     if listing.mpn or not key.isalnum():
         text = " ".join((text, *_CODE_PART.findall(f"{key.decode()} {listing.mpn}".lower())))
     if listing.attributes:
@@ -157,7 +178,10 @@ def _add_descriptions(document: IndexDocument, listing: SearchableListing, key: 
     document.label, document.text, document.terms = label, tokenizer.fold_text(text), terms
 
 
-def _add_prices(document: IndexDocument, listing: SearchableListing, price: int, amount: BaseAmount | None) -> None:
+def _add_prices(document: IndexDocument, listing: SearchableListing) -> None:
+    if (price := listing.price_minor) is None:
+        return
+    amount = unit_prices.get_pack_amount(listing.unit, listing.pack_milli)
     document.terms += " " + currency_term(listing.currency, None if amount is None else amount[0])
     document.price = -(-price // listing.base_quantity)  # Filters and sorting compare the prices of single units.
     document.price_band = bisect_right(PRICE_BOUNDS, document.price)

@@ -14,6 +14,7 @@ from array import array
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Iterable
+from itertools import islice
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -39,6 +40,7 @@ INDEX_FORMAT = "7"
 
 WRITER_HEAP_BYTES = 30_000_000
 WRITER_THREADS = 1
+_BATCH_SIZE = 250
 MAX_RESULT_WINDOW = 10_000
 """Maximum offset plus limit. Larger result sets need a narrower query or an export."""
 
@@ -95,24 +97,23 @@ class SearchIndex:
         """
         if len(member_id) != MEMBER_ID_BYTES:
             raise ValueError(f"a member ID must be {MEMBER_ID_BYTES} bytes long")
-        seller, malformed_count = member_id.hex(), 0
-        documents: list[tuple[bytes, str]] = []
-        for key, value in records:
+        remaining, skipped_count = iter(dict(records).items()), 0
+        for rows in iter(lambda: list(islice(remaining, _BATCH_SIZE)), []):
             try:
-                documents.append((key, search_documents.build_document(member_id, seller, key, value, mappings)))
-            except Exception as error:
-                on_error(key, error)
-                documents.append((key, ""))
-                malformed_count += 1
-        # Add in one burst. Otherwise Tantivy's thread sleeps after each document, and waking it costs as much as the
-        # work.
-        add = self._writer.add_json
-        for key, document in documents:
+                documents = search_documents.build_documents(member_id, rows, mappings)
+            except Exception:
+                documents = []
+                for row in rows:
+                    try:
+                        documents += search_documents.build_documents(member_id, [row], mappings)
+                    except Exception as error:
+                        on_error(row[0], error)
             if not is_new:
-                self._delete(KEY, member_id + key)
-            if document:
-                add(document)
-        return malformed_count
+                self.remove_listings(member_id, (key for key, _ in rows))
+            for document in documents:
+                self._writer.add_json(document)
+            skipped_count += len(rows) - len(documents)
+        return skipped_count
 
     def count_listings(self, member_id: bytes) -> int:
         """Return the number of a member's listings at the last commit."""

@@ -89,7 +89,7 @@ class GossipItemTable(Table):
 
     def list_authors_after(self, seq: int) -> list[bytes]:
         """Return the members to whom the gossip items belong that arrived after sequence number *seq*."""
-        return self._list(bytes, "SELECT DISTINCT member_id FROM gossip_items WHERE seq > ?", (seq,))
+        return self._list(bytes, "SELECT DISTINCT member_id FROM gossip_items WHERE seq > ? ORDER BY 1", (seq,))
 
     def list_by_kind(self, kind: ItemKind, member_id: bytes | None = None) -> list[StoredItem]:
         """Return all gossip items of a kind, optionally only those of one member."""

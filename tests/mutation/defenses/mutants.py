@@ -55,7 +55,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/catalog/search/documents.py",
         (
-            "decode_listing(key, value)",
+            "decode_record(LISTING, key, value)",
             "msgspec.msgpack.decode(value)",
             "unit/web/shop/test_hostile_catalogs.py::test_invalid_listings_take_no_place_and_are_not_counted",
             "faults/hostile/test_dishonest_member.py::test_node_outlives_signed_mutations",
@@ -81,8 +81,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/catalog/visibility.py",
         (
-            'return not is_barred and "" not in self._skus.get(member_id, ())',
-            "return not is_barred",
+            "for target in self.targets if not target.sku",
+            "for target in self.targets if False",
             "unit/web/test_moderation.py::test_hiding_empties_a_running_site_and_can_be_undone",
         ),
         (

@@ -85,7 +85,7 @@ def test_deep_listing_is_skipped_through_restart_and_rebuild_until_it_is_correct
 @pytest.mark.parametrize(
     ("module", "name"),
     [
-        (documents, "build_document"),
+        (documents, "build_documents"),
         (stock_indexer, "_decode_stock"),
         (stock_indexer, "_get_location"),
         (indexer, "load_mappings"),
