@@ -12,6 +12,7 @@ from unittest.mock import patch
 from coopnode.cli import main
 from coopnode.protocol.catalog import head
 from coopnode.protocol.messaging import messages
+from coopnode.sales.orders import loading
 
 CACHE_OVERRIDES: dict[str, object] = {
     "coopnode.protocol.p2p.plumtree.MAX_SEEN_ITEMS": 300,
@@ -19,6 +20,7 @@ CACHE_OVERRIDES: dict[str, object] = {
     "coopnode.p2p.broadcast.MAX_SEEN_ITEMS": 300,
     "coopnode.catalog.change_feed.ChangeFeed.__init__.__defaults__": ("", 100),
     "coopnode.catalog.queries._parse_head": lru_cache(32)(head.decode_head),
+    "coopnode.sales.orders.loading._replay_cached": lru_cache(8)(loading.replay_messages),
     "coopnode.p2p.messaging.send_receive._read_short": lru_cache(32)(messages.decode_direct_message),
     "coopnode.storage.database.WRITER_CACHE_KB": 200,
     "coopnode.storage.database.READER_CACHE_KB": 200,

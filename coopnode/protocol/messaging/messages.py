@@ -81,6 +81,9 @@ class DirectMessage:
     private_hash: bytes | None
     body: dict[str, Any]
 
+    def __hash__(self) -> int:
+        return hash(self.message_id)
+
     @property
     def member_id(self) -> bytes:
         """ID of the member who signed the message."""

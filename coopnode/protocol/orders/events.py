@@ -465,7 +465,7 @@ def parse_event_kind(body: Mapping[str, Any]) -> OrderEventKind:
     Raises ProtocolError (unknown_event, wrong_shape, out_of_range).
     """
     name = body.get("event")
-    if not isinstance(name, str) or name not in set(OrderEventKind):  # a list would be unhashable
+    if not isinstance(name, str) or name not in EVENT_SCHEMAS:  # a list would be unhashable
         raise ProtocolError(RejectionReason.UNKNOWN_EVENT, "unknown order event")
     kind = OrderEventKind(name)
     required, optional = EVENT_SCHEMAS[kind]

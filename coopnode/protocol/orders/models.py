@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any, cast
 
 from coopnode.protocol.decimals import Quantity, decode_decimal
@@ -166,7 +167,7 @@ class OrderEvent:
         return cast("EventBody", self.message.body)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class OrderState:
     """The current state of an order."""
 
@@ -244,7 +245,7 @@ class OrderState:
             return tuple((line.quoted, line.supplied) for line in self.lines)
         return tuple(list_quoted_lines(line.quoted for line in self.lines))
 
-    @property
+    @cached_property
     def total(self) -> OrderTotal:
         """The current total of goods and shipping. Its `lines` correspond to the order's."""
         return compute_total(

@@ -32,7 +32,10 @@ from coopnode.storage import Transaction
 
 
 class SellerTerms:
-    """Reads one seller's catalog records from a database snapshot, including our own unpublished changes."""
+    """Reads one seller's catalog records from a database snapshot, including our own unpublished changes.
+
+    The profile, policies and stock are read once, so create a new instance after publishing.
+    """
 
     def __init__(self, tx: Transaction, context: NodeContext, member_id: bytes) -> None:
         self._tx = tx
@@ -43,6 +46,7 @@ class SellerTerms:
         self.buyer_site = context.member_id
         """The member through whose node the buyer comes. A company has contract prices only on its home node."""
         self._operators: dict[bytes, StorefrontOperator] = {}
+        self._stock: dict[str, dict[str, Any]] = {}
         self._contracts: dict[bytes, CustomerContract] = {}
 
     def prefetch(self, skus: Iterable[str]) -> None:
@@ -70,6 +74,11 @@ class SellerTerms:
 
     def get_stock(self, sku: str) -> dict[str, Any]:
         """Return the stock record for the default location, or {}."""
+        if sku not in self._stock:
+            self._stock[sku] = self._read_stock(sku)
+        return self._stock[sku]
+
+    def _read_stock(self, sku: str) -> dict[str, Any]:
         key = records.make_stock_key(sku)
         if (remote := remote_catalogs.read_listing(self._tx, self.member_id, sku)) is None:
             return self._read_record(STOCK, key) or {}
@@ -77,16 +86,19 @@ class SellerTerms:
 
     def get_profile(self) -> dict[str, Any]:
         """Return the seller's profile, or {}."""
+        return self._profile
+
+    @cached_property
+    def _profile(self) -> dict[str, Any]:
         return self._read_record(PROFILE, PROFILE_KEY) or {}
 
     def list_shipping_methods(self) -> tuple[ShippingTerms, ...]:
         """Return the seller's shipping methods."""
         if not self.is_own:
             return shipping_terms.list_shipping_terms(self._tx, self.member_id)
-        policies = own_records.get_own_records(self._tx, self._context, POLICY)
         parsed = (
             shipping_terms.parse_shipping_terms(key, records.decode_record(POLICY, key, value))
-            for key, value in policies.items()
+            for key, value in self._policies.items()
         )
         return tuple(method for method in parsed if method is not None)
 
@@ -106,11 +118,7 @@ class SellerTerms:
 
     def list_published_discounts(self) -> list[DiscountRule]:
         """Return the discounts that the seller offers to members."""
-        if self.is_own:
-            rows = own_records.get_own_records(self._tx, self._context, DISCOUNT)
-        else:
-            rows = dict(self._tx.catalogs.list_bounded(StreamId(self.member_id, STREAM_MEMBERS), DISCOUNT))
-        limited = sorted(rows.items())[:MAX_DISCOUNT_RULES]
+        limited = sorted(self._read_collection(STREAM_MEMBERS, DISCOUNT).items())[:MAX_DISCOUNT_RULES]
         return [value for key, row in limited if (value := _parse_record(DISCOUNT, key, row)) is not None]
 
     def get_commission_bp(self, operator_id: bytes, sku: str, listing: ListingDetails) -> int | None:
@@ -134,11 +142,7 @@ class SellerTerms:
 
     def list_policies(self, kind: str) -> list[dict[str, Any]]:
         """Return the seller's valid `policy` records of one kind, in key order."""
-        if self.is_own:
-            rows = own_records.get_own_records(self._tx, self._context, POLICY)
-        else:
-            rows = dict(self._tx.catalogs.list_bounded(StreamId(self.member_id, STREAM_PUBLIC), POLICY))
-        parsed = (_parse_record(POLICY, key, row) for key, row in sorted(rows.items()))
+        parsed = (_parse_record(POLICY, key, row) for key, row in sorted(self._policies.items()))
         return [record for record in parsed if record is not None and record["kind"] == kind]
 
     @cached_property
@@ -175,6 +179,15 @@ class SellerTerms:
         return DiscountBuyer(
             member_id, lambda criterion: roster.meets_criterion(member_id, criterion, now_ms), reciprocal_bp
         )
+
+    @cached_property
+    def _policies(self) -> dict[bytes, bytes]:
+        return self._read_collection(STREAM_PUBLIC, POLICY)
+
+    def _read_collection(self, stream: int, collection: str) -> dict[bytes, bytes]:
+        if self.is_own:
+            return own_records.get_own_records(self._tx, self._context, collection)
+        return dict(self._tx.catalogs.list_bounded(StreamId(self.member_id, stream), collection))
 
     def _read_record(self, collection: str, key: bytes) -> dict[str, Any] | None:
         if self.is_own:

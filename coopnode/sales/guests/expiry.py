@@ -49,20 +49,19 @@ def get_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
         return OrderExpiry(stored.at_ms + limits.load_limits(tx).payment_days * DAY_MS, automatic_texts.NOT_ACCEPTED)
     if (order.status is not OrderStatus.ACCEPTED and not uncollected) or any(line.received for line in order.lines):
         return None
-    kind, settings = get_payment_kind(order), limits.load_limits(tx)
+    kind = get_payment_kind(order)
     *_, latest = iter_events(order, OrderEventKind.ACCEPT, OrderEventKind.SHIPMENT)
     if kind in PREPAID_KINDS and not uncollected and order.balance_due_minor > 0:
         # A reported payment is the buyer's word, so it extends the period only once.
-        days = (order.payment_method or {}).get("due_days", 0) + settings.payment_days * (
-            2 if order.reported_paid_minor else 1
-        )
+        grace_days = limits.load_limits(tx).payment_days * (2 if order.reported_paid_minor else 1)
+        days = (order.payment_method or {}).get("due_days", 0) + grace_days
         return OrderExpiry(latest.message.sent_at_ms + days * DAY_MS, automatic_texts.NOT_PAID)
     is_invoiced = kind is PaymentKind.INVOICE and order.invoices  # the buyer may well have the goods
     if is_guest and not is_invoiced and is_collected_in_person(order.quote, order.placement):
         since_ms, (day, _hours) = latest.message.sent_at_ms, delivery_days.get_delivery_day(order)
         if day:  # the end of the pickup day, to within the time zone's offset
             since_ms = max(since_ms, schedules.to_timestamp_ms(date.fromisoformat(day), 0, UTC) + DAY_MS)
-        return OrderExpiry(since_ms + settings.pickup_days * DAY_MS, automatic_texts.NOT_COLLECTED)
+        return OrderExpiry(since_ms + limits.load_limits(tx).pickup_days * DAY_MS, automatic_texts.NOT_COLLECTED)
     return None
 
 

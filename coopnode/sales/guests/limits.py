@@ -10,7 +10,6 @@ from collections.abc import Mapping
 
 import msgspec
 
-from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import ShipmentStatus
 from coopnode.protocol.orders.models import OrderShipment, OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -74,12 +73,11 @@ def get_share_percent(tx: Transaction, thread_id: bytes) -> int:
     return max(settings.stock_percent, settings.confirmed_percent if is_confirmed else 0)
 
 
-def is_within_limit(mailbox: MessageBox, thread_id: bytes, quantities_milli: Mapping[str, int]) -> bool:
+def is_within_limit(tx: Transaction, terms: SellerTerms, thread_id: bytes, quantities_milli: Mapping[str, int]) -> bool:
     """Return whether one more quote or unsecured order may hold these quantities, by SKU."""
-    tx, percent = mailbox.tx, get_share_percent(mailbox.tx, thread_id)
+    percent = get_share_percent(tx, thread_id)
     if percent == 100:
         return True
-    terms = SellerTerms(tx, mailbox.context, mailbox.context.member_id)
 
     def is_over_limit(sku: str, held_milli: int, deducted_milli: int) -> bool:
         stock = terms.get_stock(sku)

@@ -78,20 +78,17 @@ def request_quote(
     if buyer == messages.make_party_id(seller):
         raise InvalidInputError("You cannot buy from yourself.")
     if "vat_id" in request_fields:  # move it to the erasable private part
-        private, request_fields = (
-            {"vat_id": request_fields["vat_id"], **private},
-            {key: field_value for key, field_value in request_fields.items() if key != "vat_id"},
-        )
+        request_fields = dict(request_fields)
+        private = {"vat_id": request_fields.pop("vat_id"), **private}
     customer = customers.prepare_customer(mailbox, private, is_guest=seat != MEMBER_SEAT)
     private, address = msgspec.to_builtins(customer), customer.shipping_address
+    terms = SellerTerms(mailbox.tx, mailbox.context, seller)
     has_own_shipping = bool({GROUP_BUY, group_buys.FOR_GROUP_BUY, "offer"} & request_fields.keys())
     if price_limit is not None and price_limit.collector_id is None and not has_own_shipping:
-        terms = SellerTerms(mailbox.tx, mailbox.context, seller)
         customers.check_destination(terms, address, price_limit.shipping_method)
     if address is not None and address.country:  # shipping rates and tax depend on where the goods really go
         vague = {name: value for name, value in request_fields.items() if name not in ("postcode", "region")}
         is_pickup = price_limit is not None and price_limit.shipping_method == PICKUP_METHOD_NAME
-        terms = SellerTerms(mailbox.tx, mailbox.context, seller)
         request_fields = vague | customers.build_tax_destination(terms, address, is_pickup=is_pickup)
     body = {
         "event": OrderEventKind.REQUEST_QUOTE.value,

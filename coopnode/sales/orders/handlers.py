@@ -118,8 +118,9 @@ def _enable_modules(tx: Transaction, order: OrderState, side: OrderSide) -> None
     parts = (order.history[0].message.body, order.request, order.quote, order.payment_method)
     fields = {name for part in parts for name in part or ()}
     for module in features.get_modules().values():
-        if any(name.removeprefix(f"{side}:") in fields for name in module.order_fields):
-            tx.modules.enable(module)
+        for name in module.order_fields:
+            if name.removeprefix(f"{side}:") in fields:
+                tx.modules.enable(module)
 
 
 def _set_timer(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
@@ -179,14 +180,15 @@ def _index_order(
 ) -> None:
     tx, now_ms = mailbox.tx, mailbox.context.env.now_ms()
     side_name = GUEST_SIDE if side is OrderSide.BUYER and order.buyer[-1] == buyer_automation.GUEST_SEAT else side.value
-    previous, authorization = tx.orders.get(thread_id, side_name), tx.orders.get_price_limit(thread_id)
-    checkout_id = authorization.cart_id if authorization is not None else None if previous is None else previous.cart_id
+    previous = tx.orders.get(thread_id, side_name)
+    checkout_id = None if previous is None else previous.cart_id
+    if side is OrderSide.BUYER and (authorization := tx.orders.get_price_limit(thread_id)):
+        checkout_id = authorization.cart_id
     titles = [line.quoted["title"] for line in order.lines]
     if not titles and order.request is not None:
         titles = (
             [order.request["rfq"]["title"]] if "rfq" in order.request else [sku for sku, _ in order.request["items"]]
         )
-    customer = loading.load_customer_details(mailbox, order)
     notified_count = notifications.queue_order_notifications(
         mailbox,
         thread_id,
@@ -209,8 +211,8 @@ def _index_order(
         get_next_action(order, side),
         now_ms if previous is None else previous.created_at_ms,
         tx.messages.get_last_activity_ms(thread_id),
-        checkout_id if side is OrderSide.BUYER else None if previous is None else previous.cart_id,
-        customer.name if side is OrderSide.SELLER else "",
+        checkout_id,
+        loading.load_customer_details(mailbox, order).name if side is OrderSide.SELLER else "",
         order.buyer[-1] != 0,
         notified_count,
         payment_status.get_payment_status(order),

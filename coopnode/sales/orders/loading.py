@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 from contextlib import suppress
+from functools import lru_cache
 from typing import Any
 
 import msgspec
@@ -24,6 +25,8 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.orders.rpc_schemas import CustomerDetails
 from coopnode.sales.payments.status import iter_events
 
+MAX_CACHED_EVENTS, MAX_CACHED_BYTES = 16, 16_384
+"""Only the states of orders within these limits are cached, since the other party decides an order's size."""
 _CUSTOMER_EVENTS = (events.OrderEventKind.REQUEST_QUOTE, events.OrderEventKind.PLACE_ORDER)
 
 
@@ -33,7 +36,21 @@ def reduce_thread(thread: MessageThread) -> OrderState | None:
         return None
     buyer, seller = thread.first_message.author, thread.first_message.recipients[0]
     messages = messages_module.merge_messages(thread.by_author.get(seller, ()), thread.by_author.get(buyer, ()))
-    return order_reducer.reduce_order(messages) if messages else None
+    if not messages:
+        return None
+    if len(messages) <= MAX_CACHED_EVENTS and sum(len(sent.signed.to_bytes()) for sent in messages) <= MAX_CACHED_BYTES:
+        return _replay_cached(tuple(messages))
+    return order_reducer.reduce_order(messages)
+
+
+def replay_messages(messages: tuple[messages_module.DirectMessage, ...]) -> OrderState:
+    """Apply the last message to the cached state before it. The reducer is pure, so no entry can become stale."""
+    if len(messages) == 1:
+        return order_reducer.reduce_order(messages)
+    return order_reducer.apply_message(_replay_cached(messages[:-1]), messages[-1])
+
+
+_replay_cached = lru_cache(maxsize=256)(replay_messages)
 
 
 def get_customer_id(mailbox: MessageBox, order: OrderState) -> bytes | None:

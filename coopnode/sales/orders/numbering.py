@@ -20,23 +20,24 @@ _NUMBER_PATTERN = re.compile(r"([0-9]{4})-([0-9]{5,12})$")
 
 def get_next_number(tx: Transaction, series: str, now_ms: int) -> str:
     """Return the number that `allocate_number` would return, without using it up."""
-    key, prefix = _find_counter(tx, series, now_ms)
-    return f"{prefix}-{tx.meta.get_int(key) + 1:05}"
+    return _find_next(tx, series, now_ms)[0]
 
 
 def allocate_number(tx: Transaction, series: str, now_ms: int) -> str:
     """Allocate the next order or invoice number, such as "2027-00001"."""
-    number, (key, _) = get_next_number(tx, series, now_ms), _find_counter(tx, series, now_ms)
-    tx.meta.set_int(key, tx.meta.get_int(key) + 1)
+    number, key, count = _find_next(tx, series, now_ms)
+    tx.meta.set_int(key, count)
     return number
 
 
-def _find_counter(tx: Transaction, series: str, now_ms: int) -> tuple[str, str]:
-    """Return the key of a series' current counter, and the prefix of its numbers."""
+def _find_next(tx: Transaction, series: str, now_ms: int) -> tuple[str, str, int]:
+    """Return a series' next number, the key of its current counter, and that counter's next value."""
     year, generation = datetime.fromtimestamp(now_ms / 1_000, UTC).year, tx.meta.get_int(RESTORE_EPOCH_KEY)
+    key, prefix = _counter_key(series, year), f"{year}"
     if generation:
-        return f"{_counter_key(series, year)} {generation}", f"{year}-{generation}"
-    return _counter_key(series, year), f"{year}"
+        key, prefix = f"{key} {generation}", f"{prefix}-{generation}"
+    count = tx.meta.get_int(key) + 1
+    return f"{prefix}-{count:05}", key, count
 
 
 def advance_counters(tx: Transaction, order: OrderState) -> None:

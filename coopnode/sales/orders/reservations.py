@@ -56,7 +56,7 @@ def get_available_quantity(
 
 
 def reserve_for_quote(
-    mailbox: MessageBox, thread_id: bytes, order: OrderState, lines: Iterable[QuoteLine]
+    tx: Transaction, terms: SellerTerms, thread_id: bytes, order: OrderState, lines: Iterable[QuoteLine]
 ) -> int | None:
     """Reserve stock for a quote and return when the reservation expires, or None if nothing is reserved.
 
@@ -64,12 +64,8 @@ def reserve_for_quote(
     who does not order can reserve a SKU only once per RESERVATION_COOLDOWN_MS. Quotes also count toward the share
     that unpaid orders may hold.
     """
-    tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
-    terms, requester, expires_at_ms = (
-        SellerTerms(tx, context, context.member_id),
-        _get_requester(order),
-        now_ms + RESERVATION_TTL_MS,
-    )
+    requester, now_ms = _get_requester(order), terms.now_ms
+    expires_at_ms = now_ms + RESERVATION_TTL_MS
     requested = _sum_quantities_milli(lines)
     for sku, quantity_milli in requested.items():
         stock = terms.get_stock(sku)
@@ -85,30 +81,26 @@ def reserve_for_quote(
         )
         if quoted_milli + quantity_milli > max(stock_milli // 2, 1_000):
             return None
-        previous_expiry_ms = tx.orders.get_quote_reservation_expiry_ms(requester, sku)
-        if (
-            previous_expiry_ms is not None
-            and previous_expiry_ms <= now_ms < previous_expiry_ms + RESERVATION_COOLDOWN_MS
-        ):
+        if (previous_ms := tx.orders.get_quote_reservation_expiry_ms(requester, sku)) is None:
+            continue
+        if previous_ms > now_ms:  # asking again does not extend the reservation
+            expires_at_ms = min(expires_at_ms, previous_ms)
+        elif now_ms < previous_ms + RESERVATION_COOLDOWN_MS:
             return None
-        if (
-            previous_expiry_ms is not None and previous_expiry_ms > now_ms
-        ):  # asking again does not extend the reservation
-            expires_at_ms = min(expires_at_ms, previous_expiry_ms)
-    if not guest_limits.is_within_limit(mailbox, thread_id, requested):
+    if not guest_limits.is_within_limit(tx, terms, thread_id, requested):
         return None
     for sku in requested:
         tx.orders.set_quote_reservation_expiry(requester, sku, expires_at_ms)
     return expires_at_ms
 
 
-def can_hold(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+def can_hold(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: OrderState) -> bool:
     """Return whether a placed order may hold its goods and its day, and be accepted without the seller's review."""
     return (
         not guest_limits.is_unsecured(mailbox.tx, thread_id, order)
         or any(row.expires_at_ms == MAX_TIME_MS for row in mailbox.tx.orders.list_reservations(thread_id))
         or (
-            guest_limits.is_within_limit(mailbox, thread_id, _get_quoted_quantities(order))
+            guest_limits.is_within_limit(mailbox.tx, terms, thread_id, _get_quoted_quantities(order))
             and delivery_days.is_within_limit(mailbox, thread_id, order)
         )
     )
@@ -149,35 +141,20 @@ def reconcile_after_restore(
     changed: they were recovered from peers and already reflect those messages.
     """
     sold_before, sold_after = ({} if state is None else _get_sold_quantities(state) for state in (before, after))
-    deducted = {
-        reservation.sku: reservation.quantity_milli
-        for reservation in mailbox.tx.orders.list_reservations(thread_id)
-        if not reservation.expires_at_ms
-    }
+    deducted = _load_deducted(mailbox.tx, thread_id)
     corrected = {
         sku: deducted.get(sku, 0) + sold_after.get(sku, 0) - sold_before.get(sku, 0)
         for sku in sorted({*deducted, *sold_after, *sold_before})
     }
-    mailbox.tx.orders.set_reservations(
-        thread_id,
-        [
-            ReservationRow(sku, DEFAULT_LOCATION, quantity_milli, 0)
-            for sku, quantity_milli in corrected.items()
-            if quantity_milli
-        ],
-    )
+    mailbox.tx.orders.set_reservations(thread_id, _build_rows(corrected, 0))
 
 
 def sync_order_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
     """Bring reservations and published stock in line with the order's state. Seller side only."""
     tx, context = mailbox.tx, mailbox.context
     terms = SellerTerms(tx, context, context.member_id)
-    sold, expires_at_ms = _get_sold_quantities(order), _get_reservation_expiry(mailbox, thread_id, order)
-    deducted = {
-        reservation.sku: reservation.quantity_milli
-        for reservation in tx.orders.list_reservations(thread_id)
-        if not reservation.expires_at_ms
-    }
+    sold, expires_at_ms = _get_sold_quantities(order), _get_reservation_expiry(mailbox, terms, thread_id, order)
+    deducted = _load_deducted(tx, thread_id)
     rows = []
     for sku in sorted({*sold, *deducted}):
         change = sold.get(sku, 0) - deducted.get(sku, 0)
@@ -194,19 +171,18 @@ def sync_order_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
             report_sale(sale_key, sku, DEFAULT_LOCATION, whole_units, now_ms)
     if rows:
         own_records.publish_records(tx, context, rows)
-    reservations = [
-        ReservationRow(sku, DEFAULT_LOCATION, quantity_milli, 0)
-        for sku, quantity_milli in sold.items()
-        if quantity_milli
-    ]
-    if expires_at_ms:
-        reservations = [
-            ReservationRow(sku, DEFAULT_LOCATION, quantity_milli, expires_at_ms)
-            for sku, quantity_milli in _get_quoted_quantities(order).items()
-        ]
+    reservations = _build_rows(_get_quoted_quantities(order) if expires_at_ms else sold, expires_at_ms)
     if reservations or deducted or order.status not in (OrderStatus.NEW, OrderStatus.REQUESTED):
         is_unsecured = expires_at_ms not in (0, MAX_TIME_MS) or guest_limits.is_unsecured(tx, thread_id, order)
         tx.orders.set_reservations(thread_id, reservations, is_unsecured=is_unsecured)
+
+
+def _load_deducted(tx: Transaction, thread_id: bytes) -> dict[str, int]:
+    return {row.sku: row.quantity_milli for row in tx.orders.list_reservations(thread_id) if not row.expires_at_ms}
+
+
+def _build_rows(milli_by_sku: Mapping[str, int], expires_at_ms: int) -> list[ReservationRow]:
+    return [ReservationRow(sku, DEFAULT_LOCATION, milli, expires_at_ms) for sku, milli in milli_by_sku.items() if milli]
 
 
 def _get_quoted_quantities(order: OrderState) -> Mapping[str, int]:
@@ -248,9 +224,9 @@ def _get_sold_quantities(order: OrderState) -> Mapping[str, int]:
     return _get_committed_quantities(order) - Counter(_sum_quantities_milli(restocked))
 
 
-def _get_reservation_expiry(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> int:
+def _get_reservation_expiry(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: OrderState) -> int:
     """Return the expiry time of an order's stock reservation; 0 if there is none or the goods are sold."""
-    if order.status is OrderStatus.ORDERED and can_hold(mailbox, thread_id, order):
+    if order.status is OrderStatus.ORDERED and can_hold(mailbox, terms, thread_id, order):
         return MAX_TIME_MS  # until the seller responds
     if order.status not in (OrderStatus.QUOTED, OrderStatus.ORDERED) or order.quote is None:
         return 0

@@ -57,18 +57,21 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         if "rfq" not in (order.request or {}):  # a person answers those
             send_quote(mailbox, thread_id, order)
         return  # sending the quote triggers this handler again
-    is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox, thread_id, order)
+    terms = SellerTerms(mailbox.tx, context, context.member_id)
+    is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox, terms, thread_id, order)
     if order.status is OrderStatus.ORDERED and not is_waiting:
         if not customers.is_deliverable(mailbox, order):
             reject_order(mailbox, thread_id, order, automatic_texts.UNDELIVERABLE)
             return
-        if not _can_honor_quote(mailbox, thread_id, order) or not delivery_days.has_place(mailbox, thread_id, order):
+        if not _can_honor_quote(mailbox, terms, thread_id, order) or not delivery_days.has_place(
+            mailbox, thread_id, order
+        ):
             send_quote(mailbox, thread_id, order)
             return
         has_credit = not is_on_account(order) or customer_accounts.get_accounts(mailbox.tx).grant_credit(
             mailbox, thread_id, order
         )
-        if can_hold := reservations.can_hold(mailbox, thread_id, order):
+        if can_hold := reservations.can_hold(mailbox, terms, thread_id, order):
             reservations.clear_cooldown(mailbox, order)
             delivery_days.take_place(mailbox.tx, thread_id, order)
         if not has_credit:
@@ -156,15 +159,16 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
         )
         return
     roster = context.require_membership().roster
-    body = draft.to_body(now_ms + QUOTE_TTL_MS, reservations.reserve_for_quote(mailbox, thread_id, order, draft.lines))
+    body = draft.to_body(
+        now_ms + QUOTE_TTL_MS, reservations.reserve_for_quote(tx, terms, thread_id, order, draft.lines)
+    )
     body |= extra_fields or {}
     body |= {"fee_bp": parameters.get_int_parameter(roster.policy, "fee_bp"), "block": roster.slot}
-    if not order.buyer[-1] and statements.is_central_billing_enabled(roster.policy):
-        body["on_statement"] = True
-    if draft.commission is not None and statements.is_central_billing_enabled(
-        roster.policy
-    ):  # commissions are between members, even if the buyer is a guest
-        body["commission"] = {**draft.commission, "on_statement": True}
+    if statements.is_central_billing_enabled(roster.policy):
+        if not order.buyer[-1]:
+            body["on_statement"] = True
+        if draft.commission is not None:  # commissions are between members, even if the buyer is a guest
+            body["commission"] = {**draft.commission, "on_statement": True}
     body |= delivery_days.build_quote_fields(tx, terms, draft.shipping_methods)
     body |= payment_methods.build_quote_fields(mailbox, thread_id, order, body)
     texts = legal_texts.archive_current_texts(tx, context, context.member_id, order.request.get("language", ""))
@@ -220,13 +224,12 @@ def require_synced(context: NodeContext) -> None:
         )
 
 
-def _can_honor_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+def _can_honor_quote(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, order: OrderState) -> bool:
     """Return whether the goods and payment method are available and, if the quote has expired, its terms still hold."""
     tx, context = mailbox.tx, mailbox.context
     assert order.quote is not None, "an order can be placed only after a quote"
     if not payment_methods.is_still_offered(tx, context, order):
         return False
-    terms = SellerTerms(tx, context, context.member_id)
     for line in order.lines:
         available = reservations.get_available_quantity(tx, context, terms, line.quoted["sku"], thread_id)
         if available is not None and available < line.ordered:
