@@ -20,9 +20,6 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.orders import loading
 from coopnode.storage import Transaction
 
-DECLINED_RETENTION_DAYS = 90
-"""How long a seller keeps a declined application, as every site's privacy notice promises."""
-
 
 @dataclass(frozen=True, slots=True)
 class CustomerTerms:

@@ -1,4 +1,4 @@
-"""The `coopnode payment` commands: payment methods, and refunds through Stripe."""
+"""The `coopnode payment` commands for payment methods. Payment providers add their own."""
 
 from __future__ import annotations
 
@@ -12,14 +12,12 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
-from coopnode.common.money import parse_price_input
-from coopnode.sales.orders.rpc_schemas import GetOrder
+from coopnode.common.features import Providers
 from coopnode.sales.payments.rpc_schemas import (
     AddPaymentMethod,
     ListPaymentMethods,
     PaymentMethodList,
     PaymentMethodSettings,
-    RefundCardPayment,
     RemovePaymentMethod,
 )
 
@@ -68,18 +66,6 @@ def add_payment_method(state: CliContext, /, **settings: Any) -> None:
     output.print_published(state.execute(request), f"Saved payment method '{name}'.")
 
 
-@add_command(payment, "refund", "2027-00012", "2027-00012 --amount 2.50")
-@click.argument("name", metavar="ORDER")
-@click.option("--amount", help="Amount. Default: what the buyer has overpaid.")
-def refund_card_payment(state: CliContext, name: str, *, amount: str | None) -> None:
-    """Pay a card payment back through Stripe."""
-    order = state.execute(GetOrder(name, "seller"))
-    amount_minor = None if amount is None else parse_price_input(amount, order.currency, is_signed=True)
-    refund = state.execute(RefundCardPayment(order.id, amount_minor, order.version))
-    output.exit_if_json(refund)
-    output.print_line(f"Refund of {refund.text} queued. The running node sends it to Stripe and records it.")
-
-
 def _print_payment_methods(result: PaymentMethodList) -> None:
     output.print_table(("method", "kind", ">days", "paid into", "only for"), map(_format_row, result.payment_methods))
     if result.is_default:
@@ -111,3 +97,5 @@ def _format_row(method: PaymentMethodSettings) -> tuple[object, ...]:
 
 add_operation(payment, ListPaymentMethods, _print_payment_methods)
 add_operation(payment, RemovePaymentMethod, "Removed '{name}'.", "PayPal")
+for _command in Providers[click.Command]("payment_command").load_all():
+    payment.add_command(_command)

@@ -27,6 +27,7 @@ MODULE = Module(
     routes={"account_pages.routes": ["/account/company"]},
     admin_routes={"admin": ["/admin/guests/close-company"]},
     providers={
+        "privacy_fact": {"companies": "privacy:build_fact"},
         "business_names": {"companies": "operations:list_names"},
         "checkout": {"company": "checkout:PurchaseForm"},
         "guest_command": {"companies": "cli:list_companies", "close-company": "cli:close_company"},

@@ -54,7 +54,7 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Count the group buys that this member is organizing, or in which it has an unfinished order."""
     count = 0
     for entry in queries.list_known_group_buys(tx, context, include_inactive=True):
-        rows = (*tx.orders.list_by_cart(entry.checkout_id), *tx.orders.list_group_buy_shares(entry.checkout_id))
+        rows = (*tx.orders.list_by_cart(entry.checkout_id), *tx.orders.list_sales_by_cart(entry.checkout_id))
         is_running = entry.group_buy.status in (GroupBuyStatus.OPEN, GroupBuyStatus.BUYING)
         has_open_order = any(row.status not in STATUS_FILTERS["closed"] for row in rows)
         count += has_open_order or (is_running and entry.organizer == context.member_id)

@@ -123,7 +123,7 @@ def get_group_buy(tx: Transaction, context: NodeContext, request: GetGroupBuy) -
     if view.is_organizer:
         view.shares = [
             _build_share_view(mailbox, entry, row, catalog.get_named_member(row.member_id))
-            for row in tx.orders.list_group_buy_shares(entry.checkout_id)
+            for row in tx.orders.list_sales_by_cart(entry.checkout_id)
         ]
         for product in view.products if view.status == GroupBuyStatus.BOUGHT else ():
             allotted = sum((share.allotted or {}).get(product.sku, 0) for share in view.shares)

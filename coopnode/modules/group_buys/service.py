@@ -214,7 +214,7 @@ def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason:
         order = load_order(mailbox, purchase.thread_id)
         body: EventBody = {"event": OrderEventKind.CANCEL.value, "reason": PURCHASE_CANCELED_MESSAGE.id}
         mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=purchase.thread_id, to=[order.seller])
-    for row in mailbox.tx.orders.list_group_buy_shares(queries.derive_checkout_id(mailbox.context.member_id, key)):
+    for row in mailbox.tx.orders.list_sales_by_cart(queries.derive_checkout_id(mailbox.context.member_id, key)):
         if row.status in _PENDING_STATUSES:
             reject_order(mailbox, row.thread_id, load_order(mailbox, row.thread_id), CANCELLATION_MESSAGES[reason].id)
         elif row.status == OrderStatus.ACCEPTED:
@@ -411,7 +411,7 @@ def _build_share_quote(
 def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Share]:
     """Return the participants' orders that have not ended, oldest first. Also rejects former members' requests."""
     roster, shares = mailbox.context.require_membership().roster, []
-    for row in mailbox.tx.orders.list_group_buy_shares(queries.derive_checkout_id(mailbox.context.member_id, key)):
+    for row in mailbox.tx.orders.list_sales_by_cart(queries.derive_checkout_id(mailbox.context.member_id, key)):
         if row.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
             continue
         order = load_order(mailbox, row.thread_id)
@@ -460,7 +460,7 @@ def _is_within_limit(mailbox: MessageBox, request: DirectMessage, group_buy: Gro
     key = queries.get_initial_request(load_order(mailbox, request.thread_id))[GROUP_BUY]
     others = [
         counted
-        for row in tx.orders.list_group_buy_shares(queries.derive_checkout_id(own_id, key))
+        for row in tx.orders.list_sales_by_cart(queries.derive_checkout_id(own_id, key))
         if row.member_id == request.member_id and row.thread_id != request.thread_id and row.status in _PENDING_STATUSES
         if (counted := queries.find_counted_request(load_order(mailbox, row.thread_id), group_buy))
     ]

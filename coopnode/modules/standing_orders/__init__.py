@@ -18,6 +18,7 @@ MODULE = Module(
     admin_routes={"admin": ["/admin/standing-orders"]},
     menu=[MenuEntry("purchasing", Message("Standing orders"), "/admin/standing-orders", "purchasing:read")],
     providers={
+        "privacy_fact": {"standing_orders": "privacy:build_fact"},
         "notification": {"standing_order": "emails:build_notification"},
         "checkout": {"repeat": "checkout:RepeatField"},
         "company_archive": {"standing_orders": "transfer:ARCHIVE_SECTION"},

@@ -13,6 +13,9 @@ MODULE = Module(
     jobs={"jobs": ["stripe"]},
     routes={"api": ["/webhooks/stripe"]},
     hooks={"hooks": ["list_obligations"]},
-    providers={"payment_provider": {"stripe": "account:PROVIDER"}},
-    entry_panels=["payment_provider_fields"],
+    providers={
+        "payment_provider": {"stripe": "account:PROVIDER"},
+        "payment_command": {"refund": "cli:refund_card_payment"},
+    },
+    entry_panels=["card_refund", "payment_provider_fields"],
 )

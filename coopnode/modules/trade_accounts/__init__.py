@@ -23,7 +23,8 @@ MODULE = Module(
         MenuEntry("purchasing", Message("Suppliers"), "/admin/suppliers", "purchasing:read"),
     ],
     providers={
-        "notification": {"trade_seller": "emails:build_notification", "trade_customer": "emails:build_notification"}
+        "privacy_fact": {"trade_accounts": "privacy:build_fact"},
+        "notification": {"trade_seller": "emails:build_notification", "trade_customer": "emails:build_notification"},
     },
     hooks={"hooks": ["advance_order", "list_obligations", "order_changed"], "service": ["open_customer_accounts"]},
     order_fields=["seller:on_account"],

@@ -9,6 +9,7 @@ from typing import Any
 from coopnode.modules.trade_accounts import accounts, balances, monthly_invoices, moves
 from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_customer, notify_seller
 from coopnode.modules.trade_accounts.price_lists import delivery
+from coopnode.modules.trade_accounts.privacy import DECLINED_RETENTION_DAYS
 from coopnode.modules.trade_accounts.tables import CreditEntryRow, TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol import validation
@@ -17,7 +18,6 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage, decode_private_part
 from coopnode.protocol.orders import trade_accounts
 from coopnode.protocol.orders.trade_accounts import CUSTOMER_TYPES, TRADE_ACCOUNT, AccountStatus, TradeMessageType
-from coopnode.sales.customer_accounts import DECLINED_RETENTION_DAYS
 from coopnode.sales.guests import blocklist
 
 MAX_PENDING_PER_NODE = 200

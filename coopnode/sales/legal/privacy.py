@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from math import ceil
 from urllib.parse import urlsplit
 
 from coopnode.common.config import NodeConfig
+from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import RELAY_RETENTION_MS
 from coopnode.sales.cart.guest_retention import ACCOUNT_INACTIVE_DAYS, INACTIVE_DAYS, SESSION_MAX_AGE_MS
-from coopnode.sales.customer_accounts import DECLINED_RETENTION_DAYS
 from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.storage import Transaction
 
@@ -23,6 +24,11 @@ class PrivacyFact:
 
     topic: Message
     description: Message
+    needs_account: bool = False
+
+
+_MODULE_FACTS = Providers[Callable[[NodeConfig], PrivacyFact]]("privacy_fact")
+"""Those of all installed modules, since a visitor may be the first to use one."""
 
 
 def list_privacy_facts(tx: Transaction, config: NodeConfig) -> list[PrivacyFact]:
@@ -62,11 +68,6 @@ def _describe_orders(tx: Transaction, config: NodeConfig) -> list[PrivacyFact]:
         name=config.name,
         years=load_invoice_settings(tx).retention_years,
     )
-    rooms = Message(
-        "What you write in a goal room goes to its participants. This site deletes it {days} days after the room is "
-        "closed.",
-        days=days,
-    )
     account = Message(
         "If you create an account, {name} stores your email address, contact details, addresses, lists and passkeys, "
         "and keeps your orders until you delete the account or have not signed in for {days} days. A cookie keeps you "
@@ -75,35 +76,15 @@ def _describe_orders(tx: Transaction, config: NodeConfig) -> list[PrivacyFact]:
         days=ACCOUNT_INACTIVE_DAYS,
         session_days=SESSION_MAX_AGE_MS // DAY_MS,
     )
-    standing_orders = Message(
-        "A standing order stores its products and your address until you end it. While it is active, your account is "
-        "not deleted for inactivity."
-    )
-    company = Message(
-        "If you join a company account, your colleagues see your email address, roles, orders and approvals. These "
-        "stay in the company's records when you leave, until it closes its account. Such accounts do not expire."
-    )
-    trade_accounts = Message(
-        "An application for a trade account goes, with your billing and contact details, to the sellers that you "
-        "select. It is erased {days} days after a seller declines it or closes the account.",
-        days=DECLINED_RETENTION_DAYS,
-    )
     has_accounts = config.smtp_server or tx.buyer_users.has_any()
+    facts = [PrivacyFact(Message("Your account"), account, needs_account=True)]
+    facts += [build_fact(config) for build_fact in _MODULE_FACTS.load_all()]
     return [
         PrivacyFact(Message("Orders"), orders),
-        *(
-            [
-                PrivacyFact(Message("Your account"), account),
-                PrivacyFact(Message("Standing orders"), standing_orders),
-                PrivacyFact(Message("Company account"), company),
-                PrivacyFact(Message("Trade accounts"), trade_accounts),
-            ]
-            if has_accounts
-            else []
-        ),
+        *(fact for fact in facts if fact.needs_account and has_accounts),
         PrivacyFact(Message("Sellers"), sellers),
         PrivacyFact(Message("Invoices"), own_sales),
-        PrivacyFact(Message("Goal rooms"), rooms),
+        *(fact for fact in facts if not fact.needs_account),
     ]
 
 

@@ -68,7 +68,8 @@ class OrderRow:
 
 
 _ORDER_FIELDS = [field.name for field in fields(OrderRow)]
-_UPDATABLE_COLUMNS = (*_ORDER_FIELDS[2:], "search_text")
+_FOR_GUEST = _ORDER_FIELDS.index("for_guest")
+_ASSIGNMENTS = ", ".join(f"{column} = excluded.{column}" for column in (*_ORDER_FIELDS[2:], "search_text"))
 """All but the primary key."""
 
 
@@ -140,10 +141,9 @@ class OrderTable(Table):
         """Insert or update an order."""
         values = (*attrgetter(*_ORDER_FIELDS)(order), _build_search_text(order))
         # Update in place, so that a cart's orders keep their rowid order.
-        assignments = ", ".join(f"{column} = excluded.{column}" for column in _UPDATABLE_COLUMNS)
         self._execute(
             f"INSERT INTO orders VALUES ({', '.join('?' * len(values))})"
-            f" ON CONFLICT (thread, side) DO UPDATE SET {assignments}",
+            f" ON CONFLICT (thread, side) DO UPDATE SET {_ASSIGNMENTS}",
             values,
         )
 
@@ -158,11 +158,7 @@ class OrderTable(Table):
         condition, values = _build_where(order_filter)
         # Selecting only the row IDs first lets the search and the sort work on an index.
         page = f"SELECT rowid FROM orders WHERE {condition} ORDER BY {SORT_ORDERS[sort]} LIMIT ? OFFSET ?"
-        return self._list(
-            _parse_row,
-            f"SELECT * FROM orders WHERE rowid IN ({page}) ORDER BY {SORT_ORDERS[sort]}",
-            (*values, limit, offset),
-        )
+        return self._select(f"rowid IN ({page}) ORDER BY {SORT_ORDERS[sort]}", *values, limit, offset)
 
     def sum_totals(self, order_filter: OrderFilter) -> dict[str, tuple[int, int]]:
         """Return the number of matching orders and the sum of their totals in minor units, by currency."""
@@ -176,17 +172,20 @@ class OrderTable(Table):
     ) -> list[OrderRow]:
         """Return the matching orders that follow a position in the order of last update and ID."""
         condition, values = _build_where(order_filter)
-        return self._list(
-            _parse_row,
-            f"SELECT * FROM orders WHERE {condition} AND updated_at_ms >= ? AND (updated_at_ms > ? OR thread > ?)"
+        return self._select(
+            f"{condition} AND updated_at_ms >= ? AND (updated_at_ms > ? OR thread > ?)"
             " ORDER BY updated_at_ms, thread LIMIT ?",
-            (*values, updated_at_ms, updated_at_ms, thread_id, limit),
+            *values,
+            updated_at_ms,
+            updated_at_ms,
+            thread_id,
+            limit,
         )
 
     def get_sale_by_number(self, number: str) -> OrderRow | None:
         """Return the sale with an order number, or None unless there is exactly one."""
-        rows = self._execute("SELECT * FROM orders WHERE number = ? AND side = 'seller' LIMIT 2", (number,)).fetchall()
-        return _parse_row(*rows[0]) if len(rows) == 1 else None
+        rows = self._select("number = ? AND side = 'seller' LIMIT 2", number)
+        return rows[0] if len(rows) == 1 else None
 
     def count(self, order_filter: OrderFilter) -> int:
         """Return the number of orders that match a filter."""
@@ -213,33 +212,27 @@ class OrderTable(Table):
     def erase_customer(self, thread_id: bytes) -> None:
         """Erase the customer's name from an order, and the record of emails to them."""
         self._execute("DELETE FROM payment_emails WHERE thread = ?", (thread_id,))
-        for row in self._execute("SELECT * FROM orders WHERE thread = ?", (thread_id,)).fetchall():
-            self.save(replace(_parse_row(*row), customer=""))
+        for row in self._select("thread = ?", thread_id):
+            self.save(replace(row, customer=""))
 
     def add_payment_email(self, digest: bytes, thread_id: bytes) -> bool:
         """Record that the payment details with this hash are emailed. Returns False if they already were."""
-        if self._execute("SELECT 1 FROM payment_emails WHERE digest = ?", (digest,)).fetchone() is not None:
-            return False
-        self._execute("INSERT INTO payment_emails VALUES (?, ?)", (digest, thread_id))
-        return True
+        return self._execute("INSERT OR IGNORE INTO payment_emails VALUES (?, ?)", (digest, thread_id)).rowcount > 0
 
     def list_by_cart(self, cart_id: bytes) -> list[OrderRow]:
         """Return the orders created from a cart, oldest first."""
-        return self._list(
-            _parse_row, "SELECT * FROM orders WHERE cart_id = ? AND side <> 'seller' ORDER BY rowid", (cart_id,)
-        )
+        return self._select("cart_id = ? AND side <> 'seller' ORDER BY rowid", cart_id)
 
     def list_by_payment_reference(self, reference: str) -> list[OrderRow]:
         """Return this member's sales with a payment reference. There are several only if a buyer forced a collision."""
-        return self._list(
-            _parse_row, "SELECT * FROM orders WHERE payment_reference = ? AND side = 'seller'", (reference,)
-        )
+        return self._select("payment_reference = ? AND side = 'seller'", reference)
 
-    def list_group_buy_shares(self, cart_id: bytes) -> list[OrderRow]:
-        """Return the participants' orders in a group buy that this member organizes, in arrival order."""
-        return self._list(
-            _parse_row, "SELECT * FROM orders WHERE cart_id = ? AND side = 'seller' ORDER BY rowid", (cart_id,)
-        )
+    def list_sales_by_cart(self, cart_id: bytes) -> list[OrderRow]:
+        """Return this member's sales that share a `cart_id`, in arrival order."""
+        return self._select("cart_id = ? AND side = 'seller' ORDER BY rowid", cart_id)
+
+    def _select(self, condition: str, *values: object) -> list[OrderRow]:
+        return self._list(_parse_row, f"SELECT * FROM orders WHERE {condition}", values)
 
     def defer(self, thread_id: bytes, now_ms: int, *, recovered_seq: int | None = None) -> None:
         """Mark an order's messages as not yet processable, so that they are retried later."""
@@ -269,18 +262,16 @@ class OrderTable(Table):
         first, last = b"", b""
         if _THREAD_PREFIX.fullmatch(text):
             first, last = (bytes.fromhex(text.ljust(_THREAD_HEX_LENGTH, digit)) for digit in "0f")
-        return self._list(
-            _parse_row,
-            "SELECT * FROM orders WHERE side <> 'guest' AND (number = ? OR thread BETWEEN ? AND ?)"
-            " ORDER BY updated_at_ms DESC LIMIT 10",
-            (text, first, last),
+        return self._select(
+            "side <> 'guest' AND (number = ? OR thread BETWEEN ? AND ?) ORDER BY updated_at_ms DESC LIMIT 10",
+            text,
+            first,
+            last,
         )
 
     def list_guest_orders_by_number(self, number: str) -> list[OrderRow]:
         """Return the orders of this node's guests with an order number. Several sellers may have used it."""
-        return self._list(
-            _parse_row, "SELECT * FROM orders WHERE side = 'guest' AND number = ? ORDER BY thread", (number,)
-        )
+        return self._select("side = 'guest' AND number = ? ORDER BY thread", number)
 
     # Stock reservations
 
@@ -412,8 +403,9 @@ class OrderTable(Table):
 
 
 def _parse_row(*row: Any) -> OrderRow:
-    order = OrderRow(*row[:-1])  # without the search text
-    return replace(order, for_guest=bool(order.for_guest))  # SQLite stores booleans as integers.
+    values = list(row[:-1])  # without the search text
+    values[_FOR_GUEST] = bool(values[_FOR_GUEST])  # SQLite stores booleans as integers.
+    return OrderRow(*values)
 
 
 def _build_search_text(order: OrderRow) -> str:

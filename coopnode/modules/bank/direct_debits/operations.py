@@ -19,6 +19,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.inputs import parse_date_ms
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, parse_member_id, query
+from coopnode.modules.bank.direct_debits import debit_file
 from coopnode.modules.bank.direct_debits.mandates import (
     CURRENCY,
     MandateThread,
@@ -166,7 +167,7 @@ def get_debit_file(tx: Transaction, context: NodeContext, request: GetDirectDebi
             year, month = divmod(debit.body["month"], 100)
             messages.append(debit)
             debits.append(
-                pain.DirectDebit(
+                debit_file.DirectDebit(
                     end_to_end_id=f"{debit.body['month']}-{grant.member_id.hex()[:20]}-{debit.number}",
                     party=parse_sepa_account(grant.body["name"], grant.body["iban"], grant.body["bic"]),
                     amount_minor=debit.body["amount_minor"],
@@ -181,7 +182,7 @@ def get_debit_file(tx: Transaction, context: NodeContext, request: GetDirectDebi
             "There is no direct debit file '{name}' with a valid mandate.", name=truncate_input(request.file_id)
         )
     due_ms, account = messages[0].body["due_ms"], pain.PaymentParty(creditor.name, creditor.iban, creditor.bic)
-    xml = pain.write_direct_debits(
+    xml = debit_file.write_direct_debits(
         request.file_id, now_ms, account, creditor.creditor_id, pain.to_utc_date(due_ms), debits
     )
     return DirectDebitFile(

@@ -1,0 +1,14 @@
+"""This feature's paragraph in the site's privacy notice."""
+
+from coopnode.common.config import NodeConfig
+from coopnode.common.i18n import Message
+from coopnode.sales.legal.privacy import PrivacyFact
+
+
+def build_fact(config: NodeConfig) -> PrivacyFact:
+    """Say what is stored, who sees it and for how long."""
+    text = Message(
+        "If you join a company account, your colleagues see your email address, roles, orders and approvals. These "
+        "stay in the company's records when you leave, until it closes its account. Such accounts do not expire."
+    )
+    return PrivacyFact(Message("Company account"), text, needs_account=True)

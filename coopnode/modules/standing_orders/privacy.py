@@ -1,0 +1,14 @@
+"""This feature's paragraph in the site's privacy notice."""
+
+from coopnode.common.config import NodeConfig
+from coopnode.common.i18n import Message
+from coopnode.sales.legal.privacy import PrivacyFact
+
+
+def build_fact(config: NodeConfig) -> PrivacyFact:
+    """Say what is stored, who sees it and for how long."""
+    text = Message(
+        "A standing order stores its products and your address until you end it. While it is active, your account is "
+        "not deleted for inactivity."
+    )
+    return PrivacyFact(Message("Standing orders"), text, needs_account=True)
