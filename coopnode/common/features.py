@@ -67,6 +67,8 @@ class Manifest:
     """Files with requests that declare an `http` route."""
     messages: NamesByFile = field(default_factory=dict)
     """Kinds of direct messages. The file has `HANDLERS`."""
+    maintained_tables: Sequence[str] = ()
+    """Tables of the base whose rows need the periodic work of those handlers, even before their first message."""
     jobs: NamesByFile = field(default_factory=dict)
     """Kinds of background jobs. The file has `JOB_KINDS`."""
     hooks: NamesByFile = field(default_factory=dict)

@@ -55,7 +55,7 @@ async def update_treasury_totals(host: NodeHost, sleep: Callable[[float], Awaita
 
 
 def _erase_expired_reports(tx: Transaction, context: NodeContext) -> int:
-    if not tx.meta.has_sales_data():
+    if not tx.listing_reports.count_since(0):
         return 0
     from coopnode.moderation import reports
 

@@ -2,24 +2,9 @@
 
 from __future__ import annotations
 
-import re
 import sqlite3
 
-from coopnode.storage.initial_schema import INITIAL_SCHEMA_SQL
 from coopnode.storage.table import Table
-
-_CORE_TABLES = re.compile(
-    r"meta|gossip_items|equivocation_evidence|streams|collections|chunks?(_\w+)?|recent_records|deltas|blocks|peer_\w+"
-    r"|rejections|\w+_edits|poll_archive|teller_terms|state_snapshot|predecessor_\w+|users|passkeys|sessions"
-    r"|login_links|audit_log|module_states|import_\w+|inventory_index|unpublished_listings|messaging_keys|places"
-    r"|treasury_roots|jobs"
-)
-"""The tables that a node fills without trading. A table that is not named here counts as sales data, which is safe."""
-_HAS_SALES_DATA_SQL = "SELECT " + " OR ".join(
-    f"EXISTS (SELECT 1 FROM {table})"
-    for table in re.findall(r"CREATE TABLE (\w+)", INITIAL_SCHEMA_SQL)
-    if not _CORE_TABLES.fullmatch(table)
-)
 
 
 class MetaTable(Table):
@@ -58,10 +43,6 @@ class MetaTable(Table):
     def set_int(self, name: str, value: int) -> None:
         """Store an integer under the metadata key *name*."""
         self.set(name, str(value).encode())
-
-    def has_sales_data(self) -> bool:
-        """Return whether anything about orders, messages or buyers is stored. If not, their code need not be loaded."""
-        return bool(self._db.execute(_HAS_SALES_DATA_SQL).fetchone()[0])
 
     def record_rejection(self, reason: str, detail: str, now_ms: int) -> None:
         """Count one rejection of data received from a peer. Only the latest *detail* per reason is kept."""

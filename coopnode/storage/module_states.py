@@ -38,6 +38,11 @@ class ModuleStateTable:
         """Return whether the module is active or has been disabled, and so may have data."""
         return self.is_active(module) or (module.name, _DISABLED) in self._load()
 
+    def needs_maintenance(self, feature: Manifest) -> bool:
+        """Return whether a feature may have periodic work. If not, its code need not be loaded."""
+        queries = (f"SELECT 1 FROM {table} LIMIT 1" for table in feature.maintained_tables)
+        return self.was_used(feature) or any(self._db.execute(sql).fetchone() for sql in queries)
+
     def is_used_only_by_others(self, module: Manifest) -> bool:
         """Return whether the module is active, but has never been enabled here."""
         return {state for name, state in self._load() if name == module.name} == {_PUBLISHED}

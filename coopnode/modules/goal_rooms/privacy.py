@@ -1,4 +1,4 @@
-"""This feature's paragraph in the site's privacy notice."""
+"""The feature's paragraph in the site's privacy notice."""
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.i18n import Message

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 
-from coopnode.common.features import Module, get_index, get_modules
+from coopnode.common.features import get_index, get_modules
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.isolation import set_aside
@@ -304,8 +304,7 @@ def run_message_maintenance(tx: Transaction, context: NodeContext, *, check_reco
     if check_recovery_requests:
         recovery.serve_recovery_requests(tx, context, recovery.load_recovery_requests(tx))
     for kind in get_index("messages"):
-        owner = send_receive.get_message_owner(kind)
-        if tx.modules.was_used(owner) or (not isinstance(owner, Module) and tx.meta.has_sales_data()):
+        if tx.modules.needs_maintenance(send_receive.get_message_owner(kind)):
             with mailbox.isolate(kind):
                 send_receive.load_message_handler(kind).process_pending(mailbox)
     for name, module in get_modules().items():
