@@ -60,10 +60,8 @@ class LedgerSnapshot:
             lambda: defaultdict(MemberTotals)
         )
         self._discrepancies: dict[TradeKey, bool] = {}
-        published_roots, stored_roots = (
-            tx.catalogs.get_collection_roots(ACCOUNT_COLLECTION),
-            tx.treasury_totals.get_roots(),
-        )
+        published_roots = tx.catalogs.get_collection_roots(ACCOUNT_COLLECTION)
+        stored_roots = tx.treasury_totals.get_roots()
         # Exclude former members, because a node that joins later never receives their accounts.
         published_roots = {
             member_id: root for member_id, root in published_roots.items() if membership.roster.is_member(member_id)

@@ -60,12 +60,12 @@ from coopnode.protocol.treasury import statements
 from coopnode.sales import customer_accounts
 from coopnode.sales.amendments import drafts
 from coopnode.sales.guests.limits import load_limits
-from coopnode.sales.orders import buyer_automation, customers
+from coopnode.sales.orders import buyer_automation, customers, sending
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.orders.numbering import ORDER_SERIES, allocate_number
 from coopnode.sales.orders.quotes import LIMITED_STOCK, PICKUP_METHOD_NAME, SOLD_OUT
-from coopnode.sales.orders.seller_automation import reject_order, send_to_buyer
+from coopnode.sales.orders.seller_automation import reject_order
 from coopnode.sales.payments import methods as payment_methods
 from coopnode.storage.tables.orders import OrderRow
 
@@ -103,14 +103,14 @@ def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bo
     counted = queries.find_counted_request(order, group_buy) if group_buy else None
     if order.status is OrderStatus.ORDERED:
         number = allocate_number(mailbox.tx, ORDER_SERIES, mailbox.context.env.now_ms())
-        send_to_buyer(mailbox, thread_id, order, {"event": OrderEventKind.ACCEPT.value, "number": number})
+        sending.send_event(mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.ACCEPT.value, "number": number})
         if group_buy is not None:
             advance_group_buy(mailbox, key, group_buy)  # the delivery may have changed since the quote
     elif order.status is OrderStatus.REQUESTED:
         latest = queries.list_requests(order)[-1]
         reason = _get_rejection_message(mailbox, latest, counted, group_buy)
         if group_buy is None or (reason and (counted is None or group_buy.status is GroupBuyStatus.CANCELED)):
-            reject_order(mailbox, thread_id, order, (reason or CLOSED_MESSAGE).id)
+            reject_order(mailbox, order, (reason or CLOSED_MESSAGE).id)
         elif group_buy.status is GroupBuyStatus.BOUGHT:  # a change crossed the quote
             advance_group_buy(mailbox, key, group_buy, must_divide=True)
         elif not reason and latest != counted:
@@ -216,14 +216,10 @@ def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason:
         mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=purchase.thread_id, to=[order.seller])
     for row in mailbox.tx.orders.list_sales_by_cart(queries.derive_checkout_id(mailbox.context.member_id, key)):
         if row.status in _PENDING_STATUSES:
-            reject_order(mailbox, row.thread_id, load_order(mailbox, row.thread_id), CANCELLATION_MESSAGES[reason].id)
+            reject_order(mailbox, load_order(mailbox, row.thread_id), CANCELLATION_MESSAGES[reason].id)
         elif row.status == OrderStatus.ACCEPTED:
-            send_to_buyer(
-                mailbox,
-                row.thread_id,
-                load_order(mailbox, row.thread_id),
-                {"event": OrderEventKind.CANCEL.value, "reason": CANCELLATION_MESSAGES[reason].id},
-            )
+            body = {"event": OrderEventKind.CANCEL.value, "reason": CANCELLATION_MESSAGES[reason].id}
+            sending.send_event(mailbox, load_order(mailbox, row.thread_id), OrderSide.SELLER, body)
 
 
 def get_own_delivery_details(mailbox: MessageBox) -> tuple[RequestBody, dict[str, Any]]:
@@ -321,14 +317,14 @@ def _divide(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: OrderS
         if share.order.number:
             _reduce_share(mailbox, share, parts)
         elif share.order.status is OrderStatus.REQUESTED and not parts:
-            reject_order(mailbox, share.thread_id, share.order, SHORTAGE_MESSAGE.id)
+            reject_order(mailbox, share.order, SHORTAGE_MESSAGE.id)
         elif share.order.status is OrderStatus.REQUESTED:
             body = _build_share_quote(mailbox, group_buy, purchase, parts)
             pieces = requested[index - 1]
             if short := [sku for sku in pieces if parts.get(sku, ProductCost()).pieces < pieces[sku]]:
                 body["unavailable"] = [[sku, LIMITED_STOCK if sku in parts else SOLD_OUT] for sku in short]
             body |= payment_methods.build_quote_fields(mailbox, share.thread_id, share.order, body)
-            send_to_buyer(mailbox, share.thread_id, share.order, body)
+            sending.send_event(mailbox, share.order, OrderSide.SELLER, body)
 
 
 def _divide_among_shares(product: GroupBuyProduct, cost: ProductCost, shares: list[_Share]) -> list[ProductCost]:
@@ -371,7 +367,7 @@ def _reduce_share(mailbox: MessageBox, share: _Share, parts: Mapping[str, Produc
     fee_minor = max(0, min(fee_minor - excess_minor, sum(part.shipping_minor for part in parts.values())))
     draft = drafts.set_shipping_fee(draft, {"fee_minor": fee_minor})
     if (body := drafts.build_event(share.order, draft, DIVIDED_AGAIN_MESSAGE.id)) is not None:
-        send_to_buyer(mailbox, share.thread_id, share.order, body)
+        sending.send_event(mailbox, share.order, OrderSide.SELLER, body)
 
 
 def _build_share_quote(
@@ -420,7 +416,7 @@ def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Sh
         if order.status is not OrderStatus.REQUESTED or roster.is_member(get_party_member_id(order.buyer)):
             shares.append(_Share(row.thread_id, order, request))
         else:
-            reject_order(mailbox, row.thread_id, order, NOT_A_MEMBER_MESSAGE.id)
+            reject_order(mailbox, order, NOT_A_MEMBER_MESSAGE.id)
     return shares
 
 

@@ -12,8 +12,8 @@ from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales import hooks as sales_hooks
 from coopnode.sales.hooks import LocalOrder
+from coopnode.sales.orders import sending
 from coopnode.sales.orders.quotes import QuoteDraft
-from coopnode.sales.orders.seller_automation import send_to_buyer
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderFilter, OrderRow
 
@@ -49,7 +49,7 @@ def advance_order(tx: Transaction, local: LocalOrder) -> bool:
         route_tracking.order_route(mailbox, thread_id, order)
         return True
     if body := route_tracking.build_carrier_event(mailbox, order):
-        send_to_buyer(mailbox, thread_id, order, body)
+        sending.send_event(mailbox, order, OrderSide.SELLER, body)
     return body is not None
 
 

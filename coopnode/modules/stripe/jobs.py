@@ -213,12 +213,7 @@ class StripeReconciler:
 
     async def _write(self, function: Callable[..., object], *args: Any) -> None:
         """Call `function(mailbox, *args)` in a write transaction."""
-
-        def action(tx: Transaction) -> None:
-            mailbox = MessageBox(tx, self._host.context)
-            function(mailbox, *args)
-
-        await self._host.run_action(action)
+        await self._host.run_action(lambda tx: function(MessageBox(tx, self._host.context), *args))
 
 
 def _is_payable(order: OrderState, session: CheckoutSession) -> bool:

@@ -11,7 +11,7 @@ from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales import hooks as sales_hooks
 from coopnode.sales.hooks import LocalOrder
-from coopnode.sales.orders.seller_automation import send_to_buyer
+from coopnode.sales.orders import sending
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderRow
 
@@ -29,7 +29,7 @@ def advance_order(tx: Transaction, local: LocalOrder) -> bool:
     if local.side is OrderSide.BUYER:
         return False
     if payment := balances.build_prepaid_event(tx, local.thread_id, local.order):
-        send_to_buyer(local.mailbox, local.thread_id, local.order, payment)
+        sending.send_event(local.mailbox, local.order, OrderSide.SELLER, payment)
     else:
         balances.report_order(local.mailbox, local.thread_id)
     return payment is not None

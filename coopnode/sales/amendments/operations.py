@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from decimal import Decimal
 from fractions import Fraction
 from typing import cast
 
@@ -13,8 +12,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.listings import ListingDetails
-from coopnode.protocol.decimals import QUANTITY_PLACES, Quantity, decode_decimal, round_half_up
-from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.decimals import Quantity, decode_decimal, round_half_up
 from coopnode.protocol.orders import amendments, reducer, transitions
 from coopnode.protocol.orders.bodies import EventBody, QuotedShipping
 from coopnode.protocol.orders.events import OrderEventKind
@@ -25,13 +23,12 @@ from coopnode.sales.amendments import drafts, repricing, views
 from coopnode.sales.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.orders import reservations, seller_automation
+from coopnode.sales.orders import reservations, seller_automation, sending
+from coopnode.sales.orders.offers import check_quantity
 from coopnode.sales.orders.rpc_schemas import OrderView
 from coopnode.sales.payments import recording
 from coopnode.sales.schemas import AmendmentSchema
 from coopnode.storage import Transaction
-
-MAX_QUANTITY = 10**9
 
 
 def preview_amendment(tx: Transaction, context: NodeContext, request: PreviewAmendment) -> AmendmentSchema:
@@ -54,7 +51,7 @@ def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> O
 
 
 def _draft_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, changes: OrderChanges) -> EventBody:
-    try:
+    with sending.checking_event():
         transitions.get_next_status(OrderSide.SELLER, OrderEventKind.AMEND, order.status)
         draft = _change_quantities(mailbox, thread_id, order, changes)
         if changes.remove_discounts:
@@ -68,10 +65,6 @@ def _draft_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, chang
         if body is None:
             raise InvalidInputError("This would not change the order. Enter a quantity, a discount or a shipping fee.")
         reducer.validate_event(order, OrderSide.SELLER, body)
-    except ProtocolError as error:
-        raise InvalidInputError(
-            "This action is not possible now: {detail}.", detail=error.detail, code=error.reason.value
-        ) from error
     return body
 
 
@@ -80,12 +73,7 @@ def _change_quantities(mailbox: MessageBox, thread_id: bytes, order: OrderState,
     if len(dict(changes.quantities)) < len(changes.quantities):
         raise InvalidInputError("Enter each product only once.")
     for _, quantity in changes.quantities:
-        if not (
-            Decimal(quantity).is_finite()
-            and 0 <= quantity <= MAX_QUANTITY
-            and quantity == round(quantity, QUANTITY_PLACES)
-        ):
-            raise InvalidInputError("Enter the quantity as a number, such as 3 or 0.35.")
+        check_quantity(quantity, allow_zero=True)
     quantities = {sku: decode_decimal(quantity) for sku, quantity in changes.quantities if quantity != current.get(sku)}
     if not quantities:
         return order

@@ -63,7 +63,7 @@ class SellerTerms:
         if (remote := remote_catalogs.read_listing(self._tx, self.member_id, sku)) is None:
             record = self._read_record(LISTING, key)
         else:
-            record = None if remote.listing.value is None else _parse_record(LISTING, key, remote.listing.value)
+            record = _parse_record(LISTING, key, remote.listing.value)
         listing = cast("ListingRecord | None", record)
         return listing if self.visibility.shows_listing(self.member_id, sku, listing) else None
 
@@ -82,7 +82,7 @@ class SellerTerms:
         key = records.make_stock_key(sku)
         if (remote := remote_catalogs.read_listing(self._tx, self.member_id, sku)) is None:
             return self._read_record(STOCK, key) or {}
-        return (None if remote.stock.value is None else _parse_record(STOCK, key, remote.stock.value)) or {}
+        return (_parse_record(STOCK, key, remote.stock.value)) or {}
 
     def get_profile(self) -> dict[str, Any]:
         """Return the seller's profile, or {}."""
@@ -194,7 +194,7 @@ class SellerTerms:
             value = own_records.get_own_record(self._tx, self._context, collection, key)
         else:
             value = self._tx.catalogs.get(StreamId(self.member_id, STREAM_PUBLIC), collection, key)
-        return None if value is None else _parse_record(collection, key, value)
+        return _parse_record(collection, key, value)
 
 
 def require_orderable(tx: Transaction, context: NodeContext, seller_id: bytes, skus: Iterable[str]) -> None:
@@ -206,9 +206,9 @@ def require_orderable(tx: Transaction, context: NodeContext, seller_id: bytes, s
         raise NotFoundError("This product is no longer available.")
 
 
-def _parse_record(collection: str, key: bytes, value: bytes) -> dict[str, Any] | None:
-    """Parse one of a seller's catalog records; None if it is invalid."""
+def _parse_record(collection: str, key: bytes, value: bytes | None) -> dict[str, Any] | None:
+    """Parse one of a seller's catalog records; None if it is missing or invalid."""
     try:
-        return records.decode_record(collection, key, value)
+        return None if value is None else records.decode_record(collection, key, value)
     except ProtocolError:
         return None

@@ -45,6 +45,7 @@ from coopnode.sales.invoices.models import (
     PaymentMeans,
     TaxBreakdown,
 )
+from coopnode.sales.payments.status import iter_events
 from coopnode.sales.shipping.delivery_days import get_delivery_day
 
 PIECE_UNIT_CODE = "C62"
@@ -141,7 +142,7 @@ def _build_order_document(order: OrderState, base: OrderDocument) -> OrderDocume
         if is_confirmation
         else OrderEventKind.PLACE_ORDER
     )
-    *_earlier, entry = _iter_events(order, event_kind)
+    *_earlier, entry = iter_events(order, event_kind)
     messages = [event.message for event in order.history[: order.history.index(entry) + 1]]
     order = reduce_order(messages)  # without later amendments
     quantities = {index: line.accepted if is_confirmation else line.ordered for index, line in enumerate(order.lines)}
@@ -366,12 +367,7 @@ def _build_tax(tax: TaxRate) -> DocumentTax:
 # Order history
 
 
-def _iter_events(order: OrderState, kind: OrderEventKind) -> Iterable[OrderEvent]:
-    """Yield the order's events of one kind chronologically, skipping rejected ones."""
-    return (event for event in order.history if event.reason is None and event.kind is kind)
-
-
 def _find_shipment_event(order: OrderState, shipment: OrderShipment) -> OrderEvent:
     """Return the event that created a shipment."""
-    events = _iter_events(order, OrderEventKind.SHIPMENT)
+    events = iter_events(order, OrderEventKind.SHIPMENT)
     return next(event for event in events if event.body["shipment"] == shipment.number)

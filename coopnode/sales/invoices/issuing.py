@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
@@ -38,12 +38,12 @@ from coopnode.sales.invoices.rpc_schemas import (
     InvoiceSettings,
 )
 from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings
+from coopnode.sales.orders import sending
 from coopnode.sales.orders.numbering import INVOICE_SERIES, allocate_number, get_next_number
+from coopnode.sales.payments.methods import build_account
 from coopnode.sales.payments.status import is_invoiced_monthly
 from coopnode.storage import Transaction
 
-_MAX_HOLDER_BYTES = 70
-"""The limit for an account holder's name in a bank transfer."""
 _PRIVATE_OVERHEAD_BYTES = 100
 
 
@@ -123,14 +123,7 @@ def issue_invoice(
         private = render_files(draft.invoice)
     if "number" not in fields:
         allocate_number(mailbox.tx, INVOICE_SERIES, draft.drafted_ms)
-    return mailbox.send(
-        events.ORDER_MESSAGE_KIND,
-        draft.body,
-        thread_id=thread_id,
-        to=[order.buyer],
-        seat=order.seller[-1],
-        private=private,
-    )
+    return sending.send_event(mailbox, order, OrderSide.SELLER, draft.body, private)
 
 
 def render_files(invoice: Invoice) -> dict[str, bytes]:
@@ -235,10 +228,8 @@ def _get_payment_fields(order: OrderState, settings: InvoiceSettings, issuer: In
     days = method.get("due_days", settings.payment_days or None) if is_on_terms else None
     fields: Json = {} if days is None else {"due_ms": now_ms + days * DAY_MS}
     account = method.get("account")
-    holder = (settings.account_holder or issuer.name).encode()[:_MAX_HOLDER_BYTES].decode(errors="ignore")
     if account is None and settings.iban and (is_on_terms or method["kind"] == PaymentKind.TRANSFER):
-        account = {"name": holder or "-", "iban": settings.iban}
-        account |= {"bic": settings.bic} if settings.bic else {}
+        account = build_account(settings.account_holder or issuer.name or "-", settings.iban, settings.bic)
     if account is not None:
         reference = (order.quote or {}).get("payment_reference")
         fields["account"] = {**account, "reference": reference} if reference else account
@@ -272,8 +263,8 @@ def _get_parties(
     # The buyer's node may have checked nothing. What the seller cannot correct must not block the invoice.
     buyer = replace(
         buyer,
-        vat_id=_parse_or_omit(tax_ids.parse_vat_id, buyer.vat_id),
-        peppol=_parse_or_omit(tax_ids.parse_peppol_id, buyer.peppol),
+        vat_id=tax_ids.parse_or_omit(tax_ids.parse_vat_id, buyer.vat_id),
+        peppol=tax_ids.parse_or_omit(tax_ids.parse_peppol_id, buyer.peppol),
     )
     if billing is not None:
         events.validate_private_fields({"billing_address": msgspec.to_builtins(billing.address)})
@@ -286,13 +277,6 @@ def _get_parties(
     if deliver_to is not None and not _is_complete_address(deliver_to):
         deliver_to = None  # such as the free text of a member's profile, which is also their billing address
     return DocumentParties(_add_peppol_id(seller), _add_peppol_id(buyer), deliver_to)
-
-
-def _parse_or_omit(parse: Callable[[str], str], text: str) -> str:
-    try:
-        return parse(text)
-    except InvalidInputError:
-        return ""
 
 
 def _is_complete_address(party: DocumentParty) -> bool:

@@ -226,9 +226,9 @@ class OrderDocument(Struct, frozen=True, kw_only=True):
     taxes: tuple[TaxBreakdown, ...] = ()
     totals: DocumentTotals = DocumentTotals()
     shipping_method: str = ""
+    """Name of the shipping method."""
     delivery_day: str = ""
     """The agreed delivery or pickup day as YYYY-MM-DD."""
-    """Name of the shipping method."""
     text: str = ""
     shipped_ms: int = 0
     """When the goods were shipped (BT-72); 0 if not yet."""

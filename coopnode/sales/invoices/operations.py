@@ -12,7 +12,6 @@ from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderInvoice, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
@@ -34,6 +33,7 @@ from coopnode.sales.invoices.rpc_schemas import (
 )
 from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings, save_invoice_settings
 from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders import sending
 from coopnode.sales.orders.rpc_schemas import OrderView
 from coopnode.sales.payments.methods import check_transfer_accounts
 from coopnode.storage import Transaction
@@ -57,17 +57,11 @@ def set_invoice_settings(tx: Transaction, context: NodeContext, request: SetInvo
 
 def check_invoice(tx: Transaction, context: NodeContext, request: CheckInvoice) -> InvoiceCheck:
     """Return what an order's next invoice still needs. Raises InvalidInputError if there is nothing to invoice."""
-    thread_id, mailbox = (
-        order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id,
-        MessageBox(tx, context),
-    )
+    thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    mailbox = MessageBox(tx, context)
     order = order_operations.load_order(mailbox, thread_id)
-    try:
+    with sending.checking_event():
         draft = issuing.draft_invoice(mailbox, thread_id, order, OrderEventKind.INVOICE, {})
-    except ProtocolError as error:
-        raise InvalidInputError(
-            "This action is not possible now: {detail}.", detail=error.detail, code=error.reason.value
-        ) from error
     buyer = draft.invoice.buyer
     billing = BillingDetails(parties.to_postal_address(buyer), buyer.vat_id)
     return InvoiceCheck(draft.gaps, requirements.describe_gaps(draft.gaps), billing)
@@ -75,10 +69,8 @@ def check_invoice(tx: Transaction, context: NodeContext, request: CheckInvoice) 
 
 def issue_invoice(tx: Transaction, context: NodeContext, request: IssueInvoice) -> OrderView:
     """Issue an invoice with details that the order lacks."""
-    thread_id, mailbox = (
-        order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id,
-        MessageBox(tx, context),
-    )
+    thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    mailbox = MessageBox(tx, context)
     fields = dict(request.data)
     if request.taxes:
         fields["taxes"] = _resolve_taxes(order_operations.load_order(mailbox, thread_id), request)

@@ -6,6 +6,7 @@ IDs are checked for format and check digits by python-stdnum, not against a regi
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from stdnum import ean, vatin
@@ -98,6 +99,14 @@ def parse_vat_id(text: str) -> str:
             vat_id=vat_id[:2],
         ) from None
     return vat_id
+
+
+def parse_or_omit(parse: Callable[[str], str], text: str) -> str:
+    """Return a normalized ID, or "" if it is invalid. The buyer's node may not have validated it."""
+    try:
+        return parse(text)
+    except InvalidInputError:
+        return ""
 
 
 def _has_french_key(vat_id: str) -> bool:

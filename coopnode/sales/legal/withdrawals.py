@@ -25,7 +25,7 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.guests import email_quotas
 from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.sales.legal.rpc_schemas import WithdrawalView
-from coopnode.sales.orders import loading
+from coopnode.sales.orders import loading, sending
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.notifications import DeliveryChannel
@@ -100,14 +100,7 @@ def submit_withdrawal(
         events.validate_private_fields(private)
         reducer.validate_event(order, OrderSide.BUYER, body)
         body["acknowledged"] = _reserve_receipt(mailbox, row, email)
-        sent = mailbox.send(
-            events.ORDER_MESSAGE_KIND,
-            body,
-            thread_id=row.thread_id,
-            to=[order.seller],
-            seat=order.buyer[-1],
-            private=private,
-        )
+        sent = sending.send_event(mailbox, order, OrderSide.BUYER, body, private)
     except ProtocolError as error:
         raise InvalidInputError("Invalid input: {detail}.", detail=error.detail) from error
     if body["acknowledged"]:

@@ -26,12 +26,13 @@ from coopnode.protocol.orders.customers import sign_company_proof
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.group_buys import GROUP_BUY
 from coopnode.protocol.orders.models import OrderState, compute_quote_total, quote_matches_request
-from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.legal import texts as legal_texts
-from coopnode.sales.orders import customers
+from coopnode.sales.orders import customers, sending
 from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.sales.payments import methods as payment_methods
+from coopnode.sales.payments.status import iter_events
 from coopnode.sales.shipping import delivery_days
 from coopnode.storage.tables.orders import PriceLimitRow
 
@@ -169,13 +170,11 @@ def advance_buyer_order(mailbox: MessageBox, thread_id: bytes, order: OrderState
         return
     if order.number or order.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
         mailbox.tx.orders.delete_price_limit(thread_id)
-    if GROUP_BUY in (order.request or {}):  # a group buy share is binding until the group buy ends
-        if find_authorized_method(order, authorization) is not None:
-            place_order(mailbox, thread_id, order, 0)
+    if (method_index := find_authorized_method(order, authorization)) is None:
         return
-    method_index = find_authorized_method(order, authorization)
+    is_share = GROUP_BUY in (order.request or {})  # a group buy share is binding until the group buy ends
     is_route = "stops" in (order.request or {})  # its module orders it once the stops have responded
-    if method_index is not None and not is_route and is_request_recent(order, mailbox.context.env.now_ms()):
+    if is_share or (not is_route and is_request_recent(order, mailbox.context.env.now_ms())):
         place_order(mailbox, thread_id, order, method_index)
 
 
@@ -196,8 +195,7 @@ def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> i
         # A change that reached the organizer after closing leaves an earlier request in force.
         is_authorized = order.currency == authorization.currency and any(
             group_buys.is_quote_within_limit(cast("RequestBody", event.body), order.quote)
-            for event in order.history
-            if event.kind is OrderEventKind.REQUEST_QUOTE and event.reason is None
+            for event in iter_events(order, OrderEventKind.REQUEST_QUOTE)
         )
         return 0 if is_authorized else None
     if order.quote.get("unavailable") or not quote_matches_request(order.quote, order.request):
@@ -214,11 +212,8 @@ def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> i
         delivery_days.choose_date(order, method_index)
     except InvalidInputError:
         return None
-    return (
-        method_index
-        if compute_quote_total(order.quote, method_index).total_minor <= authorization.max_total_minor
-        else None
-    )
+    total_minor = compute_quote_total(order.quote, method_index).total_minor
+    return method_index if total_minor <= authorization.max_total_minor else None
 
 
 def _choose_payment_method(quote: QuoteBody, placement: EventBody, authorization: PriceLimitRow | None) -> EventBody:
@@ -278,14 +273,7 @@ def place_order(
         private.pop("shipping_address", None)
     elif method["kind"] == ShippingKind.NONE and "shipping_address" in private:  # it may decide the tax
         private.setdefault("billing_address", private.pop("shipping_address"))
-    return mailbox.send(
-        events.ORDER_MESSAGE_KIND,
-        body,
-        thread_id=thread_id,
-        to=[order.seller],
-        seat=order.buyer[-1],
-        private=private or None,
-    )
+    return sending.send_event(mailbox, order, OrderSide.BUYER, body, private or None)
 
 
 def find_shipping_method(order: OrderState, name: str, *, can_ship: bool = True) -> int | None:
@@ -294,18 +282,11 @@ def find_shipping_method(order: OrderState, name: str, *, can_ship: bool = True)
     Without a name, choose the cheapest delivery method, or else pickup. Without *can_ship*, only pickup is considered.
     """
     assert order.quote is not None, "shipping methods come from the quote"
-    methods = [
-        (method_index, method)
-        for method_index, method in enumerate(order.quote["shipping_methods"])
-        if can_ship or method["kind"] in events.KINDS_WITHOUT_ADDRESS
-    ]
+    methods = order.quote["shipping_methods"]
+    usable = [n for n, method in enumerate(methods) if can_ship or method["kind"] in events.KINDS_WITHOUT_ADDRESS]
     if name:
-        return next((method_index for method_index, method in methods if method["name"] == name), None)
-    ranked = sorted(
-        methods,
-        key=lambda candidate: (candidate[1]["kind"] == ShippingKind.PICKUP, candidate[1]["fee_minor"], candidate[0]),
-    )
-    return ranked[0][0] if ranked else None
+        return next((n for n in usable if methods[n]["name"] == name), None)
+    return min(usable, key=lambda n: (methods[n]["kind"] == ShippingKind.PICKUP, methods[n]["fee_minor"]), default=None)
 
 
 def _has_shipping_address(authorization: PriceLimitRow | None) -> bool:

@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 from fractions import Fraction
 
+from msgspec import convert
+
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.money import format_amount, format_tax_rate
 from coopnode.common.text import escape_csv_formula
@@ -44,14 +46,7 @@ SHIPPING_SKU, DISCOUNT_SKU = "shipping", "discount"
 def export_orders(tx: Transaction, context: NodeContext, request: ExportOrders) -> OrderCsvBatch:
     """Export one batch of orders as CSV, oldest first."""
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
-    filters = ListOrders(
-        request.side,
-        request.needs_action,
-        request.status,
-        request.query,
-        payment=request.payment,
-        created_since_ms=request.created_since_ms,
-    )
+    filters = convert(request, ListOrders, from_attributes=True)
     order_filter = build_order_filter(tx, catalog, filters, context.env.now_ms())
     limit = max(0, min(request.limit, MAX_ORDER_ROWS))
     order_rows = tx.orders.search(order_filter, limit, max(0, request.offset), sort="date")

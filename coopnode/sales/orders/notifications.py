@@ -22,40 +22,32 @@ from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.orders import GUEST_SIDE
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
 
+_NOTIFY_EITHER_SIDE = {OrderEventKind.CANCEL, OrderEventKind.REJECT_AMENDMENT, OrderEventKind.COMMENT}
 NOTIFIABLE_EVENTS = {
-    OrderSide.SELLER: frozenset(
-        {
-            OrderEventKind.PLACE_ORDER,
-            OrderEventKind.CANCEL,
-            OrderEventKind.ACCEPT_AMENDMENT,
-            OrderEventKind.REJECT_AMENDMENT,
-            OrderEventKind.COMMENT,
-            OrderEventKind.RECEIVE,
-            OrderEventKind.REQUEST_RETURN,
-            OrderEventKind.WITHDRAW,
-            OrderEventKind.DISPUTE,
-            OrderEventKind.CLOSE_DISPUTE,
-            OrderEventKind.REPORT_PAYMENT,
-            OrderEventKind.UPDATE_PICKUPS,
-        }
-    ),
-    OrderSide.BUYER: frozenset(
-        {
-            *(
-                OrderEventKind.QUOTE,
-                OrderEventKind.REJECT,
-                OrderEventKind.ACCEPT,
-                OrderEventKind.CANCEL,
-                OrderEventKind.AMEND,
-                OrderEventKind.REJECT_AMENDMENT,
-                OrderEventKind.SHIPMENT,
-                OrderEventKind.RECEIVE_RETURN,
-                OrderEventKind.REFUND,
-                OrderEventKind.PAYMENT_REMINDER,
-            ),
-            *(OrderEventKind.INVOICE, OrderEventKind.COMMENT),
-        }
-    ),
+    OrderSide.SELLER: {
+        *_NOTIFY_EITHER_SIDE,
+        OrderEventKind.PLACE_ORDER,
+        OrderEventKind.ACCEPT_AMENDMENT,
+        OrderEventKind.RECEIVE,
+        OrderEventKind.REQUEST_RETURN,
+        OrderEventKind.WITHDRAW,
+        OrderEventKind.DISPUTE,
+        OrderEventKind.CLOSE_DISPUTE,
+        OrderEventKind.REPORT_PAYMENT,
+        OrderEventKind.UPDATE_PICKUPS,
+    },
+    OrderSide.BUYER: {
+        *_NOTIFY_EITHER_SIDE,
+        OrderEventKind.QUOTE,
+        OrderEventKind.REJECT,
+        OrderEventKind.ACCEPT,
+        OrderEventKind.AMEND,
+        OrderEventKind.SHIPMENT,
+        OrderEventKind.RECEIVE_RETURN,
+        OrderEventKind.REFUND,
+        OrderEventKind.PAYMENT_REMINDER,
+        OrderEventKind.INVOICE,
+    },
 }
 """The counterparty's events that trigger a notification, by recipient side."""
 
@@ -91,18 +83,16 @@ def queue_order_notifications(
         recipient == GUEST_SIDE and mailbox.tx.email_subscriptions.get_consent(checkout_id) is EmailConsent.CONFIRMED
     )
     for event in counterparty_events[processed_count:]:
+        if event.reason is not None or event.kind is None:
+            continue
         if is_opted_in and event.kind is OrderEventKind.ACCEPT and _is_first_email_queued(mailbox.tx, checkout_id):
             continue  # that email will report it
         if event.kind is OrderEventKind.UPDATE_PICKUPS and event is next(iter_events(order, event.kind), None):
             continue  # the first list belongs to the new order
-        if (
-            event.reason is None
-            and event.kind is OrderEventKind.INVOICE
-            and "document" in event.body.get("collective", ())
-        ):
+        if event.kind is OrderEventKind.INVOICE and "document" in event.body.get("collective", ()):
             continue  # a collective invoice is reported with its first order
         is_rfq = event.kind is OrderEventKind.REQUEST_QUOTE and "rfq" in event.body
-        if event.reason is None and event.kind is not None and (is_rfq or event.kind in NOTIFIABLE_EVENTS[side]):
+        if is_rfq or event.kind in NOTIFIABLE_EVENTS[side]:
             channels = get_notification_channels(mailbox, is_guest=recipient == GUEST_SIDE, has_email=is_opted_in)
             if side is OrderSide.SELLER and order.buyer[-1] and event.kind is not OrderEventKind.PLACE_ORDER:
                 topic = EmailTopic.ORDER_MESSAGES if event.kind is OrderEventKind.COMMENT else EmailTopic.ORDER_UPDATES

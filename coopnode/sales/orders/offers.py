@@ -18,7 +18,7 @@ from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.listings import ListingRecord
-from coopnode.protocol.decimals import QUANTITY_PLACES, decode_decimal
+from coopnode.protocol.decimals import QUANTITY_PLACES, Quantity, decode_decimal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import get_party_member_id
@@ -93,11 +93,17 @@ def validate_offer(offer: SellerOffer) -> None:
         raise InvalidInputError("Invalid input: {detail}.", detail=getattr(error, "detail", "'id'")) from error
 
 
+def check_quantity(quantity: Quantity, *, allow_zero: bool = False) -> None:
+    """Raise InvalidInputError unless an order event can state a quantity that the seller has entered."""
+    is_in_range = Decimal(quantity).is_finite() and 0 <= quantity <= MAX_QUANTITY and (quantity or allow_zero)
+    if not is_in_range or quantity != round(quantity, QUANTITY_PLACES):
+        raise InvalidInputError("Enter the quantity as a number, such as 3 or 0.35.")
+
+
 def _build_listing(terms: SellerTerms, item: OfferItem) -> ListingRecord:
     """Return the listing as if the offered price were its only one."""
     quantity, listing = Decimal(item.quantity), terms.get_listing(item.sku)
-    if not (quantity.is_finite() and 0 < quantity <= MAX_QUANTITY and quantity == round(quantity, QUANTITY_PLACES)):
-        raise InvalidInputError("Enter the quantity as a number, such as 3 or 0.35.")
+    check_quantity(quantity)
     if listing is not None:
         if get_quantity_step(listing) % 1 == 0 and quantity % 1:
             raise InvalidInputError("'{title}' is sold in whole units.", title=listing["title"])

@@ -18,7 +18,7 @@ from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
-from coopnode.protocol.decimals import decode_decimal
+from coopnode.protocol.decimals import decode_decimal, encode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.orders import events, transitions
 from coopnode.protocol.orders.events import OrderEventKind
@@ -28,7 +28,7 @@ from coopnode.sales import hooks
 from coopnode.sales.cart.pricing_inputs import require_orderable
 from coopnode.sales.invoices import archive, issuing
 from coopnode.sales.invoices.rpc_schemas import BillingDetails
-from coopnode.sales.orders import buyer_automation, handlers, seller_automation, views
+from coopnode.sales.orders import buyer_automation, handlers, seller_automation, sending, views
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.notifications import get_order_side
 from coopnode.sales.orders.numbering import ORDER_SERIES, allocate_number
@@ -329,14 +329,11 @@ def send_order_event(
             message = issuing.issue_invoice(mailbox, thread_id, order, kind, fields, billing)
         else:
             body = {**_get_default_fields(mailbox, order, kind, fields), **fields, "event": kind.value}
-            sender, recipient = (order.buyer, order.seller) if side is OrderSide.BUYER else (order.seller, order.buyer)
             events.parse_event_kind(body)
             if kind is OrderEventKind.REFUND and not keep_price:
                 recording.discount_refund(mailbox, thread_id, order, body)
             private = _detach_text(body) if detach_text else None
-            message = mailbox.send(
-                events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[recipient], seat=sender[-1], private=private
-            )
+            message = sending.send_event(mailbox, order, side, body, private)
     except ProtocolError as error:
         raise InvalidInputError(
             "Invalid order action: {detail}.", detail=error.detail, code=error.reason.value
@@ -376,12 +373,8 @@ def _validate_event(order: OrderState, side: OrderSide, kind: OrderEventKind, fi
 
     The protocol itself tolerates unknown fields.
     """
-    try:
+    with sending.checking_event():
         transitions.get_next_status(side, kind, order.status)
-    except ProtocolError as error:
-        raise InvalidInputError(
-            "This action is not possible now: {detail}.", detail=error.detail, code=error.reason.value
-        ) from error
     required, optional = events.EVENT_SCHEMAS[kind]
     _validate_fields(fields, required | optional)
 
@@ -416,7 +409,7 @@ def _get_default_fields(
                 raise InvalidInputError("Enter the amount in {currency}.", currency=fields["currency"])
             return {"amount_minor": _get_default_amount(order, kind)}
         case OrderEventKind.RECEIVE_RETURN:
-            rows = [[number, line.returning] for number, line in enumerate(order.lines) if line.returning]
+            rows = [[n, encode_decimal(line.returning)] for n, line in enumerate(order.lines) if line.returning]
             if not rows and "lines" not in fields:
                 raise InvalidInputError("The buyer has not requested a return. Enter the items that came back.")
             return {"lines": rows} if rows else {}

@@ -44,14 +44,12 @@ NO_SHIPPING_METHOD_NAME = "no-shipping"
 AvailabilityLookup = Callable[[str], Quantity | None]
 """Maps a SKU to its available quantity, or None if stock is not tracked."""
 
-UNKNOWN_SKU, NO_PRICE, SOLD_OUT, LIMITED_STOCK, MINIMUM_QUANTITY, OTHER_CURRENCY = (
-    "unknown_sku",
-    "no_price",
-    "sold_out",
-    "limited_stock",
-    "minimum_quantity",
-    "other_currency",
-)
+UNKNOWN_SKU = "unknown_sku"
+NO_PRICE = "no_price"
+SOLD_OUT = "sold_out"
+LIMITED_STOCK = "limited_stock"
+MINIMUM_QUANTITY = "minimum_quantity"
+OTHER_CURRENCY = "other_currency"
 QUANTITY_STEP = "quantity_step"
 """Reasons why a line differs from the request."""
 _COPIED_FIELDS = ("base_quantity", "fulfillment", "gtin", "pack_milli", "unit", "weight_g", "weight_tolerance_bp")

@@ -25,6 +25,7 @@ from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests import limits as guest_limits
+from coopnode.sales.payments.status import iter_events
 from coopnode.sales.shipping import delivery_days
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import ReservationRow
@@ -216,8 +217,7 @@ def _get_sold_quantities(order: OrderState) -> Mapping[str, int]:
     """Return what an order has taken from stock per SKU, in thousandths: its goods, less restocked returns."""
     restocked = (
         order.lines[number].quoted | {"quantity": quantity}
-        for event in order.history
-        if event.reason is None and event.kind is OrderEventKind.RECEIVE_RETURN
+        for event in iter_events(order, OrderEventKind.RECEIVE_RETURN)
         if event.body.get("restock", True)
         for number, quantity in event.body["lines"]
     )

@@ -29,7 +29,16 @@ from coopnode.sales.guests import blocklist, expiry, limits
 from coopnode.sales.hooks import LocalOrder
 from coopnode.sales.invoices import issuing
 from coopnode.sales.legal import texts as legal_texts
-from coopnode.sales.orders import automatic_texts, customers, loading, notifications, offers, pricing, reservations
+from coopnode.sales.orders import (
+    automatic_texts,
+    customers,
+    loading,
+    notifications,
+    offers,
+    pricing,
+    reservations,
+    sending,
+)
 from coopnode.sales.orders.numbering import ORDER_SERIES, advance_counters, allocate_number
 from coopnode.sales.orders.quotes import (
     SOLD_OUT,
@@ -61,7 +70,7 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
     is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox, terms, thread_id, order)
     if order.status is OrderStatus.ORDERED and not is_waiting:
         if not customers.is_deliverable(mailbox, order):
-            reject_order(mailbox, thread_id, order, automatic_texts.UNDELIVERABLE)
+            reject_order(mailbox, order, automatic_texts.UNDELIVERABLE)
             return
         if not _can_honor_quote(mailbox, terms, thread_id, order) or not delivery_days.has_place(
             mailbox, thread_id, order
@@ -75,15 +84,17 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
             reservations.clear_cooldown(mailbox, order)
             delivery_days.take_place(mailbox.tx, thread_id, order)
         if not has_credit:
-            _explain_review(mailbox, thread_id, order, automatic_texts.CREDIT_HOLD)
+            _explain_review(mailbox, order, automatic_texts.CREDIT_HOLD)
         elif not can_hold:
-            _explain_review(mailbox, thread_id, order, automatic_texts.NOT_RESERVED)
+            _explain_review(mailbox, order, automatic_texts.NOT_RESERVED)
         elif context.config.auto_accept_orders and not _needs_vat_id_check(mailbox, order):
             number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms())
-            send_to_buyer(mailbox, thread_id, order, {"event": events.OrderEventKind.ACCEPT.value, "number": number})
+            sending.send_event(
+                mailbox, order, OrderSide.SELLER, {"event": events.OrderEventKind.ACCEPT.value, "number": number}
+            )
             return
     if body := repricing.reprice_after_cancellation(mailbox, order):
-        send_to_buyer(mailbox, thread_id, order, body)
+        sending.send_event(mailbox, order, OrderSide.SELLER, body)
         return
     reservations.sync_order_stock(mailbox, thread_id, order)
     delivery_days.publish_full_days(mailbox, order)
@@ -103,13 +114,13 @@ def _end_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool
         quote_count >= MAX_QUOTES_PER_ORDER and order.status in (OrderStatus.REQUESTED, OrderStatus.ORDERED)
     ):
         reason = automatic_texts.REFUSED if is_refused else automatic_texts.TOO_MANY_QUOTES
-        reject_order(mailbox, thread_id, order, reason)
+        reject_order(mailbox, order, reason)
         return True
     deadline = expiry.get_expiry(mailbox.tx, order)
     if deadline is None or deadline.at_ms > mailbox.context.env.now_ms():
         return False
     for body in expiry.build_expiry_events(order, deadline.message):
-        send_to_buyer(mailbox, thread_id, order, body)
+        sending.send_event(mailbox, order, OrderSide.SELLER, body)
     notifications.queue_expiry_notification(mailbox, thread_id)
     return True
 
@@ -124,11 +135,11 @@ def _needs_vat_id_check(mailbox: MessageBox, order: OrderState) -> bool:
     return account.verified_vat_id != loading.get_buyer_vat_id(mailbox, order)
 
 
-def _explain_review(mailbox: MessageBox, thread_id: bytes, order: OrderState, text: str) -> None:
+def _explain_review(mailbox: MessageBox, order: OrderState, text: str) -> None:
     """Tell the buyer, once, why their order is not accepted yet."""
     body: EventBody = {"event": events.OrderEventKind.COMMENT.value, "text": text}
     if not any(event.side is OrderSide.SELLER and event.body == body for event in order.history):
-        send_to_buyer(mailbox, thread_id, order, body)
+        sending.send_event(mailbox, order, OrderSide.SELLER, body)
 
 
 def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_fields: QuoteBody | None = None) -> None:
@@ -137,7 +148,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     if offers.is_negotiated(order):
         offer = offers.find_offer(tx, order)
         if offer is None or not offers.is_open(tx, thread_id, order, context.env.now_ms()):
-            reject_order(mailbox, thread_id, order, automatic_texts.OFFER_UNAVAILABLE)
+            reject_order(mailbox, order, automatic_texts.OFFER_UNAVAILABLE)
             return
         order = replace(order, request={**(order.request or {}), "items": offer.encoded_items})
         extra_fields = offers.build_quote_fields(offer) | (extra_fields or {})
@@ -154,9 +165,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
         is_reserved = reservations.has_quote_reservations(
             mailbox, (sku for sku, reason in draft.unavailable if reason == SOLD_OUT)
         )
-        reject_order(
-            mailbox, thread_id, order, automatic_texts.RESERVED if is_reserved else automatic_texts.UNAVAILABLE
-        )
+        reject_order(mailbox, order, automatic_texts.RESERVED if is_reserved else automatic_texts.UNAVAILABLE)
         return
     roster = context.require_membership().roster
     body = draft.to_body(
@@ -176,9 +185,9 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     try:
         order_reducer.validate_event(order, OrderSide.SELLER, body)
     except ProtocolError as error:  # an invalid quote would be resent forever
-        reject_order(mailbox, thread_id, order, f"Cannot create a quote: {error.detail}.")
+        reject_order(mailbox, order, f"Cannot create a quote: {error.detail}.")
         return
-    send_to_buyer(mailbox, thread_id, order, body, legal_texts.build_private_part(texts, order.request))
+    sending.send_event(mailbox, order, OrderSide.SELLER, body, legal_texts.build_private_part(texts, order.request))
 
 
 def check_can_accept(
@@ -245,19 +254,8 @@ def _can_honor_quote(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, 
     )
 
 
-def reject_order(mailbox: MessageBox, thread_id: bytes, order: OrderState, reason: str) -> None:
+def reject_order(mailbox: MessageBox, order: OrderState, reason: str) -> None:
     """Reject an order. *reason* is in English; see `automatic_texts`."""
-    send_to_buyer(mailbox, thread_id, order, {"event": events.OrderEventKind.REJECT.value, "reason": reason})
-
-
-def send_to_buyer(
-    mailbox: MessageBox,
-    thread_id: bytes,
-    order: OrderState,
-    body: EventBody | QuoteBody,
-    private: Mapping[str, object] | None = None,
-) -> None:
-    """Send an event as the seller, without validating it. Raises ProtocolError if the thread is full."""
-    mailbox.send(
-        events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[order.buyer], seat=order.seller[-1], private=private
+    sending.send_event(
+        mailbox, order, OrderSide.SELLER, {"event": events.OrderEventKind.REJECT.value, "reason": reason}
     )

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import replace
 
-from coopnode.common.errors import InvalidInputError
 from coopnode.protocol.decimals import PRICE_PLACES, decode_decimal, encode_decimal, round_to_places
 from coopnode.protocol.orders.bodies import QuoteLine, RequestBody, omit_fields
 from coopnode.protocol.orders.events import ShippingKind
@@ -33,12 +32,10 @@ def apply_tax_exemption(
 ) -> QuoteDraft:
     """Return the quote without any tax that this buyer is exempt from."""
     settings = invoice_settings.load_invoice_settings(tx)
-    seller_country, buyer_country = (
-        tax_ids.get_vat_country(settings.vat_id),
-        tax_ids.get_vat_country(_normalize_vat_id(vat_id)),
-    )
+    seller_country = tax_ids.get_vat_country(settings.vat_id)
     if not seller_country or not quote.lines or SHARED_ORDER_FIELDS & request.keys():
         return quote
+    buyer_country = tax_ids.get_vat_country(tax_ids.parse_or_omit(tax_ids.parse_vat_id, vat_id))
     country = request.get("country", "")
     shipped_methods = tuple(method for method in quote.shipping_methods if method["kind"] == ShippingKind.SHIP)
     if (
@@ -114,11 +111,3 @@ def _remove_line_tax(line: QuoteLine, category: str) -> QuoteLine:
         if name in line:
             untaxed[name] = encode_decimal(round_to_places(tax.to_net(decode_decimal(line[name])), PRICE_PLACES))
     return untaxed | {"tax_category": category, "tax_included": False}
-
-
-def _normalize_vat_id(vat_id: str) -> str:
-    """Return the normalized VAT ID, or "" if it is invalid. The buyer's node may not have validated it."""
-    try:
-        return tax_ids.parse_vat_id(vat_id)
-    except InvalidInputError:
-        return ""

@@ -86,10 +86,10 @@ def publish_accounts(mailbox: MessageBox) -> None:
     is_due = abs(now_ms - tx.meta.get_int(LAST_PUBLISHED_KEY)) >= PUBLISH_INTERVAL_MS
     rows = []
     for month, currency, counterparty in tx.treasury_sales.list_unpublished_accounts():
-        claim = None if is_due else _load_new_claim(tx, own_id, AccountKey(month, currency, counterparty))
+        account_key = AccountKey(month, currency, counterparty)
+        claim = None if is_due else _load_new_claim(tx, own_id, account_key)
         if not is_due and claim is None:
             continue
-        account_key = AccountKey(month, currency, counterparty)
         entry = build_own_entry(tx, own_id, account_key)
         if claim is not None and not _do_agree(entry, claim):
             continue

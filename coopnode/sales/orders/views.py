@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from msgspec import convert
+
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.catalog.unit_prices import get_measure_unit
@@ -333,11 +335,8 @@ def _build_coop_fee(order: OrderState, catalog: CatalogReader) -> OrderCoopFee |
     fee_bp = quote.get("fee_bp", 0)
     if not fee_bp:
         return None
-    net_minor = order.total.goods_net_minor
-    fee_minor, has_other_payer = (
-        sales.compute_fee(net_minor, fee_bp),
-        is_group_buy_share(order) and "fee_payer" in quote,
-    )
+    fee_minor = sales.compute_fee(order.total.goods_net_minor, fee_bp)
+    has_other_payer = is_group_buy_share(order) and "fee_payer" in quote
     return OrderCoopFee(
         minor=fee_minor,
         currency=order.currency,
@@ -395,9 +394,7 @@ def _build_invoice(invoice: OrderInvoice, currency: str) -> InvoiceSummary:
         invoice.issued_ms,
         invoice.body.get("due_ms"),
         PriceSchema.from_minor(invoice.total.total_minor, currency),
-        None
-        if account is None
-        else PaymentAccount(account["name"], account["iban"], account.get("bic", ""), account.get("reference", "")),
+        convert(account, PaymentAccount | None),
     )
 
 

@@ -23,7 +23,7 @@ from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_PAYMENT_METHODS
 from coopnode.protocol.orders import events, payments
-from coopnode.protocol.orders.bodies import EventBody, QuoteBody, QuotedPayment
+from coopnode.protocol.orders.bodies import EventBody, PayeeAccount, QuoteBody, QuotedPayment
 from coopnode.protocol.orders.events import PaymentKind, ShippingKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.cart.pricing_inputs import SellerTerms
@@ -137,11 +137,14 @@ def build_offer(tx: Transaction, context: NodeContext, method: PaymentMethodSett
     source = method if method.iban else settings
     if source.iban:
         holder = source.account_holder or settings.name or context.config.name
-        name = holder.encode()[:_MAX_HOLDER_BYTES].decode(errors="ignore")
-        offer["account"] = {"name": name, "iban": source.iban}
-        if source.bic:
-            offer["account"]["bic"] = source.bic
+        offer["account"] = build_account(holder, source.iban, source.bic)
     return offer
+
+
+def build_account(holder: str, iban: str, bic: str) -> PayeeAccount:
+    """Return a bank account as a quote or an invoice states it. *bic* may be empty."""
+    account: PayeeAccount = {"name": holder.encode()[:_MAX_HOLDER_BYTES].decode(errors="ignore"), "iban": iban}
+    return account | {"bic": bic} if bic else account
 
 
 def build_quote_fields(mailbox: MessageBox, thread_id: bytes, order: OrderState, quote: QuoteBody) -> QuoteBody:

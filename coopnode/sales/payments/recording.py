@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from enum import StrEnum
 
-from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import make_party_id
@@ -22,7 +22,7 @@ from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.amendments import drafts
-from coopnode.sales.orders import loading
+from coopnode.sales.orders import loading, sending
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,13 +103,9 @@ def load_sale(mailbox: MessageBox, thread_id: bytes) -> OrderState:
 
 def send_seller_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: EventBody) -> None:
     """Send an event as the seller. Raises InvalidInputError if the order would reject it."""
-    try:
+    with sending.checking_event():
         reducer.validate_event(order, OrderSide.SELLER, body)
         mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[order.buyer])
-    except ProtocolError as error:
-        raise InvalidInputError(
-            "This action is not possible now: {detail}.", detail=error.detail, code=error.reason.value
-        ) from error
 
 
 def discount_refund(mailbox: MessageBox, thread_id: bytes, order: OrderState, refund: Mapping[str, object]) -> None:

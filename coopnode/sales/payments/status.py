@@ -106,9 +106,7 @@ def get_amount_due_minor(order: OrderState) -> int:
     """Return what the buyer should pay now: the balance, or only its invoiced part if they pay by invoice."""
     if get_payment_status(order) not in OPEN_STATUSES:
         return 0
-    invoiced_minor = sum(invoice.total.total_minor for invoice in order.invoices)
-    credited_minor = sum(note.total.total_minor for note in order.credit_notes)
-    open_minor = invoiced_minor - credited_minor - order.paid_minor + order.refunded_minor
+    open_minor = order.invoiced_minor - order.paid_minor + order.refunded_minor
     if get_payment_kind(order) not in PREPAID_KINDS and open_minor > 0:
         return min(open_minor, order.balance_due_minor)
     return order.balance_due_minor
