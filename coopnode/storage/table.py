@@ -26,6 +26,10 @@ class Table:
         row = self._db.execute(sql, values).fetchone()
         return None if row is None else row_type(*row)
 
+    def _get_int(self, sql: str, values: Any = ()) -> int:
+        """Return the result of an aggregate such as `count(*)`, which must not be NULL."""
+        return int(self._db.execute(sql, values).fetchone()[0])
+
     def _list(self, row_type: Callable[..., RowT], sql: str, values: Any = ()) -> list[RowT]:
         return [row_type(*row) for row in self._db.execute(sql, values)]
 

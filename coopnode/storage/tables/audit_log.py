@@ -58,7 +58,7 @@ class AuditLogTable(Table):
     def count(self, selection: AuditFilter) -> int:
         """Return the number of matching entries."""
         condition, parameters = _build_condition(selection)
-        return int(self._execute(f"SELECT count(*) FROM audit_log WHERE {condition}", parameters).fetchone()[0])
+        return self._get_int(f"SELECT count(*) FROM audit_log WHERE {condition}", parameters)
 
     def delete_before(self, at_ms: int) -> int:
         """Delete the entries older than *at_ms* and return their number."""

@@ -105,7 +105,7 @@ class BuyerUserTable(PasskeyTable):
     def count_link_requests(self, since_ms: int) -> int:
         """Return how many links were requested since *since_ms*, whether or not they were sent."""
         sql = "SELECT count(*) FROM buyer_sign_in_links WHERE created_at_ms >= ?"
-        return int(self._execute(sql, (since_ms,)).fetchone()[0])
+        return self._get_int(sql, (since_ms,))
 
     def revoke_links(self, email: str) -> None:
         """Invalidate all links to an address. They still count as requests."""

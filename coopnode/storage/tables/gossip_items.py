@@ -81,7 +81,7 @@ class GossipItemTable(Table):
 
     def contains(self, item_id: bytes) -> bool:
         """Return whether the gossip item with this ID is stored."""
-        return self._db.execute("SELECT 1 FROM gossip_items WHERE item_id = ?", (item_id,)).fetchone() is not None
+        return self._exists("SELECT 1 FROM gossip_items WHERE item_id = ?", (item_id,))
 
     def list_after(self, seq: int, limit: int) -> list[StoredItem]:
         """Return up to *limit* gossip items that arrived after sequence number *seq*, in order."""
@@ -104,11 +104,10 @@ class GossipItemTable(Table):
 
     def get_last_topic_seq(self, topic: bytes) -> int:
         """Return the sequence number of the latest signed statement under *topic* (a poll ID or a keyword), or 0."""
-        row = self._db.execute(
+        return self._get_int(
             "SELECT coalesce(max(seq), 0) FROM gossip_items WHERE kind = ? AND topic = ?",
             (ItemKind.STATEMENT.value, topic),
-        ).fetchone()
-        return int(row[0])
+        )
 
     def get_last_seq(self) -> int:
         """Return the highest sequence number ever assigned to a gossip item, or 0."""
@@ -136,7 +135,7 @@ class GossipItemTable(Table):
 
     def count(self) -> int:
         """Return the number of stored gossip items."""
-        return int(self._db.execute("SELECT count(*) FROM gossip_items").fetchone()[0])
+        return self._get_int("SELECT count(*) FROM gossip_items")
 
     def get_frontier(self) -> bytes:
         """Return a hash of the sorted IDs of all stored gossip items.

@@ -28,12 +28,11 @@ class ImportTable(Table):
 
         This is an upper bound for what was sold since then.
         """
-        row = self._execute(
+        return self._get_int(
             "SELECT coalesce(sum(quantity_milli), 0) FROM stock_reservations WHERE sku = ? AND expires_at_ms = 0"
             " AND EXISTS (SELECT 1 FROM orders WHERE orders.thread = stock_reservations.thread AND updated_at_ms >= ?)",
             (sku, since_ms),
-        ).fetchone()
-        return int(row[0])
+        )
 
     # Price schedules
 

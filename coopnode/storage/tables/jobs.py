@@ -102,7 +102,7 @@ class JobTable(Table):
     def count(self, **filters: object) -> int:
         """Return the number of matching jobs."""
         sql = f"SELECT count(*) FROM jobs WHERE {_match(filters)}"
-        return int(self._execute(sql, tuple(filters.values())).fetchone()[0])
+        return self._get_int(sql, tuple(filters.values()))
 
     def count_failing(self, min_attempts: int = MIN_ATTEMPTS_TO_WARN) -> dict[str, int]:
         """Return, by kind, how many jobs were given up or have failed at least *min_attempts* times in a row."""

@@ -71,7 +71,7 @@ class ListingReportTable(Table):
     def count_since(self, since_ms: int) -> int:
         """Return how many reports were made since a time."""
         sql = "SELECT count(*) FROM listing_reports WHERE created_ms >= ?"
-        return int(self._execute(sql, (since_ms,)).fetchone()[0])
+        return self._get_int(sql, (since_ms,))
 
     def delete(self, report_id: bytes) -> None:
         """Delete a report."""

@@ -112,12 +112,11 @@ class MessageTable(Table):
 
     def get_last_seq(self) -> int:
         """Return the local sequence number of the most recently stored direct message, or 0."""
-        return int(self._execute("SELECT coalesce(max(id), 0) FROM messages").fetchone()[0])
+        return self._get_int("SELECT coalesce(max(id), 0) FROM messages")
 
     def get_last_activity_ms(self, thread_id: bytes) -> int:
         """Return when a thread's latest message was stored, or 0 if it has none."""
-        row = self._execute("SELECT coalesce(max(at_ms), 0) FROM messages WHERE thread = ?", (thread_id,)).fetchone()
-        return int(row[0])
+        return self._get_int("SELECT coalesce(max(at_ms), 0) FROM messages WHERE thread = ?", (thread_id,))
 
     def list_ids_with_member(self, member_id: bytes, since_ms: int) -> list[bytes]:
         """Return the IDs of messages since *since_ms* in all threads that involve a member, grouped by thread.

@@ -190,13 +190,13 @@ class OrderTable(Table):
     def count(self, order_filter: OrderFilter) -> int:
         """Return the number of orders that match a filter."""
         condition, values = _build_where(order_filter)
-        return int(self._execute(f"SELECT count(*) FROM orders WHERE {condition}", values).fetchone()[0])
+        return self._get_int(f"SELECT count(*) FROM orders WHERE {condition}", values)
 
     def count_open_sales(self) -> int:
         """Return the number of this member's sales that are placed, accepted or on their way."""
         # The statuses are literals, so that the partial index applies.
         sql = "SELECT count(*) FROM orders WHERE status IN ('ordered', 'accepted', 'shipped') AND side = 'seller'"
-        return int(self._execute(sql).fetchone()[0])
+        return self._get_int(sql)
 
     def list_counterparties(self, side: str) -> list[bytes]:
         """Return the members at the other end of this node's orders. *side* is our role: buyer, seller or guest."""
@@ -305,12 +305,11 @@ class OrderTable(Table):
         The order *exclude_thread_id* is not counted. With *before_ms*, only reservations that expire before then are
         counted; use it to count the temporary reservations for quotes.
         """
-        row = self._execute(
+        return self._get_int(
             "SELECT coalesce(sum(quantity_milli), 0) FROM stock_reservations"
             " WHERE sku = ? AND location = ? AND expires_at_ms > ? AND expires_at_ms < ? AND thread <> ?",
             (sku, location, now_ms, before_ms, exclude_thread_id),
-        ).fetchone()
-        return int(row[0])
+        )
 
     def get_unsecured_milli(
         self, exclude_thread_id: bytes, now_ms: int, skus: Iterable[str] | None = None
@@ -365,10 +364,9 @@ class OrderTable(Table):
 
     def count_guest_checkouts(self, since_ms: int) -> int:
         """Return the number of guest checkouts since *since_ms*."""
-        row = self._execute(
+        return self._get_int(
             "SELECT count(DISTINCT cart_id) FROM orders WHERE side = 'guest' AND created_at_ms >= ?", (since_ms,)
-        ).fetchone()
-        return int(row[0])
+        )
 
     def list_guest_checkout_ids(self) -> list[bytes]:
         """Return the IDs of the guest checkouts whose data has not been erased."""

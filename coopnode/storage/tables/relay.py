@@ -6,7 +6,7 @@ This node cannot decrypt relayed envelopes.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import astuple, dataclass
 
 from coopnode.storage.table import Table
 
@@ -45,10 +45,7 @@ class RelayTable(Table):
             where, values = "sender = ?", [sender]
         elif member_id is not None:
             where, values = "member_id = ?", [member_id]
-        row = self._execute(
-            f"SELECT coalesce(sum(length(data)), 0) FROM relayed_envelopes WHERE {where}", values
-        ).fetchone()
-        return int(row[0])
+        return self._get_int(f"SELECT coalesce(sum(length(data)), 0) FROM relayed_envelopes WHERE {where}", values)
 
     def list_envelopes(self, member_id: bytes, limit: int) -> list[bytes]:
         """Return the encrypted messages held for an offline member, oldest first."""
@@ -73,9 +70,7 @@ class RelayTable(Table):
 
     def add_key(self, key: MessagingKeyRow) -> None:
         """Store a new key pair for encrypting direct messages to this member."""
-        self._execute(
-            "INSERT INTO messaging_keys VALUES (?, ?, ?, ?)", (key.key_id, key.public, key.secret, key.created_at_ms)
-        )
+        self._execute("INSERT INTO messaging_keys VALUES (?, ?, ?, ?)", astuple(key))
 
     def list_keys(self) -> list[MessagingKeyRow]:
         """Return this member's message encryption keys, newest first."""
