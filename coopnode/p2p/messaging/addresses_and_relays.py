@@ -8,7 +8,7 @@ keeps choices stable when members join.
 from __future__ import annotations
 
 import hashlib
-from functools import partial
+from functools import lru_cache, partial
 from typing import Any
 
 from coopnode.core.context import NodeContext
@@ -30,7 +30,10 @@ MAX_MDNS_ATTEMPTS = 3
 def get_contact(tx: Transaction, member_id: bytes) -> SignedStatement | None:
     """Return a member's latest signed contact details, or None."""
     data = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statements.compute_slot(statements.CONTACT, member_id))
-    return None if data is None else statements.decode_statement(data)
+    return None if data is None else _decode_contact(data)
+
+
+_decode_contact = lru_cache(maxsize=16)(statements.decode_statement)  # needed several times for each delivery
 
 
 def get_member_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddressRow]:

@@ -13,11 +13,11 @@ from coopnode.core.context import NodeContext
 from coopnode.core.isolation import set_aside
 from coopnode.p2p.messaging import receipts
 from coopnode.p2p.messaging.addresses_and_relays import get_contact, get_member_addresses
-from coopnode.p2p.messaging.send_receive import OUTBOX_JOB
+from coopnode.p2p.messaging.send_receive import OUTBOX_JOB, decode_stored_message
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import MAX_BATCH_PACKETS, MAX_PACKET_BATCH_BYTES
-from coopnode.protocol.messaging import envelopes, messages
+from coopnode.protocol.messaging import envelopes
 from coopnode.protocol.messaging.envelopes import RECEIVED, STORED
 from coopnode.storage import Transaction
 from coopnode.storage.database import is_storage_failure
@@ -113,7 +113,7 @@ def _encrypt_message(
     """Encrypt a message for its recipient. Raises ProtocolError (wrong_relay, bad_key)."""
     stored = tx.messages.get(entry.message_id)
     assert stored is not None, "every outbox entry has a stored message"
-    message = messages.decode_direct_message(stored.data)
+    message = decode_stored_message(stored.data)
     if message.member_id == entry.member_id:  # returning a lost message to its author: attach our receipt
         receipt: bytes | None = receipts.sign_receipt(tx, context, entry.message_id, entry.member_id, stored.at_ms)
     else:

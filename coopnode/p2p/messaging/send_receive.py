@@ -136,7 +136,7 @@ class MessageBox:
         next_numbers: dict[bytes, int] = {}
         first: DirectMessage | None = None
         for data in self.tx.messages.list_thread(thread_id, received_before_ms, before):
-            message = _decode_stored_message(data)
+            message = decode_stored_message(data)
             if message.number == len(by_author[message.author]):
                 by_author[message.author].append(message)
             next_numbers[message.author] = message.number + 1
@@ -444,7 +444,7 @@ class MessageBox:
             self.tx.post_commit.has_outgoing_messages = True
 
 
-def _decode_stored_message(data: bytes) -> DirectMessage:
+def decode_stored_message(data: bytes) -> DirectMessage:
     """Decode a stored message. Short ones are cached, because a whole conversation is reloaded for each new message."""
     return _read_short(data) if len(data) <= MAX_CACHED_MESSAGE_BYTES else messages.decode_direct_message(data)
 

@@ -56,6 +56,10 @@ def test_message_round_trips_with_parties_and_read_counts() -> None:
     messages.verify_direct_message(message, COOP, ANNA.identity)
 
 
+def test_equal_messages_are_one_key() -> None:
+    assert len({make_message(), make_message(), make_message(number=1)}) == 2
+
+
 def test_signature_is_bound_to_author_and_coop() -> None:
     for coop, identity in ((OTHER_COOP, ANNA.identity), (COOP, BERT.identity)):
         with raises_rejection(RejectionReason.BAD_SIGNATURE):

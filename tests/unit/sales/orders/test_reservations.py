@@ -13,6 +13,7 @@ from coopnode.modules.feeds.tables import FeedTable
 from coopnode.modules.feeds.writeback.tables import FeedSaleTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.records import LISTING
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders import buyer_automation, reservations
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.reservations import RESERVATION_COOLDOWN_MS, RESERVATION_TTL_MS
@@ -94,8 +95,8 @@ def test_without_the_cap_one_quote_reserves_all_stock(
 ) -> None:
     """Control test for the cap on reservations."""
 
-    def always_reserve(box: MessageBox, *_: object) -> int:
-        return box.context.env.now_ms() + RESERVATION_TTL_MS
+    def always_reserve(_tx: object, terms: SellerTerms, *_: object) -> int:
+        return terms.now_ms + RESERVATION_TTL_MS
 
     monkeypatch.setattr(reservations, "reserve_for_quote", always_reserve)
     set_flour_stock(order_env, 10)

@@ -1,0 +1,58 @@
+"""How much work an order causes, and which tables the periodic tasks look after."""
+
+from __future__ import annotations
+
+import sqlite3
+from pathlib import Path
+from unittest.mock import patch
+
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders import models, reducer, totals
+from coopnode.sales.manifest import MANIFEST
+from coopnode.sales.orders import handlers, loading
+from coopnode.storage import Transaction
+from tests.unit.sales.order_environment import create_environment
+
+MAX_SELLER_STATEMENTS = 220
+
+
+def test_order_is_not_replayed_or_priced_again(tmp_path: Path) -> None:
+    shop = create_environment(tmp_path)
+    loading._replay_cached.cache_clear()  # other tests sign the same messages
+    with (
+        patch.object(reducer, "apply_message", wraps=reducer.apply_message) as apply,
+        patch.object(models, "compute_total", wraps=totals.compute_total) as price,
+    ):
+        order = shop.buy(("flour", 1))
+    assert apply.call_count == len(shop.view_order("anna", order)["history"]) == 4
+    assert 0 < price.call_count <= 11  # both nodes share the cache here
+
+
+def test_statements_in_the_sellers_write_transactions(tmp_path: Path) -> None:
+    shop, statements = create_environment(tmp_path), list[str]()
+    shop.buy(("flour", 1))
+    connection = shop.net["anna"].context.database.write(lambda tx: tx.connection)
+    connection.set_trace_callback(statements.append)
+    order = shop.buy(("flour", 1))
+    connection.set_trace_callback(None)
+    assert shop.view_order("anna", order)["status"] == "accepted"
+    assert 0 < len(statements) <= MAX_SELLER_STATEMENTS
+
+
+def test_manifest_names_every_table_that_the_periodic_tasks_purge(tmp_path: Path) -> None:
+    context, purged = create_environment(tmp_path).net["anna"].context, set[str | None]()
+
+    def record(action: int, table: str | None, *_: object) -> int:
+        if action in (sqlite3.SQLITE_DELETE, sqlite3.SQLITE_UPDATE):
+            purged.add(table)
+        return sqlite3.SQLITE_OK
+
+    def run(tx: Transaction) -> None:
+        assert not tx.modules.needs_maintenance(MANIFEST)
+        tx.large_carts.save("token", "", 0, is_guest=True, max_carts=1)
+        assert tx.modules.needs_maintenance(MANIFEST)
+        tx.connection.set_authorizer(record)
+        handlers.run_order_tasks(MessageBox(tx, context))
+
+    context.database.write(run)
+    assert purged - set(MANIFEST.maintained_tables) == {"jobs"}  # which every node has
