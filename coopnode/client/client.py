@@ -11,20 +11,12 @@ from collections.abc import Iterator
 
 import msgspec
 
+from coopnode.catalog import schemas
 from coopnode.catalog.product_api_schemas import (
     OfferFilterRequest,
     ProductOffersResponse,
     ProductSchema,
     ProductSearchRequest,
-)
-from coopnode.catalog.schemas import (
-    ChangeEventSchema,
-    ChangeStreamRequest,
-    ListingExportRequest,
-    ListingSchema,
-    ListingSearchRequest,
-    MemberSchema,
-    NodeStatusResponse,
 )
 from coopnode.client.transport import CONNECTION_ERRORS, HttpTransport
 from coopnode.common.errors import NodeError
@@ -63,7 +55,7 @@ class ApiClient(HttpTransport):
     def __init__(self, url: str = "http://127.0.0.1:8420", *, timeout_s: float = 60.0) -> None:
         super().__init__(url, timeout_s)
 
-    def get_status(self) -> NodeStatusResponse:
+    def get_status(self) -> schemas.NodeStatusResponse:
         """Return the node's status."""
         return self.get(endpoints.STATUS)
 
@@ -77,19 +69,19 @@ class ApiClient(HttpTransport):
         """Return all sellers' offers for a product, by product ID."""
         return self.get(endpoints.PRODUCT, params, product_id=product_id)
 
-    def search_listings(self, params: ListingSearchRequest) -> Iterator[ListingSchema]:
+    def search_listings(self, params: schemas.ListingSearchRequest) -> Iterator[schemas.ListingSchema]:
         """Yield matching listings, best match first."""
         return (listing for page in self.iter_pages(endpoints.LISTINGS, params) for listing in page.listings)
 
-    def get_listing(self, member: str, sku: str) -> ListingSchema:
+    def get_listing(self, member: str, sku: str) -> schemas.ListingSchema:
         """Return one listing."""
         return self.get(endpoints.LISTING, member=member, sku=sku)
 
-    def list_members(self) -> Iterator[MemberSchema]:
+    def list_members(self) -> Iterator[schemas.MemberSchema]:
         """Yield the co-op's members, sorted by name."""
         return (member for page in self.iter_pages(endpoints.MEMBERS) for member in page.members)
 
-    def get_member(self, member: str) -> MemberSchema:
+    def get_member(self, member: str) -> schemas.MemberSchema:
         """Return one member."""
         return self.get(endpoints.MEMBER, member=member)
 
@@ -160,32 +152,34 @@ class ApiClient(HttpTransport):
 
     # Export and change stream
 
-    def export_listings(self, member: str = "") -> Iterator[ListingSchema]:
+    def export_listings(self, member: str = "") -> Iterator[schemas.ListingSchema]:
         """Yield all listings, or one member's. Resumes automatically after a lost connection."""
         after, retries = "", _MAX_RETRIES  # do not retry if the first request fails
         while True:
             try:
                 for line in self.iter_lines(
-                    self.build_url(endpoints.EXPORT, ListingExportRequest(member=member, after=after))
+                    self.build_url(endpoints.EXPORT, schemas.ListingExportRequest(member=member, after=after))
                 ):
-                    listing = msgspec.json.decode(line, type=ListingSchema)
+                    listing = msgspec.json.decode(line, type=schemas.ListingSchema)
                     after, retries = f"{listing.member}/{listing.sku}", 0
                     yield listing
                 return
             except (*CONNECTION_ERRORS, NodeError) as error:
                 retries = _wait_for_retry(retries, error)
 
-    def stream_changes(self, after: str = "") -> Iterator[ChangeEventSchema]:
+    def stream_changes(self, after: str = "") -> Iterator[schemas.ChangeEventSchema]:
         """Yield the node's change events indefinitely. Resumes automatically after a lost connection."""
         retries = _MAX_RETRIES
         while True:
             try:
-                for line in self.iter_lines(self.build_url(endpoints.CHANGES, ChangeStreamRequest(after=after))):
+                for line in self.iter_lines(
+                    self.build_url(endpoints.CHANGES, schemas.ChangeStreamRequest(after=after))
+                ):
                     name, _, value = line.decode().partition(": ")
                     if name == "id":
                         after, retries = value, 0
                     if name == "data":
-                        yield msgspec.json.decode(value, type=ChangeEventSchema)
+                        yield msgspec.json.decode(value, type=schemas.ChangeEventSchema)
             except (*CONNECTION_ERRORS, NodeError) as error:
                 retries = _wait_for_retry(retries, error)
             else:

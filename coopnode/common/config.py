@@ -429,11 +429,15 @@ def is_set_by_environment(name: str) -> bool:
     return ENV_PREFIX + name.upper() in os.environ
 
 
-def _describe_source(path: Path, name: str) -> Message:
-    """Name the environment variable or file entry that a setting comes from."""
-    if is_set_by_environment(name):
-        return Message(ENV_PREFIX + name.upper())
-    return Message("'{name}' in {path}", name=name, path=path)
+class _SettingError(NodeError):
+    """An invalid setting. `{setting}` in the message names the environment variable or file entry it comes from."""
+
+    def __init__(self, message: str, path: Path, name: str, /, **values: object) -> None:
+        if is_set_by_environment(name):
+            source = Message(ENV_PREFIX + name.upper())
+        else:
+            source = Message("'{name}' in {path}", name=name, path=path)
+        super().__init__(Message(message, setting=source, **values))
 
 
 def _merge_sources(path: Path, changes: Mapping[str, SettingValue]) -> NodeConfig:
@@ -449,16 +453,17 @@ def _merge_sources(path: Path, changes: Mapping[str, SettingValue]) -> NodeConfi
         if name not in types:
             suggestions = get_close_matches(name.lower(), types, 1)
             hint = f"Did you mean '{suggestions[0]}'?" if suggestions else f"The settings are: {', '.join(types)}."
-            raise NodeError("{setting} is not a setting. {hint}", setting=_describe_source(path, name), hint=hint)
+            raise _SettingError("{setting} is not a setting. {hint}", path, name, hint=hint)
         if _has_oversized_int(value):
-            raise NodeError("{setting} is far too large.", setting=_describe_source(path, name))
+            raise _SettingError("{setting} is far too large.", path, name)
         if types[name] is tuple and type(value) is list and all(type(item) is str for item in value):
             values[name] = tuple(value)
         elif type(value) is not types[name]:
             actual = "" if SETTINGS[name].is_secret else f", not {value!r}"
-            raise NodeError(
+            raise _SettingError(
                 "{setting} must be {expected}{actual}.",
-                setting=_describe_source(path, name),
+                path,
+                name,
                 expected=_TYPE_DESCRIPTIONS[types[name]],
                 actual=actual,
             )
@@ -503,9 +508,10 @@ def validate_config(path: Path, config: NodeConfig) -> None:
     except ProtocolError as rejection:
         raise NodeError("Invalid settings in {path}: {detail}.", path=path, detail=rejection.detail) from rejection
     if not config.host.strip():
-        raise NodeError(
+        raise _SettingError(
             "{setting} must not be empty: use 127.0.0.1 for local access only, or 0.0.0.0 for all interfaces.",
-            setting=_describe_source(path, "host"),
+            path,
+            "host",
         )
     _validate_integers(path, config)
     _validate_backups(path, config)
@@ -513,49 +519,45 @@ def validate_config(path: Path, config: NodeConfig) -> None:
     try:
         parse_networks(config.trusted_proxies)
     except ValueError as error:
-        raise NodeError(
-            "{setting} is invalid: {reason}.", setting=_describe_source(path, "trusted_proxies"), reason=error
-        ) from error
+        raise _SettingError("{setting} is invalid: {reason}.", path, "trusted_proxies", reason=error) from error
     # Fully validated when it is entered and used. Loading the library here would slow down every command.
     if config.email and not re.fullmatch(r"[^@\s]+@[^@\s]+", config.email):
-        raise NodeError(
-            "{setting} must be an address such as shop@example.org, not {email!r}.",
-            setting=_describe_source(path, "email"),
-            email=config.email,
+        raise _SettingError(
+            "{setting} must be an address such as shop@example.org, not {email!r}.", path, "email", email=config.email
         )
     if config.smtp_server and not config.email:
-        raise NodeError("{setting} requires 'email' to be set.", setting=_describe_source(path, "smtp_server"))
+        raise _SettingError("{setting} requires 'email' to be set.", path, "smtp_server")
     _validate_choices(path, config)
     if config.tenant_url_pattern and not _TENANT_URL_PATTERN.fullmatch(config.tenant_url_pattern):
-        raise NodeError(
+        raise _SettingError(
             "{setting} must look like https://*.shops.example, not {tenant_url_pattern!r}.",
-            setting=_describe_source(path, "tenant_url_pattern"),
+            path,
+            "tenant_url_pattern",
             tenant_url_pattern=config.tenant_url_pattern,
         )
     if config.database_url and not config.database_url.startswith(("postgresql://", "postgres://")):
-        raise NodeError(
+        raise _SettingError(
             "{setting} must begin with postgresql://, or be empty to use SQLite in the data directory.",
-            setting=_describe_source(path, "database_url"),
+            path,
+            "database_url",
         )
     for name in ("public_url", "geocoder_url", "map_tile_url", "routing_server_url", "hosted_by"):
         url = getattr(config, name)
         if url and not _is_web_url(url):
-            raise NodeError(
-                "{setting} must begin with http:// or https://, not {url!r}.",
-                setting=_describe_source(path, name),
-                url=url,
-            )
+            raise _SettingError("{setting} must begin with http:// or https://, not {url!r}.", path, name, url=url)
     if config.map_tile_url and sorted(re.findall(r"\{[^}]*\}", config.map_tile_url)) != ["{x}", "{y}", "{z}"]:
-        raise NodeError(
+        raise _SettingError(
             "{setting} must look like {example}.",
-            setting=_describe_source(path, "map_tile_url"),
+            path,
+            "map_tile_url",
             example="https://tile.openstreetmap.org/{z}/{x}/{y}.png",
         )
     if config.public_url and not _is_dialable_url(config.public_url):
-        raise NodeError(
+        raise _SettingError(
             "{setting} must be a host with an optional port (80, 443 or above 1023), such as "
             "https://shop.example, not {public_url!r}.",
-            setting=_describe_source(path, "public_url"),
+            path,
+            "public_url",
             public_url=config.public_url,
         )
     _validate_https(config)
@@ -565,28 +567,28 @@ def _validate_integers(path: Path, config: NodeConfig) -> None:
     for name, setting in SETTINGS.items():
         value = getattr(config, name)
         if setting.bounds is not None and not setting.bounds[0] <= value <= setting.bounds[1]:
-            raise NodeError(
+            raise _SettingError(
                 "{setting} must be from {minimum} to {maximum}, not {value}.",
-                setting=_describe_source(path, name),
+                path,
+                name,
                 minimum=setting.bounds[0],
                 maximum=setting.bounds[1],
                 value=value,
             )
         if type(value) is int and value < 0:
-            raise NodeError(
-                "{setting} must be 0 or more, not {value}.", setting=_describe_source(path, name), value=value
-            )
+            raise _SettingError("{setting} must be 0 or more, not {value}.", path, name, value=value)
 
 
 def _validate_backups(path: Path, config: NodeConfig) -> None:
     if 0 < len(config.backup_passphrase) < MIN_BACKUP_PASSPHRASE_LENGTH:
-        raise NodeError(
+        raise _SettingError(
             "{setting} must have at least {minimum} characters.",
-            setting=_describe_source(path, "backup_passphrase"),
+            path,
+            "backup_passphrase",
             minimum=MIN_BACKUP_PASSPHRASE_LENGTH,
         )
     if config.backup_directory and not Path(config.backup_directory).is_absolute():
-        raise NodeError("{setting} must be an absolute path.", setting=_describe_source(path, "backup_directory"))
+        raise _SettingError("{setting} must be an absolute path.", path, "backup_directory")
 
 
 def _read_toml(path: Path) -> dict[str, Any]:
@@ -731,22 +733,22 @@ def _check_environment(types: dict[str, type]) -> None:
 def _validate_replica(path: Path, config: NodeConfig) -> None:
     """Validate the settings that select which catalogs to replicate. Member names are resolved later."""
     if config.replica not in set(ReplicaMode):
-        raise NodeError(
-            '{setting} must be "full", "scoped" or "light", not {replica!r}.',
-            setting=_describe_source(path, "replica"),
-            replica=config.replica,
+        raise _SettingError(
+            '{setting} must be "full", "scoped" or "light", not {replica!r}.', path, "replica", replica=config.replica
         )
     active = [name for name in _SCOPE_SETTINGS if getattr(config, name)]
     if active and config.replica != ReplicaMode.SCOPED:
-        raise NodeError(
+        raise _SettingError(
             '{setting} has no effect while \'replica\' is "{replica}": set replica = "scoped" or clear it.',
-            setting=_describe_source(path, active[0]),
+            path,
+            active[0],
             replica=config.replica,
         )
     if not 0 <= config.replica_max_records <= MAX_INT:
-        raise NodeError(
+        raise _SettingError(
             "{setting} must be 0 or more, not {replica_max_records}.",
-            setting=_describe_source(path, "replica_max_records"),
+            path,
+            "replica_max_records",
             replica_max_records=config.replica_max_records,
         )
     try:
@@ -755,24 +757,21 @@ def _validate_replica(path: Path, config: NodeConfig) -> None:
         for text in config.replica_regions:
             parse_region(text)
     except ProtocolError as rejection:
-        raise NodeError(
-            "{setting} is invalid: {detail}.",
-            setting=_describe_source(path, "replica_collections"),
-            detail=rejection.detail,
+        raise _SettingError(
+            "{setting} is invalid: {detail}.", path, "replica_collections", detail=rejection.detail
         ) from rejection
     except ValueError as error:
-        raise NodeError(
-            "{setting} is invalid: {reason}.", setting=_describe_source(path, "replica_regions"), reason=error
-        ) from error
+        raise _SettingError("{setting} is invalid: {reason}.", path, "replica_regions", reason=error) from error
 
 
 def _validate_choices(path: Path, config: NodeConfig) -> None:
     """Validate the settings that have a fixed set of values, and the metrics settings."""
     for name, setting in SETTINGS.items():
         if setting.choices and getattr(config, name) not in setting.choices:
-            raise NodeError(
+            raise _SettingError(
                 "{setting} must be one of {allowed}, not {value!r}.",
-                setting=_describe_source(path, name),
+                path,
+                name,
                 allowed=", ".join(setting.choices),
                 value=getattr(config, name),
             )
@@ -780,9 +779,10 @@ def _validate_choices(path: Path, config: NodeConfig) -> None:
         try:
             ip_network(network)
         except ValueError as error:
-            raise NodeError(
+            raise _SettingError(
                 "{setting} must be addresses such as 192.0.2.7, or networks such as 10.0.0.0/8: {reason}.",
-                setting=_describe_source(path, "metrics_allowed_networks"),
+                path,
+                "metrics_allowed_networks",
                 reason=error,
             ) from error
 

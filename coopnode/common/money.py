@@ -15,14 +15,7 @@ from functools import lru_cache
 
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, ParseError, parsing_input
-from coopnode.protocol.decimals import (
-    RATE_PLACES,
-    ExactNumber,
-    Quantity,
-    decode_decimal,
-    encode_decimal,
-    round_to_places,
-)
+from coopnode.protocol import decimals
 from coopnode.protocol.limits import MAX_PRICE_MINOR, MAX_QUANTITY_MILLI
 
 # ISO 4217, list one. All other currencies have two decimals.
@@ -145,7 +138,7 @@ def parse_amount(text: str, currency: str) -> int:
 
 
 @lru_cache(maxsize=4_096, typed=True)  # A page of search results formats forty prices.
-def format_minor(price_minor: ExactNumber, currency: str, base_quantity: int = 1) -> str:
+def format_minor(price_minor: decimals.ExactNumber, currency: str, base_quantity: int = 1) -> str:
     """Format a price so that `parse_price` can read it: "4.20 EUR", "1000 JPY", "1.250 KWD".
 
     A *base_quantity* above 1 is appended: "3.80 EUR per 100".
@@ -159,35 +152,37 @@ def format_money(amount_minor: int, currency: str) -> str:
 
 
 def format_base_price(
-    price_minor: ExactNumber | str, currency: str, base_quantity: int = 1, *, is_exact: bool = False
+    price_minor: decimals.ExactNumber | str, currency: str, base_quantity: int = 1, *, is_exact: bool = False
 ) -> str:
     """Format a unit price for people: "€0.0252", "€3.80 per 100".
 
     It is rounded to a hundredth of the minor unit unless *is_exact* is set, as on invoices, which must multiply out.
     """
-    exact_minor = decode_decimal(price_minor)
-    shown_minor = exact_minor if is_exact or isinstance(exact_minor, int) else round_to_places(Fraction(exact_minor), 2)
+    exact_minor = decimals.decode_decimal(price_minor)
+    shown_minor = (
+        exact_minor if is_exact or isinstance(exact_minor, int) else decimals.round_to_places(Fraction(exact_minor), 2)
+    )
     price = i18n.format_currency(to_decimal(shown_minor, currency), currency)
     if base_quantity == 1:
         return price
     return i18n._("{price} per {number}", price=price, number=i18n.format_integer(base_quantity))
 
 
-def format_number(number: ExactNumber | str) -> str:
+def format_number(number: decimals.ExactNumber | str) -> str:
     """Format a quantity for people, in the current locale: "1,200", "0,35"."""
-    return i18n.format_decimal(str(encode_decimal(decode_decimal(number))))
+    return i18n.format_decimal(str(decimals.encode_decimal(decimals.decode_decimal(number))))
 
 
-def format_amount(amount_minor: ExactNumber, currency: str) -> str:
+def format_amount(amount_minor: decimals.ExactNumber, currency: str) -> str:
     """Format an amount without its currency, for form fields and files: "4.20", "-1000"."""
     if type(amount_minor) is int and amount_minor >= 0 and currency_exponent(currency) == 2:
         return f"{amount_minor // 100}.{amount_minor % 100:02d}"  # Every search result has two, and Decimal is slow.
     return f"{to_decimal(amount_minor, currency):f}"
 
 
-def to_decimal(amount_minor: ExactNumber, currency: str) -> Decimal:
+def to_decimal(amount_minor: decimals.ExactNumber, currency: str) -> Decimal:
     """Convert minor units exactly to major units, keeping all of the currency's decimal places."""
-    return Decimal(f"{encode_decimal(amount_minor)}e-{currency_exponent(currency)}")
+    return Decimal(f"{decimals.encode_decimal(amount_minor)}e-{currency_exponent(currency)}")
 
 
 def parse_quantity(text: str, *, decimal: str | None = None) -> int:
@@ -207,13 +202,13 @@ def parse_typed_quantity(text: str) -> int:
     return parse_quantity(text, decimal=None if text.strip().endswith("0") else ".,")
 
 
-def parse_quantity_input(text: str) -> Quantity:
+def parse_quantity_input(text: str) -> decimals.Quantity:
     """Parse a quantity to order, ship or return that a user typed: "3", "0.35", "0,35". Raises InvalidInputError."""
     try:
         quantity_milli = parse_typed_quantity(text)
     except ParseError:
         raise InvalidInputError("Enter the quantity as a number, such as 3 or 0.35.") from None
-    return decode_decimal(Decimal(quantity_milli) / 1_000)
+    return decimals.decode_decimal(Decimal(quantity_milli) / 1_000)
 
 
 def format_milli(quantity_milli: int) -> str:
@@ -230,21 +225,21 @@ def parse_weight_rate(text: str, currency: str) -> tuple[int, int]:
     return parse_quantity(weight, decimal=".,"), parse_price(fee, currency)
 
 
-def parse_tax_rate(text: str) -> ExactNumber:
+def parse_tax_rate(text: str) -> decimals.ExactNumber:
     """Parse a percentage ("19", "8.875", "7,7 %") into basis points. Raises ParseError."""
     rate_bp = parse_number(text.replace("%", ""), decimal=".,").scaleb(2)  # no rate has a thousands separator
-    if rate_bp > 10_000 or _scale_exactly(rate_bp, RATE_PLACES) is None:
+    if rate_bp > 10_000 or _scale_exactly(rate_bp, decimals.RATE_PLACES) is None:
         raise ParseError(
             "'{text}' is not a valid tax rate: expected 0 to 100 percent with at most four decimals",
             text=_excerpt(text),
         )
-    return decode_decimal(rate_bp)
+    return decimals.decode_decimal(rate_bp)
 
 
 def parse_tax_rate_input(text: str, field: str = "") -> int | str:
     """Parse a typed percentage, such as "8.875", into encoded basis points. Raises InvalidInputError for *field*."""
     try:
-        return encode_decimal(parse_tax_rate(text))
+        return decimals.encode_decimal(parse_tax_rate(text))
     except ParseError:
         raise InvalidInputError("Enter the tax rate as a percentage, such as 19 or 8.875.").for_field(field) from None
 
@@ -260,9 +255,9 @@ def parse_discount_input(text: str, currency: str) -> tuple[int, int]:
         raise InvalidInputError("Enter the discount as an amount or a percentage, such as 3.00 or 10%.") from None
 
 
-def format_tax_rate(rate_bp: ExactNumber | str) -> str:
+def format_tax_rate(rate_bp: decimals.ExactNumber | str) -> str:
     """Format a rate as a percentage without the sign, for form fields and files: "7", "8.875"."""
-    return str(encode_decimal(Decimal(rate_bp) / 100))
+    return str(decimals.encode_decimal(Decimal(rate_bp) / 100))
 
 
 def parse_number(text: str, *, decimal: str | None = None) -> Decimal:

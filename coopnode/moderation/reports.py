@@ -17,14 +17,7 @@ from coopnode.common.i18n import get_locale
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.moderation.rpc_schemas import (
-    DismissReport,
-    ListReports,
-    ReportCategory,
-    ReportList,
-    ReportStatus,
-    ReportView,
-)
+from coopnode.moderation import rpc_schemas
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
 from coopnode.protocol.catalog.moderation import MAX_REASON_BYTES
@@ -74,7 +67,7 @@ def parse_text(text: str, field: str, *, is_required: bool, max_bytes: int = MAX
 
 def check_draft(draft: ReportDraft) -> ReportDraft:
     """Return a draft with its texts trimmed. Raises InvalidInputError, which names the field."""
-    if draft.category not in set(ReportCategory):
+    if draft.category not in set(rpc_schemas.ReportCategory):
         raise InvalidInputError("Select what is wrong with this listing.").for_field("category")
     explanation = parse_text(draft.explanation, "explanation", is_required=True)
     name = parse_text(draft.name, "name", is_required=False, max_bytes=MAX_NAME_BYTES)
@@ -110,7 +103,7 @@ def submit_report(tx: Transaction, context: NodeContext, draft: ReportDraft) -> 
             email=draft.email,
             language=get_locale(),
             created_ms=now_ms,
-            status=ReportStatus.OPEN.value,
+            status=rpc_schemas.ReportStatus.OPEN.value,
         )
     )
     email_consent.request_consent(tx, context, report_id, draft.email, report_id, REPORTER_SCOPE)
@@ -164,10 +157,10 @@ def close_hidden_reports(tx: Transaction, context: NodeContext, member_id: bytes
     visibility = load_visibility(tx, context)
     for row in tx.listing_reports.list_open(member_id):
         if not visibility.shows_stored(tx, member_id, row.sku):
-            _decide(tx, context, row, ReportStatus.HIDDEN, reason)
+            _decide(tx, context, row, rpc_schemas.ReportStatus.HIDDEN, reason)
 
 
-def dismiss_report(tx: Transaction, context: NodeContext, request: DismissReport) -> ReportView:
+def dismiss_report(tx: Transaction, context: NodeContext, request: rpc_schemas.DismissReport) -> rpc_schemas.ReportView:
     """Close a report without hiding anything. Raises NodeError."""
     reason, prefix = parse_text(request.reason, "reason", is_required=True), request.report.strip().lower()
     rows = [row for row in tx.listing_reports.list_open() if prefix and row.report_id.hex().startswith(prefix)]
@@ -175,11 +168,13 @@ def dismiss_report(tx: Transaction, context: NodeContext, request: DismissReport
         raise NotFoundError("No open report has the ID '{text}'.", text=truncate_input(prefix))
     if len(rows) > 1:
         raise NodeError("'{text}' matches {count} reports. Enter more of the ID.", text=prefix, count=len(rows))
-    row = _decide(tx, context, rows[0], ReportStatus.DISMISSED, reason)
+    row = _decide(tx, context, rows[0], rpc_schemas.ReportStatus.DISMISSED, reason)
     return serialize_report(CatalogReader(tx, context), row)
 
 
-def _decide(tx: Transaction, context: NodeContext, row: ReportRow, status: ReportStatus, reason: str) -> ReportRow:
+def _decide(
+    tx: Transaction, context: NodeContext, row: ReportRow, status: rpc_schemas.ReportStatus, reason: str
+) -> ReportRow:
     from coopnode.sales.orders import notifications
 
     now_ms = context.env.now_ms()
@@ -192,31 +187,31 @@ def _decide(tx: Transaction, context: NodeContext, row: ReportRow, status: Repor
     return decided
 
 
-def list_reports(tx: Transaction, context: NodeContext, request: ListReports) -> ReportList:
+def list_reports(tx: Transaction, context: NodeContext, request: rpc_schemas.ListReports) -> rpc_schemas.ReportList:
     """Return one page of the operator's queue."""
     catalog, (total, open_count) = CatalogReader(tx, context), tx.listing_reports.count()
     rows = tx.listing_reports.list_page(max(request.limit, 0), max(request.offset, 0))
     views = [serialize_report(catalog, row) for row in rows if request.include_decided or row.decided_ms is None]
-    return ReportList(total if request.include_decided else open_count, open_count, views)
+    return rpc_schemas.ReportList(total if request.include_decided else open_count, open_count, views)
 
 
-def serialize_report(catalog: CatalogReader, row: ReportRow) -> ReportView:
+def serialize_report(catalog: CatalogReader, row: ReportRow) -> rpc_schemas.ReportView:
     """Return a report with its seller's name."""
-    return ReportView(
+    return rpc_schemas.ReportView(
         id=row.report_id.hex(),
         member=row.member_id.hex(),
         member_name=catalog.get_member_name(row.member_id),
         sku=row.sku,
         title=row.title,
-        category=ReportCategory(row.category),
+        category=rpc_schemas.ReportCategory(row.category),
         explanation=row.explanation,
         reporter_name=row.name,
         reporter_email=row.email,
         created_ms=row.created_ms,
-        status=ReportStatus(row.status),
+        status=rpc_schemas.ReportStatus(row.status),
         decided_ms=row.decided_ms,
         decision_reason=row.decision_reason,
     )
 
 
-OPERATIONS = (query(ListReports, list_reports), mutation(DismissReport, dismiss_report))
+OPERATIONS = (query(rpc_schemas.ListReports, list_reports), mutation(rpc_schemas.DismissReport, dismiss_report))

@@ -29,14 +29,8 @@ from coopnode.p2p.secure_socket import CHANNEL_PATH, ConnectionOrigin, accept_we
 from coopnode.web import route_groups, tunnel_server
 from coopnode.web.control_socket import ControlServer
 from coopnode.web.listener import PublicListener
-from coopnode.web.middleware import response_cache, responses
+from coopnode.web.middleware import fair_queue, response_cache, responses
 from coopnode.web.middleware.connection_limits import create_limited_runner
-from coopnode.web.middleware.fair_queue import (
-    create_fair_queue_middleware,
-    create_search_limit_middleware,
-    release_slot,
-    release_slot_on_prepare,
-)
 from coopnode.web.middleware.peer_only import peer_only_middleware
 from coopnode.web.middleware.plain_http import MONITORING_PATHS, create_plain_http_middleware
 from coopnode.web.middleware.rate_limit import get_client_address
@@ -75,7 +69,7 @@ def create_app(node: NodeRuntime) -> web.Application:
     before_cache = _create_module_middleware(node, is_after_cache=False)
     middlewares: list[Middleware] = [
         request_metrics.create_middleware(),
-        create_fair_queue_middleware(),
+        fair_queue.create_fair_queue_middleware(),
         responses.locale_middleware,
         responses.create_rate_limit_middleware(node),
         responses.error_middleware,
@@ -83,7 +77,7 @@ def create_app(node: NodeRuntime) -> web.Application:
         responses.negotiation_middleware,
         before_cache,
         response_cache.create_cache_middleware(node, response_cache.ResponseCache()),
-        create_search_limit_middleware(node),
+        fair_queue.create_search_limit_middleware(node),
     ]
     # Both applications use the same middleware instances, so a client has one quota whichever way it asks.
     tunnel_app = _create_base_app(
@@ -114,7 +108,7 @@ def _create_module_middleware(node: NodeRuntime, *, is_after_cache: bool) -> Mid
 def _create_base_app(middlewares: list[Middleware], readiness: ReadinessChecker) -> web.Application:
     app = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=middlewares)
     app.on_response_prepare.append(responses.add_security_headers)
-    app.on_response_prepare.append(release_slot_on_prepare)
+    app.on_response_prepare.append(fair_queue.release_slot_on_prepare)
     app.on_response_prepare.append(close_if_shutting_down)
     app[READINESS_KEY] = readiness
     return app
@@ -207,7 +201,7 @@ def _create_channel_handler(node: NodeRuntime) -> Handler:
         """Accept an encrypted connection from another node."""
         node.context.require_membership()
         websocket = await accept_websocket(request)
-        origin = ConnectionOrigin(get_client_address(request), on_admitted=partial(release_slot, request))
+        origin = ConnectionOrigin(get_client_address(request), on_admitted=partial(fair_queue.release_slot, request))
         await node.channel_listener.serve(websocket, origin)
         return websocket
 

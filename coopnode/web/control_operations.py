@@ -15,15 +15,8 @@ from coopnode.catalog.schemas import ListingSearchResponse
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NodeError
 from coopnode.common.rpc import RpcRequest, get_operation_name, parse_request
+from coopnode.governance import rpc_schemas
 from coopnode.governance.members.rpc_schemas import CreatedInvitation, CreateInvitation
-from coopnode.governance.rpc_schemas import (
-    BallotStatus,
-    ConfirmBallot,
-    ExportSecretPoll,
-    MinutesVerification,
-    SecretPollExport,
-    VerifyMinutes,
-)
 from coopnode.inventory.rpc_schemas import BarcodeSuggestion, LookUpBarcode
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.findings import describe_invitation_problem
@@ -80,9 +73,9 @@ class ControlOperations:
             SearchListings: self._search,
             # Governance
             CreateInvitation: self._create_invitation,
-            ConfirmBallot: self._confirm_ballot,
-            ExportSecretPoll: self._export_secret_poll,
-            VerifyMinutes: self._verify_minutes,
+            rpc_schemas.ConfirmBallot: self._confirm_ballot,
+            rpc_schemas.ExportSecretPoll: self._export_secret_poll,
+            rpc_schemas.VerifyMinutes: self._verify_minutes,
             LookUpBarcode: self._look_up_barcode,
             # Node
             GetStatus: self._get_status,
@@ -188,15 +181,15 @@ class ControlOperations:
         )
         return BarcodeSuggestion(result.gtin, result.fields, list(result.sellers))
 
-    async def _confirm_ballot(self, request: ConfirmBallot) -> BallotStatus:
+    async def _confirm_ballot(self, request: rpc_schemas.ConfirmBallot) -> rpc_schemas.BallotStatus:
         await confirm_ballots(self._node)
         return await self._node.execute(request)
 
-    async def _export_secret_poll(self, request: ExportSecretPoll) -> SecretPollExport:
+    async def _export_secret_poll(self, request: rpc_schemas.ExportSecretPoll) -> rpc_schemas.SecretPollExport:
         await fetch_export_records(self._node, self._node.forwarder, request.proposal)
         return await self._node.execute(request)
 
-    async def _verify_minutes(self, request: VerifyMinutes) -> MinutesVerification:
+    async def _verify_minutes(self, request: rpc_schemas.VerifyMinutes) -> rpc_schemas.MinutesVerification:
         """Verify the governance chain. If ballots are missing, fetch them from other nodes and verify again."""
         from coopnode.governance import audit
 

@@ -70,6 +70,7 @@ ERROR_CONSTRUCTORS = (
     "ParseError",
     "UnknownColumnsError",
     "UnreadableFileError",
+    "_SettingError",
 )
 ERROR_SOURCES = (
     "coopnode/accounts",

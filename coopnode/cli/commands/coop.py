@@ -7,10 +7,10 @@ from msgspec.structs import asdict
 
 from coopnode.cli import output
 from coopnode.cli.commands import members, successor
-from coopnode.cli.commands.vote_procedure import resign
 from coopnode.cli.context import CliContext, add_command, json_option, pass_state, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.governance.members import rpc_schemas
+from coopnode.governance.procedure.rpc_schemas import ResignOffice
 
 CHARTERS = {
     "worker": "businesses that know each other; every member votes",
@@ -20,6 +20,7 @@ CHARTERS = {
     "fast": "for testing: decisions take seconds; not for real votes",
 }
 """Duplicated from the charter presets, which are too slow to import for `--help`."""
+_REACTIVATED = "You can vote again as soon as the co-op has recorded this, usually within seconds."
 
 
 @click.group()
@@ -126,16 +127,16 @@ def _print_coop(result: rpc_schemas.CoopView) -> None:
 for command in (
     members.show_roster,
     members.show_tellers,
-    members.list_applications,
     members.attest_member,
     members.leave_coop,
-    members.reactivate_membership,
     members.reconvene,
     successor.successor,
-    resign,
 ):
     coop.add_command(command)
 
 
 add_operation(coop, rpc_schemas.JoinCoop, _print_joined, "coopnode:...")
+add_operation(coop, rpc_schemas.ListApplications, members.print_applications)
+add_operation(coop, rpc_schemas.ReactivateMembership, _REACTIVATED, broadcast=True)
+add_operation(coop, ResignOffice, "{result.text}", "", "treasurer", broadcast=True)
 add_operation(coop, rpc_schemas.GetCoop, _print_coop)

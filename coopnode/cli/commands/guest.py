@@ -8,14 +8,7 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.common.features import Providers
-from coopnode.sales.guests.rpc_schemas import (
-    BlockBuyer,
-    ErasedGuestData,
-    EraseGuestData,
-    GetGuestSettings,
-    GuestSettingsView,
-    SetGuestLimits,
-)
+from coopnode.sales.guests import rpc_schemas
 
 
 @click.group("guest")
@@ -33,22 +26,22 @@ def block_buyer(state: CliContext, buyer: str, *, order: str, site_only: bool) -
 
     Their orders that you have not accepted yet are rejected.
     """
-    _print_settings(state.execute(BlockBuyer(buyer, order=order, site_only=site_only)))
+    _print_settings(state.execute(rpc_schemas.BlockBuyer(buyer, order=order, site_only=site_only)))
 
 
 @add_command(guest, "unblock", "'Corner Shop'")
 @click.argument("buyer")
 def unblock_buyer(state: CliContext, buyer: str) -> None:
     """Admit BUYER again."""
-    _print_settings(state.execute(BlockBuyer(buyer, is_blocked=False)))
+    _print_settings(state.execute(rpc_schemas.BlockBuyer(buyer, is_blocked=False)))
 
 
-def _print_erased_guest_data(erased: ErasedGuestData) -> None:
+def _print_erased_guest_data(erased: rpc_schemas.ErasedGuestData) -> None:
     checkouts, rooms = output.pluralize(erased.checkouts, "checkout"), output.pluralize(erased.rooms, "goal room")
     output.print_line(f"Erased the guest from {checkouts}, {rooms} and {output.pluralize(erased.reports, 'report')}.")
 
 
-def _print_settings(settings: GuestSettingsView) -> None:
+def _print_settings(settings: rpc_schemas.GuestSettingsView) -> None:
     output.exit_if_json(settings)
     limits = settings.limits
     output.print_line(f"Unpaid orders may hold {limits.stock_percent} % of a product's stock or a day's places.")
@@ -62,6 +55,6 @@ for _command in Providers[click.Command]("guest_command").load_all():
     guest.add_command(_command)
 
 
-add_operation(guest, GetGuestSettings, _print_settings)
-add_operation(guest, SetGuestLimits, _print_settings, "--stock-percent 20 --pickup-days 5")
-add_operation(guest, EraseGuestData, _print_erased_guest_data, "rosa@example.org")
+add_operation(guest, rpc_schemas.GetGuestSettings, _print_settings)
+add_operation(guest, rpc_schemas.SetGuestLimits, _print_settings, "--stock-percent 20 --pickup-days 5")
+add_operation(guest, rpc_schemas.EraseGuestData, _print_erased_guest_data, "rosa@example.org")

@@ -12,15 +12,7 @@ from coopnode.cli.commands.recovery_sheet import check_sheet_path, sheet_option,
 from coopnode.cli.context import CliContext, add_command, get_key_passphrase, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.governance.members.rpc_schemas import (
-    GetKey,
-    GetRecoverySheet,
-    KeyClaim,
-    KeyStatus,
-    RecoverKeys,
-    RotateKey,
-    SetKeyPassphrase,
-)
+from coopnode.governance.members import rpc_schemas
 
 
 @click.group()
@@ -47,9 +39,9 @@ def rotate_key(state: CliContext, *, recovery: bool, sheet: Path | None) -> None
     key_passphrase = get_key_passphrase(state.data_dir)
     recovery_key = str(click.prompt("Recovery key", hide_input=True, err=True)) if recovery else None
     with state.open_client(key_passphrase) as client:
-        result = client.execute(RotateKey(recovery_key=recovery_key, passphrase=key_passphrase))
+        result = client.execute(rpc_schemas.RotateKey(recovery_key=recovery_key, passphrase=key_passphrase))
         if sheet is not None and result.recovery_key is not None:
-            write_recovery_sheet(sheet, client.execute(GetRecoverySheet(result.recovery_key)))
+            write_recovery_sheet(sheet, client.execute(rpc_schemas.GetRecoverySheet(result.recovery_key)))
     output.exit_if_json(result)
     output.print_line(f"The new key is valid from epoch {result.epoch}: {result.key}")
     if result.recovery_key is not None:
@@ -79,7 +71,7 @@ def decrypt_keys(state: CliContext) -> None:
 
 def _change_passphrase(state: CliContext, current: str | None, new: str | None) -> None:
     with state.open_client(current) as client:
-        result = client.execute(SetKeyPassphrase(passphrase=current, new_passphrase=new))
+        result = client.execute(rpc_schemas.SetKeyPassphrase(passphrase=current, new_passphrase=new))
     output.exit_if_json(result)
     if result.is_encrypted:
         output.print_line(
@@ -101,7 +93,7 @@ def create_recovery_sheet(state: CliContext, *, file: Path) -> None:
     check_sheet_path(file)
     state.data_dir.check_exists()
     recovery_key = str(click.prompt("Recovery key", hide_input=True, err=True))
-    write_recovery_sheet(file, state.execute(GetRecoverySheet(recovery_key)))
+    write_recovery_sheet(file, state.execute(rpc_schemas.GetRecoverySheet(recovery_key)))
     output.exit_if_json({"file": str(file)})
     output.print_line(f"The recovery key is correct. Print {file}, then delete it.")
 
@@ -143,7 +135,9 @@ def recover_identity(state: CliContext, invitation: str, member: str, *, recover
         if client.is_running:
             raise NodeError("A node is running in this data directory. Stop it first: `coopnode stop`.")
         result = client.execute(
-            RecoverKeys(invitation=invitation, member=member, passphrase=key_passphrase, recovery_key=recovery_key)
+            rpc_schemas.RecoverKeys(
+                invitation=invitation, member=member, passphrase=key_passphrase, recovery_key=recovery_key
+            )
         )
     if sheet is not None:
         write_recovery_sheet(sheet, result)
@@ -158,7 +152,7 @@ def recover_identity(state: CliContext, invitation: str, member: str, *, recover
     output.print_line("Next: `coopnode run`. Once the vote passes, the node recovers your catalog from its peers.")
 
 
-def _print_key(result: KeyStatus) -> None:
+def _print_key(result: rpc_schemas.KeyStatus) -> None:
     output.print_line(f"Member: {result.member}")
     output.print_line(f"Key: {result.key}, valid from epoch {result.epoch}")
     output.print_line(KEY_STATE_MESSAGES[result.state])
@@ -166,7 +160,7 @@ def _print_key(result: KeyStatus) -> None:
         _print_rekey_instructions(result.claim)
 
 
-def _print_rekey_instructions(claim: KeyClaim) -> None:
+def _print_rekey_instructions(claim: rpc_schemas.KeyClaim) -> None:
     output.print_line()
     output.print_line(
         "Send this line to another member, who proposes it with `coopnode vote propose TITLE --rekey LINE`:"
@@ -179,4 +173,4 @@ def _print_rekey_instructions(claim: KeyClaim) -> None:
     )
 
 
-add_operation(key, GetKey, _print_key)
+add_operation(key, rpc_schemas.GetKey, _print_key)

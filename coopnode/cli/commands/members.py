@@ -88,11 +88,8 @@ def show_tellers(state: CliContext) -> None:
         )
 
 
-@define_command("applications", "coopnode coop applications")
-def list_applications(state: CliContext) -> None:
-    """List pending membership applications."""
-    result = state.execute(rpc_schemas.ListApplications())
-    output.exit_if_json(result)
+def print_applications(result: rpc_schemas.ApplicationList) -> None:
+    """Print the pending applications and what to do about them."""
     pending = result.applications
     rows = [
         (
@@ -153,18 +150,6 @@ def leave_coop(state: CliContext, reason: str, *, yes: bool) -> None:
     output.print_line(
         f"You will leave '{name}' as soon as the co-op has recorded it. Keep the node running until then."
     )
-
-
-@define_command("reactivate", "coopnode coop reactivate")
-def reactivate_membership(state: CliContext) -> None:
-    """Get your vote back after your membership became dormant.
-
-    A member becomes dormant, and cannot vote, after not voting for a long time. A member who is dormant only because
-    their node was offline is reactivated automatically when it runs again.
-    """
-    result = state.execute_and_broadcast(rpc_schemas.ReactivateMembership())
-    output.exit_if_json(result)
-    output.print_line("You can vote again as soon as the co-op has recorded this, usually within seconds.")
 
 
 @define_command("reconvene", "coopnode coop reconvene")

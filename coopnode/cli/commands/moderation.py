@@ -8,17 +8,7 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.governance.parsing import parse_duration
-from coopnode.moderation.rpc_schemas import (
-    DismissReport,
-    GetModerationLog,
-    HideTarget,
-    HidingResult,
-    ListReports,
-    ModerationLog,
-    ProposeHold,
-    ReportList,
-    UnhideTarget,
-)
+from coopnode.moderation import rpc_schemas
 
 SHORT_ID_LENGTH = 8
 
@@ -46,13 +36,15 @@ def propose_hold(
     This opens a vote. The hold lapses unless the vote confirms it.
     """
     window_ms = None if closes is None else parse_duration(closes)
-    proposal = state.execute(ProposeHold(member, reason, parse_duration(duration), sku, not after_vote, window_ms))
+    proposal = state.execute(
+        rpc_schemas.ProposeHold(member, reason, parse_duration(duration), sku, not after_vote, window_ms)
+    )
     output.exit_if_json(proposal)
     output.print_line("Hold proposed." if after_vote else "Hold placed. It applies as soon as the co-op records it.")
     output.print_line(f"Follow the vote with `coopnode vote show {proposal.id[:SHORT_ID_LENGTH]}`.")
 
 
-def _print_reports(queue: ReportList) -> None:
+def _print_reports(queue: rpc_schemas.ReportList) -> None:
     for report in queue.reports:
         output.print_fields(
             {
@@ -65,7 +57,7 @@ def _print_reports(queue: ReportList) -> None:
     output.print_line(f"{output.pluralize(queue.open_count, 'open report')}.")
 
 
-def _print_decisions(log: ModerationLog) -> None:
+def _print_decisions(log: rpc_schemas.ModerationLog) -> None:
     rows = [
         (
             "all",
@@ -84,7 +76,7 @@ def _print_decisions(log: ModerationLog) -> None:
     output.print_table(("Site", "Seller", "Listing", "Time", "Reason"), rows, empty="Nothing is hidden or on hold.")
 
 
-def _print_decision(result: HidingResult) -> None:
+def _print_decision(result: rpc_schemas.HidingResult) -> None:
     decision = result.decision
     subject = f"{decision.sku} of {decision.member_name}" if decision.sku else decision.member_name
     output.print_line(f"{subject} is {'no longer' if decision.ended_ms else 'now'} hidden on your site.")
@@ -92,13 +84,15 @@ def _print_decision(result: HidingResult) -> None:
         output.print_note("The other members will be told as soon as your node can publish. See `coopnode status`.")
 
 
-add_operation(moderation, ListReports, _print_reports)
+add_operation(moderation, rpc_schemas.ListReports, _print_reports)
 add_operation(
     moderation,
-    DismissReport,
+    rpc_schemas.DismissReport,
     "Dismissed the report about {result.sku} of {result.member_name}.",
     "3f2a9c1b --reason 'The seller has shown a valid license'",
 )
-add_operation(moderation, HideTarget, _print_decision, "'Corner Shop' K-17 --reason 'Recalled by its maker'")
-add_operation(moderation, UnhideTarget, _print_decision, "'Corner Shop' K-17")
-add_operation(moderation, GetModerationLog, _print_decisions)
+add_operation(
+    moderation, rpc_schemas.HideTarget, _print_decision, "'Corner Shop' K-17 --reason 'Recalled by its maker'"
+)
+add_operation(moderation, rpc_schemas.UnhideTarget, _print_decision, "'Corner Shop' K-17")
+add_operation(moderation, rpc_schemas.GetModerationLog, _print_decisions)

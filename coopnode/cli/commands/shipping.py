@@ -10,13 +10,7 @@ from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import COUNTRY, CURRENCY
 from coopnode.common.errors import InvalidInputError, parsing_input
 from coopnode.common.money import format_milli, format_minor, parse_price_input, parse_weight_rate
-from coopnode.sales.shipping.rpc_schemas import (
-    ListShippingMethods,
-    RemoveShippingMethod,
-    SetShippingMethod,
-    ShippingMethodList,
-    ShippingTermsView,
-)
+from coopnode.sales.shipping import rpc_schemas
 
 METERS_PER_KM = 1_000
 
@@ -69,7 +63,7 @@ def set_shipping_method(
     Rates by weight use the products' weights. A product without one counts as weightless.
     """
     currency = currency or state.load_config().currency
-    request = SetShippingMethod(
+    request = rpc_schemas.SetShippingMethod(
         name=name,
         fee_minor=parse_price_input(fee, currency),
         currency=currency,
@@ -85,7 +79,7 @@ def set_shipping_method(
     output.print_published(state.execute(request), f"Saved shipping method '{name}'.")
 
 
-def _print_shipping_methods(result: ShippingMethodList) -> None:
+def _print_shipping_methods(result: rpc_schemas.ShippingMethodList) -> None:
     output.print_table(
         ("method", ">fee", ">free from", ">minimum order", "destinations", "days"),
         map(_format_row, result.shipping_methods),
@@ -94,7 +88,7 @@ def _print_shipping_methods(result: ShippingMethodList) -> None:
     output.print_publication_status(result.publication)
 
 
-def _format_row(method: ShippingTermsView) -> tuple[str, ...]:
+def _format_row(method: rpc_schemas.ShippingTermsView) -> tuple[str, ...]:
     area = ", ".join(method.countries)
     if method.within_m is not None:
         area = f"within {method.within_m / METERS_PER_KM:g} km {area}".rstrip()
@@ -126,5 +120,5 @@ def _parse_days(text: str) -> tuple[int, int]:
     return int(min_days), int(max_days or min_days)
 
 
-add_operation(shipping, ListShippingMethods, _print_shipping_methods)
-add_operation(shipping, RemoveShippingMethod, "Removed '{name}'.", "parcel")
+add_operation(shipping, rpc_schemas.ListShippingMethods, _print_shipping_methods)
+add_operation(shipping, rpc_schemas.RemoveShippingMethod, "Removed '{name}'.", "parcel")

@@ -13,13 +13,7 @@ from coopnode.common.errors import NodeError
 from coopnode.governance.members.rpc_schemas import CreateInvitation, GetCoop
 from coopnode.node.control_client import SocketRpcClient
 from coopnode.node.rpc_schemas import GetStatus
-from coopnode.node.succession.rpc_schemas import (
-    CreateSuccessor,
-    GetPredecessorFile,
-    JoinSuccessor,
-    ListPredecessorFiles,
-    PlannedSuccession,
-)
+from coopnode.node.succession import rpc_schemas
 
 MAX_INVITATION_USES = 100
 CONSEQUENCES = (
@@ -57,7 +51,7 @@ def create_successor(state: CliContext, *, name: str, force: bool, yes: bool) ->
         )
     if not yes:
         click.confirm(f"{CONSEQUENCES}\nLeave '{coop.coop}' and found its successor?", abort=True, err=True)
-    result = state.execute(CreateSuccessor(name))
+    result = state.execute(rpc_schemas.CreateSuccessor(name))
     _complete_move(state)
     if not output.wants_json():
         output.print_note(f"Founded '{result.coop}' with ID {result.coop_id}.")
@@ -76,7 +70,7 @@ def join_successor(state: CliContext, invitation: str, *, yes: bool) -> None:
     if not yes:
         coop = state.execute(GetCoop())
         click.confirm(f"{CONSEQUENCES}\nLeave '{coop.coop}' and join its successor?", abort=True, err=True)
-    result = state.execute(JoinSuccessor(invitation))
+    result = state.execute(rpc_schemas.JoinSuccessor(invitation))
     _complete_move(state)
     output.exit_if_json(result)
     output.print_line(f"Applied to '{result.coop}', founded by {result.founder_name}, with ID {result.coop_id}.")
@@ -91,12 +85,12 @@ def export_records(state: CliContext, directory: Path) -> None:
     These are the minutes, the treasury's journal and statements, and the signed blocks and ballots.
     """
     with state.open_client() as client:
-        paths = client.execute(ListPredecessorFiles()).paths
+        paths = client.execute(rpc_schemas.ListPredecessorFiles()).paths
         if not paths:
             raise NodeError("This node has never left a co-op for a successor. See `coopnode minutes` instead.")
         for path in paths:
             (directory / path).parent.mkdir(parents=True, exist_ok=True)
-            (directory / path).write_bytes(client.execute(GetPredecessorFile(path)).data)
+            (directory / path).write_bytes(client.execute(rpc_schemas.GetPredecessorFile(path)).data)
     output.exit_if_json({"files": [str(directory / path) for path in paths]})
     output.print_line(f"Wrote {output.pluralize(len(paths), 'file')}. The minutes are in:")
     for path in paths:
@@ -113,7 +107,7 @@ def _complete_move(state: CliContext) -> None:
         restart_node(state.data_dir, running)
 
 
-def _report_admission_change(result: PlannedSuccession) -> None:
+def _report_admission_change(result: rpc_schemas.PlannedSuccession) -> None:
     if result.relaxes_admission:
         output.print_note(
             "An invitation is now enough to join. Once the others are back, propose to restore 'admission' and "

@@ -8,14 +8,7 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.common.permissions import Role
-from coopnode.integrations.rpc_schemas import (
-    API_SCOPES,
-    AddApiToken,
-    ApiTokenList,
-    ApiTokenView,
-    ListApiTokens,
-    RevokeApiToken,
-)
+from coopnode.integrations import rpc_schemas
 
 
 @click.group("token")
@@ -28,20 +21,22 @@ def token() -> None:
     token, "add", "till --scope products:read --scope stock:write", "bookkeeping --role accountant --expires-days 365"
 )
 @click.argument("name")
-@click.option("--scope", "scopes", multiple=True, metavar="SCOPE", help=f"Repeatable. One of {', '.join(API_SCOPES)}.")
+@click.option(
+    "--scope", "scopes", multiple=True, metavar="SCOPE", help=f"Repeatable. One of {', '.join(rpc_schemas.API_SCOPES)}."
+)
 @click.option("--role", type=click.Choice([role.value for role in Role]), help="Grant the scopes that this role has.")
 @click.option("--expires-days", type=int, help="Days until the token expires. By default it does not.")
 def add_token(
     state: CliContext, name: str, scopes: tuple[str, ...], role: str | None, expires_days: int | None
 ) -> None:
     """Create a token and print it. It is shown only once."""
-    issued = state.execute(AddApiToken(name, list(scopes), role or "", expires_days))
+    issued = state.execute(rpc_schemas.AddApiToken(name, list(scopes), role or "", expires_days))
     output.exit_if_json(issued)
     output.print_note("Copy this token now. It will not be shown again.")
     output.print_line(issued.secret)
 
 
-def _print_tokens(listed: ApiTokenList) -> None:
+def _print_tokens(listed: rpc_schemas.ApiTokenList) -> None:
     output.print_table(
         ("Name", "Scopes", "Expires", "Last used"),
         map(_format_row, listed.tokens),
@@ -49,12 +44,12 @@ def _print_tokens(listed: ApiTokenList) -> None:
     )
 
 
-def _format_row(view: ApiTokenView) -> tuple[str, ...]:
+def _format_row(view: rpc_schemas.ApiTokenView) -> tuple[str, ...]:
     expires, last_used = (
         "never" if at_ms is None else output.format_time(at_ms) for at_ms in (view.expires_at_ms, view.last_used_ms)
     )
     return view.name, " ".join(view.scopes), "expired" if view.is_expired else expires, last_used
 
 
-add_operation(token, ListApiTokens, _print_tokens)
-add_operation(token, RevokeApiToken, "Revoked the token '{name}'.", "till")
+add_operation(token, rpc_schemas.ListApiTokens, _print_tokens)
+add_operation(token, rpc_schemas.RevokeApiToken, "Revoked the token '{name}'.", "till")

@@ -6,18 +6,7 @@ from typing import Any
 
 import click
 
-from coopnode.accounts.rpc_schemas import (
-    AddUser,
-    AuditChannel,
-    ListAuditEntries,
-    ListUsers,
-    RemoveUser,
-    ResetUser,
-    SetSecondFactorPolicy,
-    SetUser,
-    UserList,
-    UserView,
-)
+from coopnode.accounts import rpc_schemas
 from coopnode.cli import output
 from coopnode.cli.commands.login import print_login_link
 from coopnode.cli.context import CliContext, add_command, with_examples
@@ -40,14 +29,16 @@ def user() -> None:
 @click.option("--vote", "can_vote", is_flag=True, help="Let the user vote and speak for the business in the co-op.")
 def add_user(state: CliContext, username: str, role: str, *, can_vote: bool) -> None:
     """Add a user and print their one-time invitation link."""
-    _execute_and_invite(state, AddUser(username, Role(role), can_vote))
+    _execute_and_invite(state, rpc_schemas.AddUser(username, Role(role), can_vote))
 
 
 @add_command(user, "second-factor", "", "required")
 @click.argument("policy", type=click.Choice(["required", "optional"]), required=False)
 def set_second_factor_policy(state: CliContext, policy: str | None) -> None:
     """Show or set whether users need a passkey or an authenticator app."""
-    listed = state.execute(ListUsers() if policy is None else SetSecondFactorPolicy(policy == "required"))
+    listed = state.execute(
+        rpc_schemas.ListUsers() if policy is None else rpc_schemas.SetSecondFactorPolicy(policy == "required")
+    )
     output.exit_if_json(listed)
     output.print_line(f"A second factor is {'required' if listed.is_second_factor_required else 'optional'}.")
     if names := [view.username for view in listed.users if not (view.has_totp or view.passkeys or view.is_disabled)]:
@@ -61,12 +52,14 @@ def reset_user(state: CliContext, username: str) -> None:
 
     Use this if someone else may have had access to the account.
     """
-    _execute_and_invite(state, ResetUser(username))
+    _execute_and_invite(state, rpc_schemas.ResetUser(username))
 
 
 @add_command(user, "audit", "--user ben --since 2026-12-01", "--sensitive")
 @click.option("--user", "actor", default="", help="Only this user or API token.")
-@click.option("--channel", type=click.Choice([channel.value for channel in AuditChannel]), help="Only this channel.")
+@click.option(
+    "--channel", type=click.Choice([channel.value for channel in rpc_schemas.AuditChannel]), help="Only this channel."
+)
 @click.option("--search", "text", default="", help="Only actions or targets that contain this text.")
 @click.option("--since", default="", metavar="DATE", help="Only from this day on, such as 2026-12-31.")
 @click.option(
@@ -76,7 +69,7 @@ def reset_user(state: CliContext, username: str) -> None:
 @click.option("--offset", type=click.IntRange(0), default=0, help="Number of entries to skip.")
 def show_audit_log(state: CliContext, channel: str | None, **filters: Any) -> None:
     """Show who did what, newest first."""
-    page = state.execute(ListAuditEntries(channel=channel or "", **filters))
+    page = state.execute(rpc_schemas.ListAuditEntries(channel=channel or "", **filters))
     output.exit_if_json(page)
     rows = [
         (output.format_time(entry.at_ms), entry.actor or "-", entry.channel, entry.action, entry.target, entry.outcome)
@@ -87,7 +80,7 @@ def show_audit_log(state: CliContext, channel: str | None, **filters: Any) -> No
     output.print_line(f"{len(rows)} of {output.pluralize(page.total, 'entry', 'entries')}.")
 
 
-def _print_users(listed: UserList) -> None:
+def _print_users(listed: rpc_schemas.UserList) -> None:
     output.print_table(
         ("user", "role", "votes", "logs in with", "last login"),
         map(_format_row, listed.users),
@@ -95,12 +88,12 @@ def _print_users(listed: UserList) -> None:
     )
 
 
-def _print_changed_user(changed: UserView) -> None:
+def _print_changed_user(changed: rpc_schemas.UserView) -> None:
     status = "disabled" if changed.is_disabled else "may vote" if changed.can_vote else "may not vote"
     output.print_line(f"{changed.username}: {changed.role}, {status}.")
 
 
-def _execute_and_invite(state: CliContext, request: AddUser | ResetUser) -> None:
+def _execute_and_invite(state: CliContext, request: rpc_schemas.AddUser | rpc_schemas.ResetUser) -> None:
     with state.open_client() as client:
         view = client.execute(request)
         can_invite = client.is_running and not view.is_disabled
@@ -113,7 +106,7 @@ def _execute_and_invite(state: CliContext, request: AddUser | ResetUser) -> None
         output.print_line(f"Saved. {step}, then get a link with `coopnode login {view.username}`.")
 
 
-def _format_row(view: UserView) -> tuple[str, ...]:
+def _format_row(view: rpc_schemas.UserView) -> tuple[str, ...]:
     methods = ["password and code" if view.has_totp else "password"] * view.has_password
     methods += [output.pluralize(view.passkeys, "passkey")] * bool(view.passkeys)
     return (
@@ -125,6 +118,6 @@ def _format_row(view: UserView) -> tuple[str, ...]:
     )
 
 
-add_operation(user, ListUsers, _print_users)
-add_operation(user, SetUser, _print_changed_user, "ben --role manager --vote", "ben --disable")
-add_operation(user, RemoveUser, "Removed {result.username}.", "ben")
+add_operation(user, rpc_schemas.ListUsers, _print_users)
+add_operation(user, rpc_schemas.SetUser, _print_changed_user, "ben --role manager --vote", "ben --disable")
+add_operation(user, rpc_schemas.RemoveUser, "Removed {result.username}.", "ben")

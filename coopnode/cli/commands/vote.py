@@ -10,15 +10,7 @@ import click
 from msgspec.structs import replace
 
 from coopnode.cli import output
-from coopnode.cli.commands.vote_output import (
-    SHORT_ID_LENGTH,
-    describe_stage,
-    format_deadline,
-    print_effect,
-    print_poll_status,
-    print_procedure,
-    print_warnings,
-)
+from coopnode.cli.commands import vote_output
 from coopnode.cli.commands.vote_procedure import VOTE_COMMANDS
 from coopnode.cli.commands.vote_propose import propose
 from coopnode.cli.context import CliContext, add_command, with_examples
@@ -73,10 +65,10 @@ def _format_row(entry: ProposalSchema, awaiting_ids: set[str]) -> tuple[str, ...
     star = "*" if entry.id in awaiting_ids else ""
     return (
         star,
-        entry.id[:SHORT_ID_LENGTH],
+        entry.id[: vote_output.SHORT_ID_LENGTH],
         entry.title,
         _format_state(entry),
-        format_deadline(entry, until) if until else "",
+        vote_output.format_deadline(entry, until) if until else "",
         voted,
     )
 
@@ -84,7 +76,7 @@ def _format_row(entry: ProposalSchema, awaiting_ids: set[str]) -> tuple[str, ...
 def _format_state(entry: ProposalSchema) -> str:
     if not entry.superseded_by or entry.state not in ("enacted", "superseded"):
         return STATE_LABELS[entry.state]
-    later_ids = ", ".join(later.id[:SHORT_ID_LENGTH] for later in entry.superseded_by)
+    later_ids = ", ".join(later.id[: vote_output.SHORT_ID_LENGTH] for later in entry.superseded_by)
     return f"{'partly ' if entry.state == 'enacted' else ''}superseded by {later_ids}"
 
 
@@ -113,16 +105,16 @@ def show_vote(state: CliContext, proposal: str | None) -> None:
     output.print_line(
         f"Proposed by {result.proposer_name} on {output.format_time(result.updated_at_ms)}. ID: {result.id}"
     )
-    print_effect(result)
-    print_warnings(state, result)
+    vote_output.print_effect(result)
+    vote_output.print_warnings(state, result)
     if result.text:
         output.print_line()
         output.print_line(result.text, multiline=True)
     output.print_line()
-    print_poll_status(result)
+    vote_output.print_poll_status(result)
     if not result.is_final and (liveness := state.execute(GetStatus()).liveness).stall:
         output.print_findings(liveness.findings)
-    print_procedure(result)
+    vote_output.print_procedure(result)
     for number, option in enumerate(() if result.procedure.candidates else result.options, 1):
         output.print_line(f"  {number}  {option}")
     output.print_line(result.own_ballot.text)
@@ -185,8 +177,10 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
         )
     output.print_line(result.own_ballot.text)
     assert result.tally is not None, "an open poll has a tally"
-    output.print_line(f"The poll is open until {format_deadline(result, result.closes_ms)}. {result.tally.turnout}.")
-    print_warnings(state, result)
+    output.print_line(
+        f"The poll is open until {vote_output.format_deadline(result, result.closes_ms)}. {result.tally.turnout}."
+    )
+    vote_output.print_warnings(state, result)
 
 
 def _is_interactive() -> bool:
@@ -208,7 +202,7 @@ def export_vote(state: CliContext, proposal: str, directory: Path | None) -> Non
     Check it with `belenios-tool election verify`, version 3.
     """
     result = state.execute(rpc_schemas.ExportSecretPoll(proposal))
-    directory = directory or Path(f"vote-{proposal[:SHORT_ID_LENGTH]}")
+    directory = directory or Path(f"vote-{proposal[: vote_output.SHORT_ID_LENGTH]}")
     directory.mkdir(parents=True, exist_ok=True)
     path = directory / result.file_name
     if any(other != path for other in directory.glob("*.bel")):
@@ -246,9 +240,9 @@ def remind(state: CliContext, ics: str | None) -> None:
     elif awaiting:
         for entry in awaiting:
             output.print_line(
-                f"'{entry.title}' is awaiting your ballot until {format_deadline(entry, entry.closes_ms)}:"
+                f"'{entry.title}' is awaiting your ballot until {vote_output.format_deadline(entry, entry.closes_ms)}:"
             )
-            output.print_line(f"  coopnode vote cast {entry.id[:SHORT_ID_LENGTH]} ...")
+            output.print_line(f"  coopnode vote cast {entry.id[: vote_output.SHORT_ID_LENGTH]} ...")
     elif sys.stdout.isatty():
         output.print_line("No polls are awaiting your ballot.")
     if awaiting:
@@ -273,7 +267,7 @@ def _print_proposals(result: rpc_schemas.ProposalList, *, include_finished: bool
 
 def _print_seconded(result: rpc_schemas.ProposalView) -> None:
     output.print_line(f"You have seconded '{result.title}'.")
-    output.print_line(describe_stage(result))
+    output.print_line(vote_output.describe_stage(result))
 
 
 def _print_commented(result: rpc_schemas.ProposalView) -> None:

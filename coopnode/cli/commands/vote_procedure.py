@@ -96,15 +96,6 @@ def decline(state: CliContext, proposal: str) -> None:
     _print_update(state.execute_and_broadcast(rpc_schemas.AnswerNomination(proposal, accept=False)), "refusal")
 
 
-@define_command("resign", "coopnode coop resign", "coopnode coop resign treasurer")
-@click.argument("office", required=False)
-def resign(state: CliContext, office: str | None) -> None:
-    """Resign from an elected OFFICE, such as treasurer or tellers."""
-    result = state.execute_and_broadcast(rpc_schemas.ResignOffice(office))
-    output.exit_if_json(result)
-    output.print_line(result.text)
-
-
 @click.group()
 @with_examples("coopnode vote proxy give Anna --for 30d", "coopnode vote proxy show")
 def proxy() -> None:

@@ -231,7 +231,11 @@ class LeaveCoop(RpcRequest[MembershipChange], tag="coop.leave"):
 
 
 class ReactivateMembership(RpcRequest[MembershipChange], tag="coop.reactivate"):
-    """Restore the voting rights of this member, which is dormant after a period of inactivity."""
+    """Get your vote back after your membership became dormant.
+
+    A member becomes dormant, and cannot vote, after not voting for a long time. A member who is dormant only because
+    their node was offline is reactivated automatically when it runs again.
+    """
 
     permission = Permission.GOVERNANCE_VOTE
 

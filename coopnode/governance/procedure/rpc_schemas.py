@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from msgspec import Struct, field
 
+from coopnode.common.inputs import Argument
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.governance.rpc_schemas import ProposalView
@@ -60,10 +63,11 @@ class ResignationResult(Struct):
 
 
 class ResignOffice(RpcRequest[ResignationResult], tag="coop.resign"):
-    """Resign from an elected office, by default the only one that this member holds."""
+    """Resign from an elected OFFICE, such as treasurer or tellers."""
 
     permission = Permission.GOVERNANCE_VOTE
-    office: str | None = None
+    office: Annotated[str | None, Argument()] = None
+    """By default the only one that this member holds."""
 
 
 class ProxyGrant(Struct):

@@ -10,14 +10,7 @@ from markupsafe import Markup
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.qr import render_qr_svg
-from coopnode.governance.members import founding
-from coopnode.governance.members.rpc_schemas import (
-    AttestMember,
-    CreateInvitation,
-    ListApplications,
-    ListInvitations,
-    RevokeInvitation,
-)
+from coopnode.governance.members import founding, rpc_schemas
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.findings import describe_invitation_problem
 from coopnode.node.runtime import NodeRuntime
@@ -43,12 +36,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         urls = await _get_endpoints(node, request)
         if joining.is_waiting(node.context):
             return see_other(joining.PATH)
-        invitations = (await admin.execute(request, ListInvitations(urls))).invitations
+        invitations = (await admin.execute(request, rpc_schemas.ListInvitations(urls))).invitations
         site = node.context.config.public_url or str(request.url.origin())
         return {
             "form": form or {"uses": "1", "days": "14"},
             "warning": await _get_warning(node, urls),
-            "applications": await admin.execute(request, ListApplications()),
+            "applications": await admin.execute(request, rpc_schemas.ListApplications()),
             "criteria": get_criteria(node.context.require_membership().roster.policy),
             "invitations": invitations,
             "links": {entry.id: f"{site}/join#{entry.invitation}" for entry in invitations},
@@ -59,20 +52,22 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def create_invitation(request: web.Request, form: Form) -> web.StreamResponse:
         """Create an invitation."""
         uses, days = _parse_count(form, "uses", MAX_USES), _parse_count(form, "days", founding.MAX_INVITATION_DAYS)
-        await admin.execute(request, CreateInvitation(uses, days, await _get_endpoints(node, request)))
+        await admin.execute(request, rpc_schemas.CreateInvitation(uses, days, await _get_endpoints(node, request)))
         return see_other(PATH)
 
     async def attest_applicant(request: web.Request, form: Form) -> web.StreamResponse:
         """Confirm publicly, for a year, that an applicant meets a membership criterion."""
         until_ms = node.context.env.now_ms() + 365 * DAY_MS
-        await admin.execute(request, AttestMember(form.get("member", ""), form.get("criterion", ""), until_ms))
+        await admin.execute(
+            request, rpc_schemas.AttestMember(form.get("member", ""), form.get("criterion", ""), until_ms)
+        )
         return see_other(PATH, done=AWAITING_BLOCK)
 
-    yield admin.form_route(f"{PATH}/attest", attest_applicant, AttestMember)
-    page = AdminPage(admin, PATH, "admin/invitations.html", load, inputs=CreateInvitation)
-    yield page.route(ListInvitations)
-    yield page.form("", create_invitation, CreateInvitation)
-    yield page.button("/revoke", RevokeInvitation, flash("invitation_revoked", "Invitation revoked."))
+    yield admin.form_route(f"{PATH}/attest", attest_applicant, rpc_schemas.AttestMember)
+    page = AdminPage(admin, PATH, "admin/invitations.html", load, inputs=rpc_schemas.CreateInvitation)
+    yield page.route(rpc_schemas.ListInvitations)
+    yield page.form("", create_invitation, rpc_schemas.CreateInvitation)
+    yield page.button("/revoke", rpc_schemas.RevokeInvitation, flash("invitation_revoked", "Invitation revoked."))
 
 
 async def _get_endpoints(node: NodeRuntime, request: web.Request) -> list[str]:

@@ -14,15 +14,7 @@ from coopnode.common.errors import NodeError
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.storage import Transaction
-from coopnode.web.admin.auth import (
-    ACCOUNT_PATH,
-    CONFIRM_PATH,
-    LOGOUT_PATH,
-    SAVED_FORM_FIELD,
-    AdminAuth,
-    Form,
-    read_form,
-)
+from coopnode.web.admin import auth
 from coopnode.web.admin.authenticator import Authenticator
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import admin_sessions, csrf
@@ -33,7 +25,7 @@ ADMIN_HOME = "/admin"
 DEVICE_COOKIE_MAX_AGE_S = 365 * 86_400
 
 
-def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+def create_routes(admin: auth.AdminAuth) -> Iterator[web.RouteDef]:
     """Return the login, confirmation and logout routes."""
     node = admin.node
     authenticator = Authenticator(node)
@@ -45,7 +37,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return see_other(ADMIN_HOME)
         return await render_login(request, {"next": request.query.get("next", "")})
 
-    async def render_login(request: web.Request, form: Form, error: NodeError | None = None) -> web.Response:
+    async def render_login(request: web.Request, form: auth.Form, error: NodeError | None = None) -> web.Response:
         token = request.match_info.get("token", "")
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
@@ -67,14 +59,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Log in with a link token, a passkey or a password."""
         csrf.check_host(request, node.context.config.public_url)
         csrf.check_origin(request, node.context.config.public_url)
-        form = await read_form(request)
+        form = await auth.read_form(request)
         try:
             login = await authenticator.authenticate(request, form)
         except NodeError as error:
             return await render_login(request, form, error)
         user, next_path = login.user, _get_safe_next_path(form.get("next", ""))
         if login.method == "link" and next_path == ADMIN_HOME and await node.read(_needs_credentials, user.user_id):
-            next_path = ACCOUNT_PATH
+            next_path = auth.ACCOUNT_PATH
         response = see_other(next_path)
         # Only a link counts as fresh, since it is how credentials are reset. After any other login, a stolen cookie
         # is of no use for sensitive changes even in its first minutes.
@@ -90,9 +82,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         )
         return response
 
-    async def confirm_identity(request: web.Request, form: Form) -> web.StreamResponse:
+    async def confirm_identity(request: web.Request, form: auth.Form) -> web.StreamResponse:
         """Authenticate the user again, then continue with the page or form that asked for it."""
-        token, saved_form = admin.get_session_token(request), form.get(SAVED_FORM_FIELD, "")
+        token, saved_form = admin.get_session_token(request), form.get(auth.SAVED_FORM_FIELD, "")
         next_path = _get_safe_next_path(form.get("next", ""))
         try:
             await authenticator.authenticate(request, form, token)
@@ -104,7 +96,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         new_token = await node.write(admin_sessions.refresh_session, node.context.env, token)
         return admin.set_session_cookie(request, response, new_token)
 
-    async def log_out(request: web.Request, _form: Form) -> web.StreamResponse:
+    async def log_out(request: web.Request, _form: auth.Form) -> web.StreamResponse:
         """End the current session."""
         await node.write(admin_sessions.end_session, admin.get_session_token(request))
         response = see_other("/")
@@ -114,8 +106,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield web.get("/login", show_login)
     yield web.get("/login/{token}", show_login)
     yield web.post("/login", log_in)
-    yield admin.form_route(CONFIRM_PATH, confirm_identity, Permission.ADMIN_ACCESS)
-    yield admin.form_route(LOGOUT_PATH, log_out, Permission.ADMIN_ACCESS)
+    yield admin.form_route(auth.CONFIRM_PATH, confirm_identity, Permission.ADMIN_ACCESS)
+    yield admin.form_route(auth.LOGOUT_PATH, log_out, Permission.ADMIN_ACCESS)
 
 
 def _needs_credentials(tx: Transaction, user_id: int) -> bool:

@@ -9,13 +9,7 @@ from aiohttp import web
 from coopnode.catalog.badges import format_criterion
 from coopnode.common.confusables import clean_name
 from coopnode.common.errors import InvalidInputError
-from coopnode.governance.members.rpc_schemas import (
-    AttestMember,
-    GetRoster,
-    LeaveCoop,
-    ListApplications,
-    ReactivateMembership,
-)
+from coopnode.governance.members import rpc_schemas
 from coopnode.governance.parsing import parse_duration
 from coopnode.protocol.governance import parameters
 from coopnode.web.admin.auth import AdminAuth, Form
@@ -35,8 +29,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         if node.context.membership is None:
             return see_other("/admin")
         state, own_id = node.context.membership.roster, node.context.member_id.hex()
-        roster = {entry.member: entry for entry in (await admin.execute(request, GetRoster())).members}
-        applications = (await admin.execute(request, ListApplications())).applications
+        roster = {entry.member: entry for entry in (await admin.execute(request, rpc_schemas.GetRoster())).members}
+        applications = (await admin.execute(request, rpc_schemas.ListApplications())).applications
         others = (roster[member_id.hex()] for member_id in state.current if member_id.hex() != own_id)
         values = {
             "own": roster.get(own_id),
@@ -66,7 +60,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         until_ms = node.context.env.now_ms() + duration_ms if duration_ms else 0
         await admin.execute(
             request,
-            AttestMember(form.get("member", ""), form.get("criterion", ""), until_ms, form.get("evidence", "")),
+            rpc_schemas.AttestMember(
+                form.get("member", ""), form.get("criterion", ""), until_ms, form.get("evidence", "")
+            ),
         )
         return see_other(PATH, done=AWAITING_BLOCK)
 
@@ -75,11 +71,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         name = node.context.require_membership().roster.name
         if clean_name(form.get("confirmation", "")).casefold() != clean_name(name).casefold():
             raise InvalidInputError("Type '{name}' to confirm.", name=name).for_field("confirmation")
-        await admin.execute(request, LeaveCoop(form.get("reason", "").strip()))
+        await admin.execute(request, rpc_schemas.LeaveCoop(form.get("reason", "").strip()))
         return see_other(PATH, done=AWAITING_BLOCK)
 
     page = AdminPage(admin, PATH, "admin/membership.html", load)
-    yield page.route(GetRoster)
-    yield page.form("/attest", attest_member, AttestMember)
-    yield page.button("/reactivate", ReactivateMembership, AWAITING_BLOCK)
-    yield page.form("/leave", leave_coop, LeaveCoop)
+    yield page.route(rpc_schemas.GetRoster)
+    yield page.form("/attest", attest_member, rpc_schemas.AttestMember)
+    yield page.button("/reactivate", rpc_schemas.ReactivateMembership, AWAITING_BLOCK)
+    yield page.form("/leave", leave_coop, rpc_schemas.LeaveCoop)

@@ -8,15 +8,7 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
-from coopnode.moderation import decisions, reports
-from coopnode.moderation.rpc_schemas import (
-    DismissReport,
-    GetModerationLog,
-    HideTarget,
-    ListReports,
-    ProposeHold,
-    UnhideTarget,
-)
+from coopnode.moderation import decisions, reports, rpc_schemas
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import holds
 from coopnode.storage import Transaction
@@ -47,10 +39,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         page = lists.parse_page(request)
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
-            listing = ListReports(include_decided=True, limit=PAGE_SIZE, offset=(page - 1) * PAGE_SIZE)
+            listing = rpc_schemas.ListReports(include_decided=True, limit=PAGE_SIZE, offset=(page - 1) * PAGE_SIZE)
             return {
                 "queue": reports.list_reports(tx, node.context, listing),
-                "log": decisions.get_moderation_log(tx, node.context, GetModerationLog()),
+                "log": decisions.get_moderation_log(tx, node.context, rpc_schemas.GetModerationLog()),
                 "page": page,
                 "page_size": PAGE_SIZE,
                 "submitted": form,
@@ -61,7 +53,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def show_log(request: web.Request) -> web.StreamResponse:
         """Show the holds, and what each member hides on their site."""
         page = lists.parse_page(request)
-        log = await admin.execute(request, GetModerationLog())
+        log = await admin.execute(request, rpc_schemas.GetModerationLog())
         values = {"log": log, "page": page, "page_size": PAGE_SIZE}
         return await admin.render_page(request, "admin/moderation_log.html", values)
 
@@ -81,22 +73,24 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def hide_target(request: web.Request, form: Form) -> web.StreamResponse:
         """Hide `member` or their listing `sku` on this site."""
-        result = await admin.execute(request, parse_form(HideTarget, form))
+        result = await admin.execute(request, parse_form(rpc_schemas.HideTarget, form))
         return see_other(f"{PATH}/log", done=_HIDDEN if result.is_published else _HIDDEN_UNPUBLISHED)
 
     async def propose_hold(request: web.Request, form: Form) -> web.StreamResponse:
         """Propose a hold for `days`. With `interim`, it applies before the vote."""
         days = next((choice for choice in HOLD_DAYS if str(choice) == form.get("days")), 0)
         member, reason, sku = (form.get(name, "") for name in ("member", "reason", "sku"))
-        proposal = await admin.execute(request, ProposeHold(member, reason, days * DAY_MS, sku, "interim" in form))
+        proposal = await admin.execute(
+            request, rpc_schemas.ProposeHold(member, reason, days * DAY_MS, sku, "interim" in form)
+        )
         return see_other(f"/votes/{proposal.id}", done=PROPOSED)
 
     queue = AdminPage(admin, PATH, "admin/moderation.html", load_queue)
-    yield queue.route(ListReports)
-    yield queue.action("/dismiss", DismissReport, flash("report_dismissed", "Report dismissed."))
-    yield operation_route(admin, f"{PATH}/unhide", UnhideTarget, f"{PATH}/log", _UNHIDDEN)
+    yield queue.route(rpc_schemas.ListReports)
+    yield queue.action("/dismiss", rpc_schemas.DismissReport, flash("report_dismissed", "Report dismissed."))
+    yield operation_route(admin, f"{PATH}/unhide", rpc_schemas.UnhideTarget, f"{PATH}/log", _UNHIDDEN)
     editor = AdminPage(admin, f"{PATH}/new", "admin/moderation_form.html", load_form)
-    yield editor.route(HideTarget)
-    yield admin.form_route(f"{PATH}/hide", editor.catch(hide_target), HideTarget)
-    yield admin.form_route(f"{PATH}/hold", editor.catch(propose_hold), ProposeHold)
-    yield admin.page_route(f"{PATH}/log", show_log, GetModerationLog)
+    yield editor.route(rpc_schemas.HideTarget)
+    yield admin.form_route(f"{PATH}/hide", editor.catch(hide_target), rpc_schemas.HideTarget)
+    yield admin.form_route(f"{PATH}/hold", editor.catch(propose_hold), rpc_schemas.ProposeHold)
+    yield admin.page_route(f"{PATH}/log", show_log, rpc_schemas.GetModerationLog)

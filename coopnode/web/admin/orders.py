@@ -16,21 +16,7 @@ from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.invoices.rpc_schemas import INCOMPLETE_INVOICE
 from coopnode.sales.orders import descriptions as order_descriptions
-from coopnode.sales.orders import saved_replies
-from coopnode.sales.orders.rpc_schemas import (
-    CustomerDetails,
-    EraseCustomerData,
-    ExportOrders,
-    GetOrder,
-    GetPickList,
-    ListOrders,
-    ListSavedReplies,
-    MarkOrderRead,
-    RemoveSavedReply,
-    SavedReply,
-    SetSavedReply,
-    SubmitOrderAction,
-)
+from coopnode.sales.orders import rpc_schemas, saved_replies
 from coopnode.sales.payments.rpc_schemas import RefundCardPayment
 from coopnode.web.admin import lists, order_forms
 from coopnode.web.admin.auth import AdminAuth, Form
@@ -68,23 +54,25 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show an order and mark it as read. `reply` prefills the message with a saved reply."""
         order, side = request.match_info["order"], _get_side(request)
         response = await page.render(request)
-        await admin.execute(request, MarkOrderRead(order, side))
+        await admin.execute(request, rpc_schemas.MarkOrderRead(order, side))
         return response
 
     async def load_order(request: web.Request, form: Form) -> PageValues:
         side = form.get("side") or _get_side(request)
-        order = await admin.execute(request, GetOrder(request.match_info["order"], side))
+        order = await admin.execute(request, rpc_schemas.GetOrder(request.match_info["order"], side))
         order_forms.require_read_access(admin, request, order.side)
-        replies = (await admin.execute(request, ListSavedReplies())).replies
+        replies = (await admin.execute(request, rpc_schemas.ListSavedReplies())).replies
         selected = next((reply.text for reply in replies if reply.name == request.query.get("reply")), "")
         method = order.shipping_method
         return {
             "order": order,
-            "has_customer": order.customer != CustomerDetails(),
+            "has_customer": order.customer != rpc_schemas.CustomerDetails(),
             "permitted": {
                 kind.value
                 for kind in OrderEventKind
-                if admin.can(request, *SubmitOrderAction(order.id, kind, side=order.side).list_permissions())
+                if admin.can(
+                    request, *rpc_schemas.SubmitOrderAction(order.id, kind, side=order.side).list_permissions()
+                )
             },
             "replies": replies,
             "message_text": form.get("text") or saved_replies.render_saved_reply(selected, order),
@@ -95,12 +83,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def post_order_event(request: web.Request, form: Form) -> web.StreamResponse:
         """Add the event named by `action` to an order."""
         order = request.match_info["order"]
-        side = (await admin.execute(request, GetOrder(order, form.get("side", "")))).side
+        side = (await admin.execute(request, rpc_schemas.GetOrder(order, form.get("side", "")))).side
         try:
             version = read_integer(form, "version")
             data = order_forms.parse_event_data(form)
             await admin.execute(
-                request, SubmitOrderAction(order, form.get("action", ""), data, side, version, "keep_price" in form)
+                request,
+                rpc_schemas.SubmitOrderAction(order, form.get("action", ""), data, side, version, "keep_price" in form),
             )
         except NodeError as error:
             if error.code == INCOMPLETE_INVOICE and form.get("action") == OrderEventKind.INVOICE:
@@ -112,7 +101,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def show_pick_list(request: web.Request) -> web.StreamResponse:
         """Show the outstanding quantities of all accepted orders, by product."""
         day = request.query.get("date", "")
-        pick_list = await admin.execute(request, GetPickList(day))
+        pick_list = await admin.execute(request, rpc_schemas.GetPickList(day))
         return await admin.render_page(request, "admin/pick_list.html", {"pick_list": pick_list, "selected_date": day})
 
     async def export_orders(request: web.Request) -> web.StreamResponse:
@@ -123,7 +112,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "Content-Disposition": 'attachment; filename="orders.csv"',
             "Cache-Control": "no-store",
         }
-        export = ExportOrders(
+        export = rpc_schemas.ExportOrders(
             filters.side,
             filters.status,
             filters.query,
@@ -146,24 +135,27 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load_replies(request: web.Request, form: Form) -> PageValues:
         """Show the saved replies (reusable messages to buyers). `name` selects one for editing."""
-        replies, name = (await admin.execute(request, ListSavedReplies())).replies, request.query.get("name", "")
-        selected = next((reply for reply in replies if reply.name == name), SavedReply("", ""))
-        draft = SavedReply(form.get("name", selected.name), form.get("text", selected.text))
+        replies, name = (
+            (await admin.execute(request, rpc_schemas.ListSavedReplies())).replies,
+            request.query.get("name", ""),
+        )
+        selected = next((reply for reply in replies if reply.name == name), rpc_schemas.SavedReply("", ""))
+        draft = rpc_schemas.SavedReply(form.get("name", selected.name), form.get("text", selected.text))
         return {"replies": replies, "draft": draft}
 
-    yield admin.page_route(PATH, list_orders, ListOrders)
-    yield admin.page_route(f"{PATH}/pick-list", show_pick_list, GetPickList)
-    yield admin.page_route(f"{PATH}/export", export_orders, ExportOrders)
+    yield admin.page_route(PATH, list_orders, rpc_schemas.ListOrders)
+    yield admin.page_route(f"{PATH}/pick-list", show_pick_list, rpc_schemas.GetPickList)
+    yield admin.page_route(f"{PATH}/export", export_orders, rpc_schemas.ExportOrders)
     replies = AdminPage(admin, f"{PATH}/replies", "admin/saved_replies.html", load_replies)
-    yield replies.route(ListSavedReplies)
-    yield replies.action("", SetSavedReply, flash("reply_saved", "Reply saved."))
-    yield replies.button("/remove", RemoveSavedReply, REMOVED)
-    yield admin.page_route(f"{PATH}/{{order}}", show_order, GetOrder)
+    yield replies.route(rpc_schemas.ListSavedReplies)
+    yield replies.action("", rpc_schemas.SetSavedReply, flash("reply_saved", "Reply saved."))
+    yield replies.button("/remove", rpc_schemas.RemoveSavedReply, REMOVED)
+    yield admin.page_route(f"{PATH}/{{order}}", show_order, rpc_schemas.GetOrder)
     yield admin.form_route(f"{PATH}/{{order}}", post_order_event, Permission.ORDERS_READ)
     page = AdminPage(admin, PATH + "/{order}", "admin/order.html", load_order)
     yield page.action("/refund", RefundCardPayment, _REFUND_REQUESTED, _parse_refund, to=PATH + "/{order}?side=seller")
     erased = flash("erased", "The name and address have been erased.")
-    yield operation_route(admin, f"{page.path}/erase", EraseCustomerData, page.path, erased, _parse_erasure)
+    yield operation_route(admin, f"{page.path}/erase", rpc_schemas.EraseCustomerData, page.path, erased, _parse_erasure)
 
 
 def _parse_refund(form: Form) -> RefundCardPayment:
@@ -171,19 +163,19 @@ def _parse_refund(form: Form) -> RefundCardPayment:
     return RefundCardPayment(form["order"], amount_minor, read_integer(form, "version"))
 
 
-def _parse_erasure(form: Form) -> EraseCustomerData:
-    return EraseCustomerData(form["order"])  # only the terminal can force it
+def _parse_erasure(form: Form) -> rpc_schemas.EraseCustomerData:
+    return rpc_schemas.EraseCustomerData(form["order"])  # only the terminal can force it
 
 
 def _get_side(request: web.Request) -> str:
     return request.query.get("side", "")
 
 
-async def _parse_filters(admin: AdminAuth, request: web.Request) -> ListOrders:
+async def _parse_filters(admin: AdminAuth, request: web.Request) -> rpc_schemas.ListOrders:
     """Return the order filters from the query string."""
     order_forms.require_read_access(admin, request, _get_side(request))
     status, days = request.query.get("status") or "placed", request.query.get("days", "")
-    return ListOrders(
+    return rpc_schemas.ListOrders(
         side=_get_side(request) or OrderSide.SELLER.value,
         needs_action=status == NEEDS_ACTION,
         status="all" if status == NEEDS_ACTION else status,

@@ -11,18 +11,7 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import _
 from coopnode.common.schemas import Json
 from coopnode.governance import parsing as governance_parsing
-from coopnode.governance.procedure import operations
-from coopnode.governance.procedure.rpc_schemas import (
-    AmendProposal,
-    AnswerNomination,
-    EndorseAmendment,
-    GetProxies,
-    GiveProxy,
-    NominateCandidate,
-    ResignOffice,
-    RevokeProxy,
-    WithdrawProposal,
-)
+from coopnode.governance.procedure import operations, rpc_schemas
 from coopnode.governance.rpc_schemas import GetProposal
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance.effects import TELLERS_OFFICE
@@ -64,7 +53,7 @@ def _create_proposal_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Move an amendment."""
         proposal = await admin.execute(request, GetProposal(request.match_info["proposal"]))
         names = operations.AMENDABLE_VALUES.get(proposal.effect.kind, ())
-        amendment = AmendProposal(
+        amendment = rpc_schemas.AmendProposal(
             proposal.id,
             title=form.get("title", "").strip(),
             text=form.get("text", "").strip().replace("\r\n", "\n"),
@@ -76,23 +65,27 @@ def _create_proposal_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return see_other(f"/votes/{amended.id}", done=AWAITING_BLOCK)
 
     to = "/votes/{result.id}"
-    yield operation_route(admin, f"{PROPOSAL_PATH}/withdraw", WithdrawProposal, to, AWAITING_BLOCK)
-    yield operation_route(admin, f"{PROPOSAL_PATH}/endorse", EndorseAmendment, to, AWAITING_BLOCK)
-    yield operation_route(admin, f"{PROPOSAL_PATH}/nominate", NominateCandidate, to, AWAITING_BLOCK, _parse_nomination)
-    yield operation_route(admin, f"{PROPOSAL_PATH}/candidacy", AnswerNomination, to, AWAITING_BLOCK, _parse_answer)
+    yield operation_route(admin, f"{PROPOSAL_PATH}/withdraw", rpc_schemas.WithdrawProposal, to, AWAITING_BLOCK)
+    yield operation_route(admin, f"{PROPOSAL_PATH}/endorse", rpc_schemas.EndorseAmendment, to, AWAITING_BLOCK)
+    yield operation_route(
+        admin, f"{PROPOSAL_PATH}/nominate", rpc_schemas.NominateCandidate, to, AWAITING_BLOCK, _parse_nomination
+    )
+    yield operation_route(
+        admin, f"{PROPOSAL_PATH}/candidacy", rpc_schemas.AnswerNomination, to, AWAITING_BLOCK, _parse_answer
+    )
     page = AdminPage(admin, f"{PROPOSAL_PATH}/amend", "admin/amendment.html", load)
-    yield page.route(AmendProposal)
-    yield page.form("", amend, AmendProposal)
+    yield page.route(rpc_schemas.AmendProposal)
+    yield page.form("", amend, rpc_schemas.AmendProposal)
 
 
-def _parse_nomination(form: Form) -> NominateCandidate:
-    return NominateCandidate(form["proposal"], form.get("member", ""))
+def _parse_nomination(form: Form) -> rpc_schemas.NominateCandidate:
+    return rpc_schemas.NominateCandidate(form["proposal"], form.get("member", ""))
 
 
-def _parse_answer(form: Form) -> AnswerNomination:
+def _parse_answer(form: Form) -> rpc_schemas.AnswerNomination:
     if form.get("answer") not in ("accept", "decline"):
         raise NodeError("Choose whether to accept or decline the nomination.")
-    return AnswerNomination(form["proposal"], form["answer"] == "accept")
+    return rpc_schemas.AnswerNomination(form["proposal"], form["answer"] == "accept")
 
 
 def _get_value_labels(effect_kind: str) -> dict[str, str]:
@@ -113,7 +106,7 @@ def _get_value_labels(effect_kind: str) -> dict[str, str]:
 def _create_member_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def load(request: web.Request, form: Form) -> PageValues:
         """Show the member's proxies and elected offices."""
-        context, proxies = admin.node.context, await admin.execute(request, GetProxies())
+        context, proxies = admin.node.context, await admin.execute(request, rpc_schemas.GetProxies())
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             state, offices = context.require_membership().roster, operations.list_own_offices(context)
@@ -129,14 +122,14 @@ def _create_member_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def submit(request: web.Request, form: Form) -> web.StreamResponse:
         """Give or revoke a proxy, or resign from an office."""
         if "resign" in form:
-            await admin.execute(request, ResignOffice(form["resign"]))
+            await admin.execute(request, rpc_schemas.ResignOffice(form["resign"]))
         elif "revoke" in form:
-            await admin.execute(request, RevokeProxy())
+            await admin.execute(request, rpc_schemas.RevokeProxy())
         else:
             duration_ms = governance_parsing.parse_duration(form.get("duration", ""))
-            await admin.execute(request, GiveProxy(form.get("member", ""), duration_ms))
+            await admin.execute(request, rpc_schemas.GiveProxy(form.get("member", ""), duration_ms))
         return see_other("/admin/proxy", done=AWAITING_BLOCK)
 
     page = AdminPage(admin, "/admin/proxy", "admin/proxy.html", load)
-    yield page.route(GiveProxy)
-    yield page.form("", submit, GiveProxy)
+    yield page.route(rpc_schemas.GiveProxy)
+    yield page.form("", submit, rpc_schemas.GiveProxy)

@@ -18,24 +18,8 @@ from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.common.i18n import _
 from coopnode.common.money import parse_price
 from coopnode.governance import parsing as governance_parsing
+from coopnode.governance import rpc_schemas
 from coopnode.governance.members.rpc_schemas import MembershipApplication
-from coopnode.governance.rpc_schemas import (
-    AdmitEffect,
-    AppealEffect,
-    ElectEffect,
-    ExpelEffect,
-    MedianEffect,
-    ProposalEffect,
-    RecallEffect,
-    ReinstateEffect,
-    RekeyEffect,
-    ResolveEffect,
-    RuleChanges,
-    RuleEffect,
-    SetPolicyEffect,
-    SpendEffect,
-    SuspendEffect,
-)
 from coopnode.governance.schemas import MembershipSchema, OfficeHolderSchema, PolicyParameterSchema, TellerSchema
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import charter
@@ -67,7 +51,7 @@ class ProposalField:
 class ProposalQuestion:
     """The part of a new proposal that depends on its kind: effect, options, voting method and number of winners."""
 
-    effect: ProposalEffect
+    effect: rpc_schemas.ProposalEffect
     options: tuple[str, ...] = ()
     method: str = ""
     seats: int = 0
@@ -142,7 +126,7 @@ class ProposalForms:
             _("Members vote yes or no. The result is a resolution and has no automatic effect."),
             _("Should we open on Mondays?"),
             charter.ORDINARY,
-            lambda _form: ProposalQuestion(ResolveEffect()),
+            lambda _form: ProposalQuestion(rpc_schemas.ResolveEffect()),
         )
 
     def _options_form(self) -> ProposalForm:
@@ -153,7 +137,7 @@ class ProposalForms:
             _("Which day should the market be held?"),
             charter.ORDINARY,
             lambda form: ProposalQuestion(
-                ResolveEffect(),
+                rpc_schemas.ResolveEffect(),
                 tuple(split_lines(form.get("options", ""))),
                 form.get("method") or "approval",
                 parse_seats(form),
@@ -175,7 +159,7 @@ class ProposalForms:
             ),
             _("Our fee for next year"),
             charter.NUMBER,
-            lambda form: ProposalQuestion(MedianEffect(name=form.get("name", ""))),
+            lambda form: ProposalQuestion(rpc_schemas.MedianEffect(name=form.get("name", ""))),
             (ProposalField("name", _("Policy to decide"), choices=_policy_choices(fee + others)),),
             is_yes_no=False,
         )
@@ -188,7 +172,7 @@ class ProposalForms:
             _("Require two seconders for each proposal"),
             "",
             lambda form: ProposalQuestion(
-                SetPolicyEffect(name=form.get("name", ""), value=form.get("value", "").strip())
+                rpc_schemas.SetPolicyEffect(name=form.get("name", ""), value=form.get("value", "").strip())
             ),
             (
                 ProposalField("name", _("Policy"), choices=_policy_choices(self._policies)),
@@ -208,7 +192,9 @@ class ProposalForms:
                     "Enter the amount as a number, such as 500 or 49.90, and its currency."
                 ) from error
             recipient = form.get("recipient", "").strip()
-            return ProposalQuestion(SpendEffect(amount_minor, currency, recipient, payee=form.get("payee") or None))
+            return ProposalQuestion(
+                rpc_schemas.SpendEffect(amount_minor, currency, recipient, payee=form.get("payee") or None)
+            )
 
         return ProposalForm(
             "spend",
@@ -238,7 +224,7 @@ class ProposalForms:
             candidates = split_lines(form.get("candidates", ""))
             office = form.get("office", "").strip()
             term_ms = governance_parsing.parse_duration(form.get("term", ""))
-            effect = ElectEffect(office, candidates, term_ms)
+            effect = rpc_schemas.ElectEffect(office, candidates, term_ms)
             return ProposalQuestion(effect, method=form.get("method", ""), seats=parse_seats(form))
 
         terms = (("1y", _("one year")), ("2y", _("two years")), ("3y", _("three years")), ("183d", _("six months")))
@@ -263,7 +249,7 @@ class ProposalForms:
 
         def parse(form: Form) -> ProposalQuestion:
             member, _space, office = form.get("holder", "").partition(" ")
-            return ProposalQuestion(RecallEffect(member=member, office=office))
+            return ProposalQuestion(rpc_schemas.RecallEffect(member=member, office=office))
 
         return ProposalForm(
             "recall",
@@ -293,7 +279,7 @@ class ProposalForms:
             _("If passed, the applicant becomes a member as soon as voting ends."),
             _("Welcome the new dairy"),
             charter.ADMISSION,
-            lambda form: ProposalQuestion(AdmitEffect(application=form.get("application", ""))),
+            lambda form: ProposalQuestion(rpc_schemas.AdmitEffect(application=form.get("application", ""))),
             (ProposalField("application", _("Applicant"), choices=applicants),),
         )
 
@@ -303,7 +289,7 @@ class ProposalForms:
             if not name:
                 raise InvalidInputError("Enter a short name for the criterion, such as local.")
             return ProposalQuestion(
-                SetPolicyEffect(name=CRITERION_PREFIX + name, value=form.get("requirement", "").strip())
+                rpc_schemas.SetPolicyEffect(name=CRITERION_PREFIX + name, value=form.get("requirement", "").strip())
             )
 
         return ProposalForm(
@@ -329,7 +315,9 @@ class ProposalForms:
             if not path:
                 raise InvalidInputError("Enter the ID of a category, such as food/cheese.")
             labels = tree.LABEL_SEPARATOR.join(form.get(f"label_{code}", "").strip() for code in tree.LANGUAGES)
-            effect = SetPolicyEffect(name=CATEGORY_PREFIX + "_".join(path), value=labels.rstrip(tree.LABEL_SEPARATOR))
+            effect = rpc_schemas.SetPolicyEffect(
+                name=CATEGORY_PREFIX + "_".join(path), value=labels.rstrip(tree.LABEL_SEPARATOR)
+            )
             return ProposalQuestion(effect)
 
         return ProposalForm(
@@ -360,7 +348,7 @@ class ProposalForms:
             _("Too many orders were not shipped"),
             charter.SUSPENSION,
             lambda form: ProposalQuestion(
-                SuspendEffect(
+                rpc_schemas.SuspendEffect(
                     member=form.get("member", ""), for_ms=governance_parsing.parse_duration(form.get("duration", ""))
                 )
             ),
@@ -377,7 +365,7 @@ class ProposalForms:
             _("The member can respond first, and can appeal before the decision takes effect."),
             _("Repeated breaches of our rules"),
             charter.EXPULSION,
-            lambda form: ProposalQuestion(ExpelEffect(member=form.get("member", ""))),
+            lambda form: ProposalQuestion(rpc_schemas.ExpelEffect(member=form.get("member", ""))),
             (
                 ProposalField(
                     "member", _("Member"), choices=self._member_choices(ACTIVE, ASSOCIATE, DORMANT, "suspended")
@@ -395,7 +383,7 @@ class ProposalForms:
             _("Ends a suspension or hold, gives an associate member a vote, or readmits a former member."),
             _("Welcome back"),
             charter.ADMISSION,
-            lambda form: ProposalQuestion(ReinstateEffect(member=form.get("member", ""))),
+            lambda form: ProposalQuestion(rpc_schemas.ReinstateEffect(member=form.get("member", ""))),
             (ProposalField("member", _("Member"), choices=tuple(choices.items())),),
         )
 
@@ -410,7 +398,7 @@ class ProposalForms:
             ),
             _("A new key after the fire"),
             charter.ADMISSION,
-            lambda form: ProposalQuestion(RekeyEffect(statement=form.get("claim", "").strip())),
+            lambda form: ProposalQuestion(rpc_schemas.RekeyEffect(statement=form.get("claim", "").strip())),
             (
                 ProposalField(
                     "claim",
@@ -428,7 +416,7 @@ class ProposalForms:
             _("The members have voted to expel you. Ask them to reverse the decision before it takes effect."),
             _("Why I should stay"),
             charter.APPEAL,
-            lambda _form: ProposalQuestion(AppealEffect()),
+            lambda _form: ProposalQuestion(rpc_schemas.AppealEffect()),
             # A select field without options hides the form.
             () if self.can_appeal else (ProposalField("", "", choices=()),),
         )
@@ -438,7 +426,9 @@ class ProposalForms:
             changes = governance_parsing.parse_rule_changes({name: text.strip() for name, text in form.items()})
             if not changes:
                 raise InvalidInputError("Change at least one value.")
-            return ProposalQuestion(RuleEffect(form.get("decision", ""), RuleChanges(**changes)))
+            return ProposalQuestion(
+                rpc_schemas.RuleEffect(form.get("decision", ""), rpc_schemas.RuleChanges(**changes))
+            )
 
         unchanged_hint = _("Leave empty to keep the current value")
         duration_hint = _("For example 12h or 7d. {rest}", rest=unchanged_hint)

@@ -10,12 +10,7 @@ from msgspec.structs import replace
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, parsing_input
 from coopnode.common.rpc import RequestT
-from coopnode.sales.shipping.rpc_schemas import (
-    ListShippingMethods,
-    RemoveShippingMethod,
-    SetShippingMethod,
-    ShippingTermsView,
-)
+from coopnode.sales.shipping import rpc_schemas
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import format_form, parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues
@@ -30,21 +25,21 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load(request: web.Request, form: Form) -> PageValues:
         """List the shipping methods, with a form to add one or to edit the one given as `name`."""
-        methods = (await admin.execute(request, ListShippingMethods())).shipping_methods
+        methods = (await admin.execute(request, rpc_schemas.ListShippingMethods())).shipping_methods
         selected = next((method for method in methods if method.name == request.query.get("name")), None)
         values = form or (_to_form_values(selected) if selected else {"currency": admin.node.context.config.currency})
         return {"shipping_methods": methods, "form": values}
 
-    page = AdminPage(admin, PATH, "admin/shipping.html", load, inputs=SetShippingMethod)
-    yield page.route(ListShippingMethods)
-    yield page.action("", SetShippingMethod, SAVED, _parse_form)
-    yield page.button("/remove", RemoveShippingMethod, REMOVED)
+    page = AdminPage(admin, PATH, "admin/shipping.html", load, inputs=rpc_schemas.SetShippingMethod)
+    yield page.route(rpc_schemas.ListShippingMethods)
+    yield page.action("", rpc_schemas.SetShippingMethod, SAVED, _parse_form)
+    yield page.button("/remove", rpc_schemas.RemoveShippingMethod, REMOVED)
 
 
-def _to_form_values(method: ShippingTermsView) -> Form:
+def _to_form_values(method: rpc_schemas.ShippingTermsView) -> Form:
     """Return the form values for a shipping method."""
     return {
-        **format_form(SetShippingMethod, replace(method, minimum_minor=method.minimum_minor or None)),
+        **format_form(rpc_schemas.SetShippingMethod, replace(method, minimum_minor=method.minimum_minor or None)),
         **dict(zip(("min_days", "max_days"), map(str, method.days or ()), strict=False)),
         "countries": " ".join(method.countries),
         "weight_rates": "; ".join(
@@ -55,10 +50,10 @@ def _to_form_values(method: ShippingTermsView) -> Form:
     }
 
 
-def _parse_form(form: Form) -> SetShippingMethod:
+def _parse_form(form: Form) -> rpc_schemas.SetShippingMethod:
     """Parse the shipping method form. Raises InvalidInputError."""
     form = {**form, "currency": form.get("currency") or "EUR"}
-    method = parse_terms(SetShippingMethod, form, tax_included=not form.get("is_net"))
+    method = parse_terms(rpc_schemas.SetShippingMethod, form, tax_included=not form.get("is_net"))
     if method.within_m is not None and not 0 < method.within_m <= MAX_DISTANCE_KM * 1_000:
         raise InvalidInputError("Enter the distance in kilometers, such as 8 or 2.5.").for_field("within_km")
     rates = filter(str.strip, form.get("weight_rates", "").split(";"))

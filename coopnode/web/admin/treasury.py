@@ -14,15 +14,8 @@ from coopnode.common.schemas import Json
 from coopnode.governance.public_views import PublicGovernanceView
 from coopnode.protocol.treasury.journal import JournalEntryKind
 from coopnode.storage import Transaction
+from coopnode.treasury import rpc_schemas
 from coopnode.treasury.journal_export import FILE_EXTENSIONS
-from coopnode.treasury.rpc_schemas import (
-    ExportJournal,
-    GetTreasuryReport,
-    RecordJournalEntry,
-    RequestProof,
-    ReverseJournalEntry,
-    SetNodeCost,
-)
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues
@@ -42,7 +35,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def load(request: web.Request, form: Form) -> PageValues:
         """Show the treasury report for `period`, a year or month."""
         period = request.query.get("period", "")
-        report = await admin.execute(request, GetTreasuryReport(period))
+        report = await admin.execute(request, rpc_schemas.GetTreasuryReport(period))
         member_hex = node.context.member_id.hex()
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
@@ -69,22 +62,22 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def request_proof(request: web.Request, form: Form) -> web.StreamResponse:
         """Request proof of a disputed trade."""
-        await admin.execute(request, parse_form(RequestProof, form))
+        await admin.execute(request, parse_form(rpc_schemas.RequestProof, form))
         return see_other(f"{PATH}?{urlencode({'period': form.get('period', '')})}#disputes")
 
     async def export_journal(request: web.Request) -> web.StreamResponse:
         """Download the co-op's accounting journal. Query parameters: `format`, `period`."""
         export_format = request.query.get("format", "csv")
         result = await admin.execute(
-            request, ExportJournal(format=export_format, period=request.query.get("period", ""))
+            request, rpc_schemas.ExportJournal(format=export_format, period=request.query.get("period", ""))
         )
         content_type = "text/csv" if export_format == "csv" else "text/plain"
         return download_response(result.text, f"treasury.{FILE_EXTENSIONS[export_format]}", content_type)
 
-    page = AdminPage(admin, PATH, "admin/treasury.html", load, inputs=RecordJournalEntry)
-    yield page.route(GetTreasuryReport)
-    yield page.action("", RecordJournalEntry, _JOURNAL_ENTRY_RECORDED)
-    yield page.action("/reverse", ReverseJournalEntry, _JOURNAL_ENTRY_RECORDED, refill=False)
-    yield page.action("/cost", SetNodeCost, _NODE_COST_SAVED, refill=False)
-    yield page.form("/proof", request_proof, RequestProof, refill=False)
-    yield admin.page_route(f"{PATH}/export", export_journal, ExportJournal)
+    page = AdminPage(admin, PATH, "admin/treasury.html", load, inputs=rpc_schemas.RecordJournalEntry)
+    yield page.route(rpc_schemas.GetTreasuryReport)
+    yield page.action("", rpc_schemas.RecordJournalEntry, _JOURNAL_ENTRY_RECORDED)
+    yield page.action("/reverse", rpc_schemas.ReverseJournalEntry, _JOURNAL_ENTRY_RECORDED, refill=False)
+    yield page.action("/cost", rpc_schemas.SetNodeCost, _NODE_COST_SAVED, refill=False)
+    yield page.form("/proof", request_proof, rpc_schemas.RequestProof, refill=False)
+    yield admin.page_route(f"{PATH}/export", export_journal, rpc_schemas.ExportJournal)

@@ -7,13 +7,7 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import asdict
 
-from coopnode.treasury.rpc_schemas import (
-    ExportStatements,
-    GetStatement,
-    MarkStatementPaid,
-    SetTreasuryAccount,
-    TreasuryBankAccount,
-)
+from coopnode.treasury import rpc_schemas
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues, create_handler
@@ -33,9 +27,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show the billing statement for `period` and `member`, or download all statements with `format=csv`."""
         period, member = (form or request.query).get("period", ""), request.query.get("member", "")
         if request.query.get("format") == CSV:
-            result = await admin.execute(request, ExportStatements(period))
+            result = await admin.execute(request, rpc_schemas.ExportStatements(period))
             return download_response(result.text, "statements.csv", "text/csv")
-        statement = await admin.execute(request, GetStatement(period=period, member=member))
+        statement = await admin.execute(request, rpc_schemas.GetStatement(period=period, member=member))
         return {
             **asdict(statement),
             "previous_period": _shift_month(statement.first_month, -1),
@@ -47,15 +41,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         Form fields: `member`, `period`, `currency` and `expected_minor`.
         """
-        settlement = parse_form(MarkStatementPaid, form)
+        settlement = parse_form(rpc_schemas.MarkStatementPaid, form)
         await admin.execute(request, settlement)
         return see_other(PATH, period=settlement.period, done=_JOURNAL_ENTRY_RECORDED)
 
     page = AdminPage(admin, PATH, "admin/treasury_statement.html", load)
-    yield page.route(GetStatement)
-    yield page.form("", mark_paid, MarkStatementPaid)
-    set_account = create_handler(admin, SetTreasuryAccount, PATH, _JOURNAL_ENTRY_RECORDED, _parse_account)
-    yield admin.form_route("/admin/treasury/account", page.catch(set_account, refill=False), SetTreasuryAccount)
+    yield page.route(rpc_schemas.GetStatement)
+    yield page.form("", mark_paid, rpc_schemas.MarkStatementPaid)
+    set_account = create_handler(admin, rpc_schemas.SetTreasuryAccount, PATH, _JOURNAL_ENTRY_RECORDED, _parse_account)
+    yield admin.form_route(
+        "/admin/treasury/account", page.catch(set_account, refill=False), rpc_schemas.SetTreasuryAccount
+    )
 
 
 def _shift_month(month: int, offset: int) -> str:
@@ -64,5 +60,5 @@ def _shift_month(month: int, offset: int) -> str:
     return f"{year:04}-{month_index + 1:02}"
 
 
-def _parse_account(form: Form) -> SetTreasuryAccount:
-    return SetTreasuryAccount(parse_form(TreasuryBankAccount, form))
+def _parse_account(form: Form) -> rpc_schemas.SetTreasuryAccount:
+    return rpc_schemas.SetTreasuryAccount(parse_form(rpc_schemas.TreasuryBankAccount, form))

@@ -7,17 +7,7 @@ from collections.abc import Iterator
 from aiohttp import web
 from markupsafe import Markup
 
-from coopnode.accounts import audit
-from coopnode.accounts.rpc_schemas import (
-    AddUser,
-    AuditPage,
-    ListAuditEntries,
-    ListUsers,
-    RemoveUser,
-    ResetUser,
-    SetSecondFactorPolicy,
-    SetUser,
-)
+from coopnode.accounts import audit, rpc_schemas
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.permissions import Role
 from coopnode.common.qr import render_qr_svg
@@ -54,7 +44,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             role = _parse_role(form)
         if not errors:
             with errors.catch("username"):
-                user = await admin.execute(request, AddUser(form.get("username", ""), role, "can_vote" in form))
+                user = await admin.execute(
+                    request, rpc_schemas.AddUser(form.get("username", ""), role, "can_vote" in form)
+                )
                 return await render_invitation(request, user.username)
         return await users.render(request, form, errors)
 
@@ -64,35 +56,38 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         if action == "reset":
             if username == admin.get_user(request).username:
                 raise InvalidInputError("Change your own credentials on your account page.")
-            return await render_invitation(request, (await admin.execute(request, ResetUser(username))).username)
+            return await render_invitation(
+                request, (await admin.execute(request, rpc_schemas.ResetUser(username))).username
+            )
         if action == "remove":
-            await admin.execute(request, RemoveUser(username))
+            await admin.execute(request, rpc_schemas.RemoveUser(username))
         elif action in ("disable", "enable"):
-            await admin.execute(request, SetUser(username, is_disabled=action == "disable"))
+            await admin.execute(request, rpc_schemas.SetUser(username, is_disabled=action == "disable"))
         else:
-            await admin.execute(request, SetUser(username, _parse_role(form), "can_vote" in form))
+            await admin.execute(request, rpc_schemas.SetUser(username, _parse_role(form), "can_vote" in form))
         return see_other(PATH, done=_USER_CHANGED)
 
     async def show_audit_log(request: web.Request) -> web.StreamResponse:
         """Show the audit log. Query parameters: `actor`, `channel`, `q`, `since`, `sensitive`, `page`."""
         form, errors = {name: request.query.get(name, "").strip() for name in _AUDIT_FILTERS}, FormErrors()
-        page, result = catalog.parse_int_param(request, "page", 1, 1, MAX_PAGE), AuditPage([], 0)
+        page, result = catalog.parse_int_param(request, "page", 1, 1, MAX_PAGE), rpc_schemas.AuditPage([], 0)
         actor, channel, text, since, sensitive = ("".join(filter(str.isprintable, value)) for value in form.values())
         with errors.catch("since"):
             offset = (page - 1) * ENTRIES_PER_PAGE
             result = await admin.execute(
-                request, ListAuditEntries(actor, channel, text, since, bool(sensitive), ENTRIES_PER_PAGE, offset)
+                request,
+                rpc_schemas.ListAuditEntries(actor, channel, text, since, bool(sensitive), ENTRIES_PER_PAGE, offset),
             )
         values = {"result": result, "form": form, "errors": errors, "page": page, "page_size": ENTRIES_PER_PAGE}
         values["retention_days"] = audit.RETENTION_DAYS
         return await admin.render_page(request, "admin/audit_log.html", values, status=400 if errors else 200)
 
-    users = AdminPage(admin, PATH, "admin/users.html", ListUsers)
-    yield users.route(ListUsers)
-    yield users.form("/change", change_user, SetUser, refill=False)
-    yield users.button("/second-factor", SetSecondFactorPolicy, _USER_CHANGED)
-    yield admin.form_route(PATH, invite_user, AddUser)
-    yield admin.page_route(AUDIT_LOG_PATH, show_audit_log, ListAuditEntries)
+    users = AdminPage(admin, PATH, "admin/users.html", rpc_schemas.ListUsers)
+    yield users.route(rpc_schemas.ListUsers)
+    yield users.form("/change", change_user, rpc_schemas.SetUser, refill=False)
+    yield users.button("/second-factor", rpc_schemas.SetSecondFactorPolicy, _USER_CHANGED)
+    yield admin.form_route(PATH, invite_user, rpc_schemas.AddUser)
+    yield admin.page_route(AUDIT_LOG_PATH, show_audit_log, rpc_schemas.ListAuditEntries)
 
 
 def _parse_role(form: Form) -> Role:

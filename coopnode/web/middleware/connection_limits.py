@@ -23,14 +23,7 @@ from coopnode.common.config import NodeConfig, parse_networks
 from coopnode.common.environment import Environment
 from coopnode.core.supervision import TaskSupervisor, cancel_tasks, idle
 from coopnode.protocol.catalog.quota import TokenBucket
-from coopnode.web.middleware.rate_limit import (
-    MAX_TRACKED_CLIENTS,
-    TRUSTED_PROXIES_KEY,
-    Networks,
-    address_to_client_key,
-    is_private_address,
-    is_trusted_proxy,
-)
+from coopnode.web.middleware import rate_limit
 
 MAX_LINE_BYTES = 128 * 1024
 """Maximum request line. Generous, so that an overlong URL gets a readable error."""
@@ -78,7 +71,7 @@ class ConnectionLimiter:
     def __init__(
         self, env: Environment, max_per_client: int = MAX_CONNECTIONS_PER_CLIENT, max_total: int = MAX_CONNECTIONS
     ) -> None:
-        self.proxies: Networks = ()
+        self.proxies: rate_limit.Networks = ()
         """Trusted proxies, in addition to localhost."""
         self.per_minute = 0
         """New connections allowed per client per minute, with bursts up to the per-client limit. 0
@@ -106,13 +99,13 @@ class ConnectionLimiter:
             TokenBucket(self.per_minute, self._max_per_client, now_ms), now_ms
         )
         self._rates[client] = rate  # reinsert as most recently used
-        if len(self._rates) > MAX_TRACKED_CLIENTS:
+        if len(self._rates) > rate_limit.MAX_TRACKED_CLIENTS:
             self._rates.popitem(last=False)
         if not rate.bucket.try_consume(now_ms, 1):
             return True
         if now_ms - rate.since_ms > BLOCK_DURATION_MS:
             rate.since_ms, rate.rejected_count = now_ms, 0
-        if is_private_address(address):
+        if rate_limit.is_private_address(address):
             return False  # never block a private address: it may be an unconfigured proxy serving all buyers
         rate.rejected_count += 1
         if rate.rejected_count >= MAX_REJECTED_ATTEMPTS and client not in self._blocked_until_ms:
@@ -241,7 +234,7 @@ def create_limited_runner(
     """Create a runner for a public port, with connection limits. In-flight requests get `shutdown_timeout_s`."""
     limiter = app[CONNECTION_LIMITER_KEY] = ConnectionLimiter(env)
     app.middlewares.insert(0, limiter.create_middleware())
-    limiter.proxies = app[TRUSTED_PROXIES_KEY] = parse_networks(config.trusted_proxies)
+    limiter.proxies = app[rate_limit.TRUSTED_PROXIES_KEY] = parse_networks(config.trusted_proxies)
     limiter.per_minute = config.requests_per_minute
     runner = _PublicRunner(
         app,
@@ -262,10 +255,10 @@ def create_limited_runner(
     return runner
 
 
-@lru_cache(maxsize=MAX_TRACKED_CLIENTS)
-def _get_client_key(address: str, proxies: Networks) -> str | None:
+@lru_cache(maxsize=rate_limit.MAX_TRACKED_CLIENTS)
+def _get_client_key(address: str, proxies: rate_limit.Networks) -> str | None:
     """Return the key that identifies a client for connection limits, or None for localhost and trusted proxies."""
-    return None if is_trusted_proxy(address, proxies) else address_to_client_key(address)
+    return None if rate_limit.is_trusted_proxy(address, proxies) else rate_limit.address_to_client_key(address)
 
 
 def _get_peer_address(connection: web.RequestHandler) -> str:

@@ -19,17 +19,11 @@ from coopnode.common.i18n import _
 from coopnode.common.metrics import MetricFamily
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import TaskSupervisor
+from coopnode.node import metric_definitions
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.models import BuyerAccessState, ConnectivityReport, PeerAccessState
 from coopnode.node.liveness import report as liveness
 from coopnode.node.liveness.models import LivenessReport
-from coopnode.node.metric_definitions import (
-    ConnectivityMetrics,
-    DatabaseMetrics,
-    LivenessMetrics,
-    NodeMetrics,
-    ProcessMetrics,
-)
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.sync import progress
 from coopnode.protocol.catalog.records import LISTING
@@ -47,7 +41,7 @@ class MetricsCollector:
         self._node, self._request_metrics, self._readiness = node, request_metrics, readiness
         self._index_current_at_ms: int | None = None
 
-    async def collect(self) -> NodeMetrics:
+    async def collect(self) -> metric_definitions.NodeMetrics:
         """Return the current metrics."""
         node = self._node
         database, last_change_seq = await node.read(
@@ -57,7 +51,7 @@ class MetricsCollector:
         is_ready = not await self._readiness.get_unready_reasons()
         connections, closed_totals = node.gossiper.connections, node.gossiper.closed_traffic
         free, database_size, memory, files = await asyncio.to_thread(_read_system_metrics, node.context)
-        process = ProcessMetrics(
+        process = metric_definitions.ProcessMetrics(
             is_ready=is_ready,
             connected_peers=len(node.cut_off_monitor.list_connected_members()),
             received_bytes=closed_totals["received"] + sum(connection.bytes_in for connection in connections),
@@ -72,7 +66,9 @@ class MetricsCollector:
             cpu_s=round(sum(os.times()[:2]), 2),
         )
         http = self._request_metrics
-        return NodeMetrics(database, process, http.requests.total(), http.server_errors, round(http.max_loop_lag_s, 3))
+        return metric_definitions.NodeMetrics(
+            database, process, http.requests.total(), http.server_errors, round(http.max_loop_lag_s, 3)
+        )
 
     async def list_warnings(self) -> list[str]:
         """Return warnings for the operator: why the node is not ready, reverse proxy problems and failed backups."""
@@ -159,7 +155,7 @@ def _get_connectivity_series(report: ConnectivityReport, now_ms: int) -> Iterato
     peers, buyers, relay, certificate = report.peer_access, report.buyer_access, report.relay, report.certificate
     assert peers and buyers and relay and certificate and report.reachable_members, "the node is running"  # noqa: PT018
     since_ms = report.members.cut_off_since_ms
-    metrics = ConnectivityMetrics(
+    metrics = metric_definitions.ConnectivityMetrics(
         cut_off_s=0 if since_ms is None else max(1, now_ms - since_ms) / 1000,
         reachable_members=report.reachable_members.count,
         is_public_url_broken=peers.is_public_url_broken,
@@ -186,7 +182,7 @@ def _get_connectivity_series(report: ConnectivityReport, now_ms: int) -> Iterato
 def _get_liveness_series(report: LivenessReport, now_ms: int) -> Iterator[MetricFamily]:
     tellers, reconvene, stall = report.tellers, report.reconvene, report.stall
     return _to_metric_families(
-        LivenessMetrics(
+        metric_definitions.LivenessMetrics(
             stalled_s=0 if stall is None else max(1, now_ms - stall.since_ms) / 1000,
             missing_tellers=0 if tellers is None else len(tellers.missing),
             spare_tellers=0 if tellers is None else tellers.spare,
@@ -196,12 +192,12 @@ def _get_liveness_series(report: LivenessReport, now_ms: int) -> Iterator[Metric
     )
 
 
-def _read_database_metrics(tx: Transaction, context: NodeContext) -> DatabaseMetrics:
+def _read_database_metrics(tx: Transaction, context: NodeContext) -> metric_definitions.DatabaseMetrics:
     from coopnode.governance import views
 
     membership, (message_count, since_ms) = context.membership, tx.messages.get_backlog()
     governance = None if membership is None else views.GovernanceView(tx, context, CatalogReader(tx, context))
-    return DatabaseMetrics(
+    return metric_definitions.DatabaseMetrics(
         members=0 if membership is None else len(membership.roster.current),
         finalized_slot=-1 if membership is None else membership.roster.slot,
         open_polls=0

@@ -12,15 +12,7 @@ from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import BannedPeerSchema, ThrottledMemberSchema
 from coopnode.common.i18n import _
-from coopnode.node.rpc_schemas import (
-    ConnectedPeer,
-    KnownPeerAddress,
-    PeerList,
-    PeerRestrictions,
-    StreamTransfer,
-    TransferReport,
-    TransferTotals,
-)
+from coopnode.node import rpc_schemas
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.peer_bans import PeerBan
 from coopnode.p2p.quota_throttle import ThrottleBacklog
@@ -62,9 +54,11 @@ def take_snapshot(node: NodeRuntime) -> PeerStatusSnapshot:
     )
 
 
-def format_restrictions(snapshot: PeerStatusSnapshot, node: NodeRuntime, catalog: CatalogReader) -> PeerRestrictions:
+def format_restrictions(
+    snapshot: PeerStatusSnapshot, node: NodeRuntime, catalog: CatalogReader
+) -> rpc_schemas.PeerRestrictions:
     """Describe the throttled and banned members in a snapshot."""
-    return PeerRestrictions(
+    return rpc_schemas.PeerRestrictions(
         throttled=[
             *(_format_throttled(snapshot, entry, node, catalog) for entry in snapshot.throttled),
             *(_format_oversized(head, node, catalog) for head in snapshot.oversized),
@@ -73,18 +67,18 @@ def format_restrictions(snapshot: PeerStatusSnapshot, node: NodeRuntime, catalog
     )
 
 
-async def get_restrictions(node: NodeRuntime) -> PeerRestrictions:
+async def get_restrictions(node: NodeRuntime) -> rpc_schemas.PeerRestrictions:
     """Return the members that are throttled or banned now."""
     snapshot = take_snapshot(node)
     return await node.read(lambda tx: format_restrictions(snapshot, node, CatalogReader(tx, node.context)))
 
 
-async def list_peers(node: NodeRuntime) -> PeerList:
+async def list_peers(node: NodeRuntime) -> rpc_schemas.PeerList:
     """Return the open peer connections, the known peer addresses and the throttled or banned members."""
     connections = sorted(node.gossiper.get_connections().items())
     names = await get_member_names(node, [member_id for member_id, _connection in connections])
     peers = [
-        ConnectedPeer(
+        rpc_schemas.ConnectedPeer(
             member=member_id.hex(),
             name=name,
             url=connection.url,
@@ -97,19 +91,21 @@ async def list_peers(node: NodeRuntime) -> PeerList:
         for (member_id, connection), name in zip(connections, names, strict=True)
     ]
     addresses = [
-        KnownPeerAddress(address.url, None if address.member_id is None else address.member_id.hex(), address.source)
+        rpc_schemas.KnownPeerAddress(
+            address.url, None if address.member_id is None else address.member_id.hex(), address.source
+        )
         for address in await node.read(lambda tx: tx.peers.list_addresses())
     ]
-    return PeerList(peers, addresses, await get_restrictions(node))
+    return rpc_schemas.PeerList(peers, addresses, await get_restrictions(node))
 
 
-async def format_transfers(node: NodeRuntime, streams: list[StreamSyncProgress]) -> TransferReport:
+async def format_transfers(node: NodeRuntime, streams: list[StreamSyncProgress]) -> rpc_schemas.TransferReport:
     """Describe catalog downloads, with member names and totals."""
     names = await get_member_names(node, [entry.stream.member_id for entry in streams])
     totals = sum_progress(streams)
-    return TransferReport(
+    return rpc_schemas.TransferReport(
         streams=[
-            StreamTransfer(
+            rpc_schemas.StreamTransfer(
                 member=entry.stream.member_id.hex(),
                 name=name,
                 stream=entry.stream.number,
@@ -124,7 +120,7 @@ async def format_transfers(node: NodeRuntime, streams: list[StreamSyncProgress])
             )
             for entry, name in zip(streams, names, strict=True)
         ],
-        totals=TransferTotals(
+        totals=rpc_schemas.TransferTotals(
             streams=totals.streams,
             active_streams=totals.active_streams,
             records=totals.records,

@@ -45,14 +45,9 @@ from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering import templates
 from coopnode.web.rendering.filters import is_stale
 from coopnode.web.rendering.headers import mark_no_store
-from coopnode.web.rendering.templates import (
-    CART_PATH,
-    get_visitor,
-    load_customer_id,
-    render_page,
-)
 from coopnode.web.request_bodies import (
     read_posted_form,
 )
@@ -153,7 +148,7 @@ class _CheckoutPage:
             cart_id = cart_checkout.hash_access_token(form["access_token"])
             if tx.orders.list_by_cart(cart_id) or guest_hooks.find_business_checkout.run_until_result(tx, cart_id):
                 return None
-            customer_id = load_customer_id(tx, node, get_visitor(request, node))
+            customer_id = templates.load_customer_id(tx, node, templates.get_visitor(request, node))
             return self._build_review(tx, open_catalog(tx, node.context, node.catalog_cache, customer_id), state)
 
         review = await node.read(load_review)
@@ -201,7 +196,7 @@ class _CheckoutPage:
 
     async def _render(self, state: _CheckoutState, status: int = 200) -> web.Response:
         if not state.cart.items:
-            return see_other(CART_PATH)
+            return see_other(templates.CART_PATH)
         config = self._node.context.config
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
@@ -227,7 +222,7 @@ class _CheckoutPage:
             return values
 
         template = next(filter(None, (extension.template for extension in state.extensions)), "shop/checkout.html")
-        page = await render_page(self._node, state.request, template, build, status=status)
+        page = await templates.render_page(self._node, state.request, template, build, status=status)
         return mark_no_store(page)
 
     async def _place_orders(self, state: _CheckoutState, review: CheckoutReview) -> None:
@@ -295,7 +290,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def handle(request: web.Request) -> web.Response:
         """Show or submit the checkout. A visitor from a procurement system orders there instead."""
-        token = get_visitor(request, node).buyer_token
+        token = templates.get_visitor(request, node).buyer_token
         if (
             token
             and (business := await node.read(sign_in.find_business, node.context, token))

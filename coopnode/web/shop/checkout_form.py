@@ -18,22 +18,11 @@ from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message, format_day
 from coopnode.common.money import format_money, format_number
-from coopnode.sales import addresses
+from coopnode.sales import addresses, schemas
 from coopnode.sales.cart.models import StorefrontReferral
 from coopnode.sales.invoices import tax_ids
 from coopnode.sales.legal.schemas import LegalText
 from coopnode.sales.orders.customers import MIN_PHONE_DIGITS
-from coopnode.sales.schemas import (
-    ConsolidatedDeliverySchema,
-    DeliveryDaysSchema,
-    MoneyInput,
-    OrderItemInput,
-    PickupStopInput,
-    PostalAddress,
-    SellerCartSchema,
-    SellerOrderInput,
-    StorefrontRefInput,
-)
 from coopnode.web.admin.forms import FormErrors
 
 CONTACT_FIELDS = ("name", "email", "phone", "vat_id", "peppol")
@@ -67,9 +56,9 @@ class ContractPartner:
 class CheckoutReview:
     """What the buyer would order now."""
 
-    seller_carts: Sequence[SellerCartSchema]
+    seller_carts: Sequence[schemas.SellerCartSchema]
     """All parts of the cart, including those of which nothing can be ordered."""
-    route: ConsolidatedDeliverySchema | None
+    route: schemas.ConsolidatedDeliverySchema | None
     """The chosen service in which one member collects all goods and delivers them together."""
     totals: Sequence[PriceSchema]
     partners: Mapping[str, ContractPartner]
@@ -79,7 +68,7 @@ class CheckoutReview:
     """The delivery or pickup day that the buyer chose, by member ID in hex."""
 
     @property
-    def orderable(self) -> list[SellerCartSchema]:
+    def orderable(self) -> list[schemas.SellerCartSchema]:
         """The parts of the cart that become orders."""
         return [part for part in self.seller_carts if part.total or part.needs_quote]
 
@@ -89,23 +78,23 @@ class CheckoutReview:
         return any(self.is_delivered(part) or "country" in part.tax_depends_on for part in self.orderable)
 
     @staticmethod
-    def is_delivered(part: SellerCartSchema) -> bool:
+    def is_delivered(part: schemas.SellerCartSchema) -> bool:
         """Return whether one seller's part of the cart is delivered rather than picked up."""
         methods = part.shipping_methods
         return bool(part.collector or (methods and methods[part.selected_method].kind not in ("pickup", "none")))
 
     @staticmethod
-    def get_fixed_days(part: SellerCartSchema) -> DeliveryDaysSchema | None:
+    def get_fixed_days(part: schemas.SellerCartSchema) -> schemas.DeliveryDaysSchema | None:
         """Return the days among which the buyer must choose for one seller. A carrier collects on the earliest."""
         methods = part.shipping_methods
         return methods[part.selected_method].delivery_days if methods and not part.collector else None
 
-    def get_date(self, part: SellerCartSchema) -> str:
+    def get_date(self, part: schemas.SellerCartSchema) -> str:
         """Return the day chosen for one seller if it is available, or else ""."""
         days, chosen = self.get_fixed_days(part), self.dates.get(part.member, "")
         return chosen if days is not None and chosen in days.dates else ""
 
-    def build_orders(self) -> list[SellerOrderInput]:
+    def build_orders(self) -> list[schemas.SellerOrderInput]:
         """Return one order per seller, limited to its current total, and last the one for the combined delivery."""
         orders = [
             replace(
@@ -115,12 +104,14 @@ class CheckoutReview:
         ]
         if (route := self.route) is not None:
             orders.append(
-                SellerOrderInput(
+                schemas.SellerOrderInput(
                     member=route.member,
-                    items=(OrderItemInput(sku=route.name, quantity=1),),
-                    max_total=MoneyInput(minor=route.cost.minor, currency=route.cost.currency),
+                    items=(schemas.OrderItemInput(sku=route.name, quantity=1),),
+                    max_total=schemas.MoneyInput(minor=route.cost.minor, currency=route.cost.currency),
                     shipping_method=route.name,
-                    stops=tuple(PickupStopInput(member=stop.member, weight_g=stop.weight_g) for stop in route.stops),
+                    stops=tuple(
+                        schemas.PickupStopInput(member=stop.member, weight_g=stop.weight_g) for stop in route.stops
+                    ),
                 )
             )
         return orders
@@ -131,10 +122,10 @@ class CheckoutReview:
         return {"orders": msgspec.json.encode(self.build_orders()).decode(), **versions}
 
 
-def parse_orders(form: Mapping[str, str]) -> tuple[SellerOrderInput, ...]:
+def parse_orders(form: Mapping[str, str]) -> tuple[schemas.SellerOrderInput, ...]:
     """Return the orders that the buyer saw. Raises InvalidInputError."""
     try:
-        return msgspec.json.decode(form.get("orders", ""), type=tuple[SellerOrderInput, ...])
+        return msgspec.json.decode(form.get("orders", ""), type=tuple[schemas.SellerOrderInput, ...])
     except (msgspec.DecodeError, RecursionError):
         raise InvalidInputError(INVALID_FORM) from None
 
@@ -217,8 +208,10 @@ def parse_customer(
 
 
 def _parse_address(form: Mapping[str, str], kind: str, errors: FormErrors) -> dict[str, str]:
-    fields = {name: form.get(f"{kind}_{name}", "").replace("\r\n", "\n") for name in PostalAddress.__struct_fields__}
-    address = PostalAddress(**fields | {"region": fields["region"].upper()})
+    fields = {
+        name: form.get(f"{kind}_{name}", "").replace("\r\n", "\n") for name in schemas.PostalAddress.__struct_fields__
+    }
+    address = schemas.PostalAddress(**fields | {"region": fields["region"].upper()})
     for name in addresses.list_missing_fields(address):
         if name in _MISSING_FIELD_ERRORS:
             errors[f"{kind}_{name}"] = _MISSING_FIELD_ERRORS[name]
@@ -230,7 +223,7 @@ def _parse_address(form: Mapping[str, str], kind: str, errors: FormErrors) -> di
     return asdict(address)
 
 
-def _describe_item_changes(review: CheckoutReview, seen: Sequence[SellerOrderInput]) -> Iterator[Message]:
+def _describe_item_changes(review: CheckoutReview, seen: Sequence[schemas.SellerOrderInput]) -> Iterator[Message]:
     quantities = {(order.member, item.sku): item.quantity for order in seen for item in order.items}
     for part in review.seller_carts:
         for line in () if part.needs_quote else part.lines:
@@ -243,24 +236,24 @@ def _describe_item_changes(review: CheckoutReview, seen: Sequence[SellerOrderInp
                 yield Message("'{title}' is no longer available and will not be ordered.", title=line.title)
 
 
-def _get_order_key(order: SellerOrderInput) -> tuple[str, str, bool]:
+def _get_order_key(order: schemas.SellerOrderInput) -> tuple[str, str, bool]:
     """Identify an order within a checkout. A member may sell in several currencies and also deliver."""
     return order.member, "" if order.max_total is None else order.max_total.currency, bool(order.stops)
 
 
-def _build_order(part: SellerCartSchema, referral: StorefrontReferral | None) -> SellerOrderInput:
+def _build_order(part: schemas.SellerCartSchema, referral: StorefrontReferral | None) -> schemas.SellerOrderInput:
     total = None if part.needs_quote else part.total
-    return SellerOrderInput(
+    return schemas.SellerOrderInput(
         member=part.member,
         items=tuple(
-            OrderItemInput(sku=line.sku, quantity=line.quantity or line.requested_quantity)
+            schemas.OrderItemInput(sku=line.sku, quantity=line.quantity or line.requested_quantity)
             for line in part.lines
             if line.quantity or part.needs_quote
         ),
-        max_total=None if total is None else MoneyInput(minor=total.minor, currency=total.currency),
+        max_total=None if total is None else schemas.MoneyInput(minor=total.minor, currency=total.currency),
         shipping_method=part.shipping_methods[part.selected_method].name if part.shipping_methods else "",
         collector=part.collector or "",
         referrer=None
         if referral is None
-        else StorefrontRefInput(member=referral.member_id.hex(), storefront=referral.storefront),
+        else schemas.StorefrontRefInput(member=referral.member_id.hex(), storefront=referral.storefront),
     )

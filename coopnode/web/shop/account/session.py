@@ -24,15 +24,9 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form, read_form
 from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering import templates
 from coopnode.web.rendering.flash import flash, get_flash_message
 from coopnode.web.rendering.headers import mark_private
-from coopnode.web.rendering.templates import (
-    CART_PATH,
-    ContextBuilder,
-    get_buyer_cookie_name,
-    get_orders_cookie_name,
-    render_page,
-)
 
 ACCOUNT_PATH = "/account"
 SIGN_IN_PATH = f"{ACCOUNT_PATH}/sign-in"
@@ -93,7 +87,7 @@ class BuyerAuth:
         request: web.Request,
         session: BuyerSession | None,
         name: str,
-        build: ContextBuilder = lambda *_unused: {},
+        build: templates.ContextBuilder = lambda *_unused: {},
         *,
         form: Mapping[str, str] | None = None,
         error: NodeError | None = None,
@@ -113,13 +107,13 @@ class BuyerAuth:
             }
 
         template, status = f"shop/account/{name}.html", 200 if error is None else error.status
-        return mark_private(await render_page(self.node, request, template, build_page, status=status))
+        return mark_private(await templates.render_page(self.node, request, template, build_page, status=status))
 
     # The session
 
     def get_session_token(self, request: web.Request) -> str:
         """Return the session cookie's value, not yet validated."""
-        return request.cookies.get(get_buyer_cookie_name(self.node.context.member_id), "")
+        return request.cookies.get(templates.get_buyer_cookie_name(self.node.context.member_id), "")
 
     async def find_session(self, request: web.Request) -> BuyerSession | None:
         """Return the visitor's session, or None."""
@@ -128,21 +122,21 @@ class BuyerAuth:
 
     def save_session_token(self, request: web.Request, response: web.Response, token: str) -> None:
         """Set the session cookie, or delete it if *token* is empty."""
-        name = get_buyer_cookie_name(self.node.context.member_id)
+        name = templates.get_buyer_cookie_name(self.node.context.member_id)
         self._set_cookie(request, response, name, token, SESSION_MAX_AGE_MS // 1_000, ("/",))
 
     # Checkouts that only this browser knows. The node stores nothing that links one of them to another.
 
     def load_browser_checkouts(self, request: web.Request) -> list[str]:
         """Return the access tokens of the guest checkouts in this browser, newest first."""
-        cookie = request.cookies.get(get_orders_cookie_name(self.node.context.member_id), "")
+        cookie = request.cookies.get(templates.get_orders_cookie_name(self.node.context.member_id), "")
         return [token for token in cookie.split(".")[:MAX_BROWSER_CHECKOUTS] if _ACCESS_TOKEN.fullmatch(token)]
 
     def save_browser_checkouts(self, request: web.Request, response: web.Response, tokens: Sequence[str]) -> None:
         """Replace the browser's list of access tokens."""
         value = ".".join(list(dict.fromkeys(tokens))[:MAX_BROWSER_CHECKOUTS])
-        name = get_orders_cookie_name(self.node.context.member_id)
-        self._set_cookie(request, response, name, value, ORDERS_COOKIE_MAX_AGE_S, (CART_PATH, ACCOUNT_PATH))
+        name = templates.get_orders_cookie_name(self.node.context.member_id)
+        self._set_cookie(request, response, name, value, ORDERS_COOKIE_MAX_AGE_S, (templates.CART_PATH, ACCOUNT_PATH))
 
     def list_recent_checkouts(self, tx: Transaction, request: web.Request) -> list[str]:
         """Return the access tokens of the latest checkouts in the visitor's account, and then in their browser."""
