@@ -80,6 +80,7 @@ ERROR_SOURCES = (
     "coopnode/common/image_processing.py",
     "coopnode/common/inputs.py",
     "coopnode/common/money.py",
+    "coopnode/common/regions.py",
     "coopnode/common/config.py",
     "coopnode/common/setting_changes.py",
     "coopnode/core/jobs.py",

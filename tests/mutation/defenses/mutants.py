@@ -1685,7 +1685,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/web/middleware/connection_limits.py",
         (
-            "if is_private_address(address):",
+            "if rate_limit.is_private_address(address):",
             "if False:",
             "unit/web/middleware/test_connection_limits.py::test_private_address_is_never_blocked",
         ),
