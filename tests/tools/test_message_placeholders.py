@@ -67,6 +67,10 @@ def test_python_messages_get_a_value_for_each_placeholder() -> None:
                 keywords -= NODE_ERROR_OPTIONS
             if name == "flash":
                 keywords.discard("for_buyers")
+            if name == "Input":
+                keywords.clear()  # a label takes no values
+            if name == "_SettingError":
+                keywords.add("setting")  # its constructor supplies it
             checked += 1
             if mismatches := find_mismatches(name, texts, keywords):
                 problems.append(f"{path.relative_to(ROOT)}:{call.lineno}: {sorted(mismatches)}")
