@@ -82,7 +82,7 @@ class DirectMessage:
     body: dict[str, Any]
 
     def __hash__(self) -> int:
-        return hash(self.message_id)
+        return int.from_bytes(self.message_id[:7])
 
     @property
     def member_id(self) -> bytes:
