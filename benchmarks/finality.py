@@ -17,6 +17,7 @@ from benchmarks.results import BenchmarkResult
 from coopnode.protocol.governance.simplex import (
     BlockProposal,
     ConsensusVote,
+    FinalizedChain,
     SimplexConsensus,
     VoteKind,
     max_faulty,
@@ -55,6 +56,12 @@ class SimulatedTeller:
     consensus: SimplexConsensus
     actions: set[int] = field(default_factory=set)
     received: set[int] = field(default_factory=set)
+    stored: list[BlockProposal | ConsensusVote] = field(default_factory=list)
+    """The messages since its latest finalized block."""
+
+
+def _add_message(consensus: SimplexConsensus, message: BlockProposal | ConsensusVote) -> bool:
+    return consensus.add_proposal(message) if isinstance(message, BlockProposal) else consensus.add_vote(message)
 
 
 class FinalitySimulation:
@@ -146,7 +153,7 @@ class FinalitySimulation:
                 continue
             certificate = consensus.get_finalized_chain()
             if certificate is not None:
-                consensus.advance_to_finalized(certificate.slot, certificate.block_ids[-1])
+                consensus = teller.consensus = self._rebuild_consensus(teller, certificate)
                 if (
                     self._blocks[certificate.block_ids[-1]].proposal.slot
                     > self._blocks[self._finalized_id].proposal.slot
@@ -165,11 +172,18 @@ class FinalitySimulation:
         if deadline_ms is not None:
             self._schedule(max(deadline_ms, now_ms + 1), lambda: self._advance(teller))
 
+    def _rebuild_consensus(self, teller: SimulatedTeller, finalized: FinalizedChain) -> SimplexConsensus:
+        """Start over from a finalized block and replay the messages of later rounds, as a node does."""
+        consensus = SimplexConsensus(self._names, finalized.slot, finalized.block_ids[-1], self._names[teller.number])
+        teller.stored = [message for message in teller.stored if _add_message(consensus, message)]
+        return consensus
+
     def _broadcast(self, teller: SimulatedTeller, message: BlockProposal | ConsensusVote) -> None:
         """Send a message to all other tellers."""
         number = len(self._messages)
         self._messages.append(message)
         teller.received.add(number)
+        teller.stored.append(message)
         arrival = {
             member: self._now_ms + after_ms for member, after_ms in self.network.broadcast(teller.number).items()
         }
@@ -193,12 +207,8 @@ class FinalitySimulation:
             self._schedule(self._now_ms + MINUTE_MS, lambda: self._deliver(teller, number, source))
             return
         message = self._messages[number]
-        is_accepted = (
-            teller.consensus.add_proposal(message)
-            if isinstance(message, BlockProposal)
-            else teller.consensus.add_vote(message)
-        )
-        if is_accepted:
+        if _add_message(teller.consensus, message):
+            teller.stored.append(message)
             teller.received.add(number)
         self._advance(teller)
 

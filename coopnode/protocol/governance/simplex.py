@@ -117,15 +117,15 @@ class SimplexConsensus:
 
     Pass only proposals and votes of this epoch. A node that is not a teller passes `own_id=None` and only observes.
 
-    A teller restored from backup may have forgotten its votes and could contradict them, so it passes
-    `is_abstaining=True`. To vote again it creates a new instance. With more than three tellers, it first waits for a
-    finalized block that records its return. With three or fewer, it waits until all other tellers have sent it copies
-    of its earlier votes.
+    After each finalized block, create a new instance and replay the stored proposals and votes of later rounds. These
+    must include the teller's own, or it could contradict them.
+
+    A teller restored from backup may have forgotten its votes and could contradict them, so it must call neither
+    `next_vote` nor `can_propose`. With more than three tellers, it waits for a finalized block that records its return.
+    With three or fewer, it waits until all other tellers have sent it copies of its earlier votes.
     """
 
-    def __init__(
-        self, tellers: Sequence[bytes], slot: int, block_id: bytes, own_id: bytes | None, *, is_abstaining: bool = False
-    ) -> None:
+    def __init__(self, tellers: Sequence[bytes], slot: int, block_id: bytes, own_id: bytes | None) -> None:
         if not tellers or len(set(tellers)) < len(tellers):
             raise InternalError("tellers must be non-empty and unique")
         self._tellers = tuple(tellers)
@@ -134,7 +134,6 @@ class SimplexConsensus:
         self._quorum = quorum_size(len(tellers))
         self._own_id = own_id if own_id in self._bits else None
         self._own_bit = 0 if self._own_id is None else self._bits[self._own_id]
-        self._is_abstaining = is_abstaining
         self._finalized_slot = slot
         self._finalized_id = block_id
         self._slot = slot + 1
@@ -205,22 +204,6 @@ class SimplexConsensus:
             self._check_quorums(slot_state, proposal)
         return True
 
-    def advance_to_finalized(self, slot: int, block_id: bytes) -> None:
-        """Advance past a block finalized by the current tellers, whether seen locally or proved by a peer.
-
-        Call after appending the block. After a teller change, create a new instance instead.
-        """
-        if slot <= self._finalized_slot:
-            raise InternalError("the block must be newer than the latest finalized block")
-        for past_slot in [stored_slot for stored_slot in self._slots if stored_slot <= slot]:
-            for proposal in self._slots.pop(past_slot).proposals:
-                del self._proposals[proposal.block_id]
-        if self._final_candidate is not None and self._final_candidate.slot <= slot:
-            self._final_candidate = None
-        self._finalized_slot, self._finalized_id = slot, block_id
-        self._slot = slot
-        self._advance_slot()
-
     # Queries
 
     @property
@@ -250,7 +233,7 @@ class SimplexConsensus:
         return self._follows_teller_change(self.get_parent_id())
 
     def get_finalized_chain(self) -> FinalizedChain | None:
-        """Return the newly finalized blocks, or None. Persist them, then call `advance_to_finalized`."""
+        """Return the newly finalized blocks, or None. Persist them, then continue with a new instance."""
         last = self._final_candidate
         if last is None:
             return None
@@ -281,7 +264,7 @@ class SimplexConsensus:
         """
         self._deadline_ms = None
         own_bit = self._own_bit
-        if not own_bit or self._is_abstaining:
+        if not own_bit:
             return None
         for slot, slot_state in self._slots.items():
             # Voting final does not require having accepted the block. Otherwise tellers that accept quickly and never
@@ -409,12 +392,7 @@ class SimplexConsensus:
 
     def _is_ready_to_lead(self, slot_state: _SlotState) -> bool:
         is_leader = self._own_id is not None and self.get_leader(self._slot) == self._own_id
-        return (
-            is_leader
-            and not self._is_abstaining
-            and not slot_state.proposals
-            and not slot_state.skip_voters & self._own_bit
-        )
+        return is_leader and not slot_state.proposals and not slot_state.skip_voters & self._own_bit
 
     def _has_timed_out(self, slot_state: _SlotState, now_ms: int, is_pending: bool) -> bool:
         """Return whether the current consensus round has timed out. Its timer runs only while there is work to do."""

@@ -66,27 +66,32 @@ class HonestMember:
         self.awaited_tellers = 0
         """With up to three tellers: those that have not yet returned this member's votes."""
         self.ballot_box = None if oracle.poll is None else MemberBallotBox(oracle.poll, number)
+        self.earlier_evidence: list[tuple[ConsensusVote, ConsensusVote]] = []
+        """The conflicting votes that it had noticed before each finalized block."""
         self.agreement: SimplexConsensus
         self.rebuild_consensus()
 
-    def rebuild_consensus(self) -> None:
-        """Rebuild the consensus state machine from the stored state."""
+    def rebuild_consensus(self, *, keeps_waiting: bool = False) -> None:
+        """Rebuild the state machine from the stored state. With `keeps_waiting`, `awaited_tellers` stays as it is."""
         oracle = self.oracle
         block = oracle.chain[self.height]
         self.epoch = block.epoch if block.next_tellers is None else block.epoch + 1
         if self.return_work & block.done:
             self.return_work = 0
-        is_silent = self.return_work != 0 and self.rules.is_silent
         epoch = oracle.epochs[self.epoch]
-        self.agreement = self.rules.agreement(
-            epoch.names, block.proposal.slot, block.proposal.block_id, self.name, is_abstaining=is_silent
-        )
-        self.awaited_tellers = 0
-        if is_silent and len(epoch.tellers) <= 3:
-            self.awaited_tellers = sum(1 << number for number in epoch.tellers if number != self.number)
+        self.agreement = self.rules.agreement(epoch.names, block.proposal.slot, block.proposal.block_id, self.name)
+        if not keeps_waiting:
+            self.awaited_tellers = 0
+            if self.is_abstaining and len(epoch.tellers) <= 3:
+                self.awaited_tellers = sum(1 << number for number in epoch.tellers if number != self.number)
         unfinalized = self.statements & ~oracle.in_chain[self.height]
         self.statements ^= unfinalized
         self._apply_statements(unfinalized)
+
+    @property
+    def is_abstaining(self) -> bool:
+        """Whether the member signs nothing because it was restored, as in `ConsensusEngine._must_abstain`."""
+        return self.return_work != 0 and self.rules.is_silent
 
     @property
     def poll_items(self) -> int:
@@ -149,15 +154,14 @@ class HonestMember:
         return taken != 0
 
     def _advance_to(self, height: int) -> None:
-        """Advance to the finalized block at `height`."""
+        """Advance to the finalized block at `height` by replaying later statements, as `ConsensusEngine` does."""
         oracle = self.oracle
         block = oracle.chain[height]
         self.height = height
         self.statements |= oracle.in_chain[height]
-        if block.epoch != self.epoch or block.next_tellers is not None or self.return_work & block.done:
-            self.rebuild_consensus()
-        else:
-            self.agreement.advance_to_finalized(block.proposal.slot, block.proposal.block_id)
+        self.earlier_evidence += self.agreement.evidence
+        has_same_tellers = block.epoch == self.epoch and block.next_tellers is None
+        self.rebuild_consensus(keeps_waiting=has_same_tellers and not self.return_work & block.done)
 
     # Consensus
 
@@ -170,6 +174,17 @@ class HonestMember:
         votes: list[tuple[int, ConsensusVote]] = []
         while True:
             agreement = self.agreement
+            certificate = agreement.get_finalized_chain()
+            if certificate is not None:
+                block = oracle.blocks[certificate.block_ids[-1]]
+                if block.height != self.height + len(certificate.block_ids):
+                    raise InvariantViolationError(
+                        f"unproved: {self.name.decode()} considers {format_block(block)} finalized"
+                    )
+                self._advance_to(block.height)
+                continue
+            if self.is_abstaining:
+                return votes
             parent = oracle.blocks[agreement.get_parent_id()]
             pending = self.work_items & ~parent.done
             count = None
@@ -183,15 +198,6 @@ class HonestMember:
                 self._persist(oracle.record_vote(self.epoch, self.number, vote))
                 agreement.add_vote(vote)
                 votes.append((self.epoch, vote))
-                continue
-            certificate = agreement.get_finalized_chain()
-            if certificate is not None:
-                block = oracle.blocks[certificate.block_ids[-1]]
-                if block.height != self.height + len(certificate.block_ids):
-                    raise InvariantViolationError(
-                        f"unproved: {self.name.decode()} considers {format_block(block)} finalized"
-                    )
-                self._advance_to(block.height)
             elif agreement.can_propose(self.timer_ms, is_pending=is_pending):
                 if agreement.is_teller_change_pending():
                     pending, count = 0, None

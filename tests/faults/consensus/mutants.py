@@ -48,11 +48,7 @@ class FinalAfterSkip(SimplexConsensus):
         self, now_ms: int, *, is_pending: bool, can_accept: Callable[[bytes], bool] | None = None
     ) -> ConsensusVote | None:
         for slot, slot_state in self._slots.items():
-            if (
-                slot_state.notarized is not None
-                and self._own_bit & ~slot_state.final_voters
-                and not self._is_abstaining
-            ):
+            if slot_state.notarized is not None and self._own_bit & ~slot_state.final_voters:
                 return self._make_vote(VoteKind.FINAL, slot, slot_state.notarized.block_id)
         return super().next_vote(now_ms, is_pending=is_pending, can_accept=can_accept)
 
@@ -64,7 +60,7 @@ class AcceptsTwice(SimplexConsensus):
         self, now_ms: int, *, is_pending: bool, can_accept: Callable[[bytes], bool] | None = None
     ) -> ConsensusVote | None:
         slot_state = self._slots[self._slot]
-        if self._own_bit & ~slot_state.skip_voters and not self._is_abstaining:
+        if self._own_bit & ~slot_state.skip_voters:
             for draft in slot_state.proposals:
                 if not slot_state.accepts.get(draft.block_id, 0) & self._own_bit and self._is_justified(draft):
                     return self._make_vote(VoteKind.ACCEPT, self._slot, draft.block_id)

@@ -37,7 +37,7 @@ def _check_evidence(cluster: ConsensusCluster) -> None:
     """
     oracle = cluster.oracle
     for member in cluster.members:
-        for _, vote in member.agreement.evidence:
+        for _, vote in (*member.earlier_evidence, *member.agreement.evidence):
             is_byzantine = oracle.byzantine_mask >> oracle.names.index(vote.teller) & 1
             if not is_byzantine and len(oracle.epochs[member.epoch].tellers) > 3:
                 raise InvariantViolationError(

@@ -29,10 +29,8 @@ TELLERS = "DABC"
 TELLER_IDS = tuple(name.encode() for name in TELLERS)
 
 
-def make_engine(me: str | None = "A", tellers: str = TELLERS, *, is_silent: bool = False) -> SimplexConsensus:
-    return SimplexConsensus(
-        [name.encode() for name in tellers], 0, b"coop", None if me is None else me.encode(), is_abstaining=is_silent
-    )
+def make_engine(me: str | None = "A", tellers: str = TELLERS) -> SimplexConsensus:
+    return SimplexConsensus([name.encode() for name in tellers], 0, b"coop", None if me is None else me.encode())
 
 
 def make_proposal(
@@ -102,7 +100,7 @@ def test_block_is_accepted_then_finalized() -> None:
     assert engine.get_finalized_chain() is None
     receive_votes(engine, "D final 1 p")
     assert engine.get_finalized_chain() == FinalizedChain(1, (b"p",), (), (b"D", b"A", b"B"), False)
-    engine.advance_to_finalized(1, b"p")
+    engine = SimplexConsensus(TELLER_IDS, 1, b"p", b"A")
     assert (engine.slot, engine.get_parent_id(), engine.get_finalized_chain()) == (2, b"p", None)
     assert not engine.add_vote(parse_votes("C final 1 p")[0])
 
@@ -201,7 +199,7 @@ def test_slot_timeout_backs_off_until_a_block_is_finalized() -> None:
         deadlines.append(engine.next_deadline())
         receive_votes(engine, f"BCD skip {slot}")
     assert deadlines == [SLOT_TIMEOUT_MS << n for n in range(5)] + [MAX_SLOT_TIMEOUT_MS] * 3
-    engine.advance_to_finalized(8, b"p")
+    engine = SimplexConsensus(TELLER_IDS, 8, b"p", b"A")
     drain_votes(engine, 0)
     assert engine.next_deadline() == SLOT_TIMEOUT_MS
 
@@ -308,10 +306,16 @@ def test_finalizing_a_block_finalizes_its_ancestors() -> None:
     assert engine.get_finalized_chain() == FinalizedChain(3, (b"p", b"last"), (), (b"A", b"B", b"C"), False)
     receive_votes(engine, "ABC final 1 p")
     assert engine.get_finalized_chain() == FinalizedChain(3, (b"p", b"last"), (), (b"A", b"B", b"C"), False)
-    engine.advance_to_finalized(1, b"p")  # A peer has proved finality only up to this block.
+    engine = SimplexConsensus(TELLER_IDS, 1, b"p", None)  # A peer has proved finality only up to this block.
+    receive_votes(engine, "ABC final 3 last")
+    engine.add_proposal(make_proposal("last", 3, "p"))
     assert engine.get_finalized_chain() == FinalizedChain(3, (b"last",), (), (b"A", b"B", b"C"), False)
-    with pytest.raises(InternalError):
-        engine.advance_to_finalized(1, b"p")
+
+
+def test_replayed_own_votes_still_bind_after_a_finalized_block() -> None:
+    engine = SimplexConsensus(TELLER_IDS, 1, b"p", b"A")
+    receive_votes(engine, "A final 2 q", "BC skip 2")
+    assert drain_votes(engine, 10**9) == []
 
 
 # Teller changes
@@ -381,8 +385,8 @@ def test_own_votes_for_distant_slots_are_reloaded_after_restart() -> None:
     assert drain_votes(engine) == []
 
 
-def test_silent_teller_follows_without_voting() -> None:
-    engine = make_engine("A", is_silent=True)
+def test_observer_follows_without_voting() -> None:
+    engine = make_engine(None)
     assert not engine.can_propose(0, is_pending=True)
     engine.add_proposal(make_proposal("p", 1))
     receive_votes(engine, "BCD accept 1 p")
