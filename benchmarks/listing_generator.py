@@ -27,7 +27,7 @@ class ListingGenerator:
         self._words = words
         self._weights = list(accumulate(1 / (rank + 10) for rank in range(VOCABULARY_SIZE)))
         self._brands = [word.capitalize() for word in self._random.sample(words, 200)]
-        labels = [category.labels[0] for category in get_default_tree().list_children()]
+        labels = [category.labels[0] for category in get_default_tree() if len(category.path) == 1]
         own_names = (self._random.sample(words, 2)[0].capitalize() for _ in range(120))
         self.categories = [[label, name] for label, name in zip(cycle(labels), own_names)]
 

@@ -70,13 +70,8 @@ class JobRunner:
                 await asyncio.wait(running, timeout=0.1)  # before Python 3.12, aiosmtplib can swallow a cancellation
             self._workers.clear()
 
-    async def run_due(self) -> None:
-        """Return once no job is due or running."""
-        while await self._start_workers():
-            await asyncio.wait(self._workers, timeout=SLOW_JOB_S)
-
-    async def _start_workers(self) -> bool:
-        """Start the workers that are needed, and return whether there are any. Raises what has ended a worker."""
+    async def _start_workers(self) -> None:
+        """Start the workers that are needed. Raises what has ended a worker."""
         now_ms, now_s = self._host.context.env.now_ms(), asyncio.get_running_loop().time()
         due = await self._host.read(lambda tx: tx.jobs.list_due_destinations(now_ms))
         for task in [task for task in self._workers if task.done()]:
@@ -90,7 +85,6 @@ class JobRunner:
             ):
                 worker = _Worker(kind, destination)
                 self._workers[asyncio.create_task(self._work(worker), name=f"job {kind}")] = worker
-        return bool(self._workers)
 
     async def _work(self, worker: _Worker) -> None:
         kind = await asyncio.to_thread(self._get_kind, worker.kind)

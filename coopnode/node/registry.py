@@ -20,12 +20,6 @@ def find_operation(name: str) -> RpcOperation | None:
     return next((operation for module in modules for operation in module.OPERATIONS if operation.name == name), None)
 
 
-def load_operations() -> dict[str, RpcOperation]:
-    """Import all features and return their operations by name."""
-    modules = (module for prefix in get_index("operations") for module in _import_files("operations", prefix))
-    return {operation.name: operation for module in modules for operation in module.OPERATIONS}
-
-
 def get_operation(name: str) -> RpcOperation:
     """Return the operation called `name`. Raises NotFoundError if there is none."""
     operation = find_operation(name)

@@ -62,10 +62,6 @@ class CategoryTree:
         """Return the category with this path, if any."""
         return self._categories.get(path)
 
-    def list_children(self, path: CategoryPath = ()) -> tuple[Category, ...]:
-        """Return the direct subcategories of a category, or the top-level categories."""
-        return tuple(self._children.get(path, ()))
-
     def list_ancestors(self, path: CategoryPath) -> tuple[Category, ...]:
         """Return the categories along *path* from the top, as far as they exist."""
         prefixes = (path[:depth] for depth in range(1, len(path) + 1))

@@ -76,11 +76,6 @@ class SearchIndex:
         """The sequence number of the last database change committed to the index, or 0 for a new index."""
         return self._checkpoint
 
-    @property
-    def segment_count(self) -> int:
-        """Number of segments searched. Tantivy merges them in the background and `refresh` picks up the result."""
-        return int(self._index.searcher().num_segments)
-
     def add_listings(
         self,
         member_id: bytes,

@@ -398,7 +398,7 @@ class IngestPipeline:
         If more than two conflict, only the two with the lowest IDs are kept, so that all nodes store the same pair.
         """
         evidence = tx.gossip_items.get_by_slot(kind, get_evidence_slot(slot))
-        conflicting = sorted({current, other, *([evidence] if evidence is not None else [])}, key=get_object_id)
+        conflicting = signing.rank_conflicting([current, other, evidence or current])
         if other not in conflicting[:2]:
             raise ProtocolError(RejectionReason.STALE, "two conflicting items of this author are already stored")
         tx.gossip_items.add_evidence(slot, (current, other), self._now_ms())

@@ -166,8 +166,8 @@ def check_head_supersedes(new: SignedHead, current: SignedHead | None) -> None:
     """Raise ProtocolError unless `new` is a newer catalog version than `current`.
 
     The reason is `stale` for an older or identical version, and `equivocation` for different content under the same
-    version number. On equivocation the caller keeps both as evidence and picks one with `wins_tie` until a newer
-    version arrives.
+    version number. On equivocation the caller keeps both as evidence and picks one with `rank_conflicting` until a
+    newer version arrives.
     """
     if current is None or new.version > current.version:
         return
@@ -176,11 +176,6 @@ def check_head_supersedes(new: SignedHead, current: SignedHead | None) -> None:
             RejectionReason.EQUIVOCATION, "the author signed two different heads with the same epoch and revision"
         )
     raise ProtocolError(RejectionReason.STALE, "this head or a newer one is already known")
-
-
-def wins_tie(new: SignedHead, current: SignedHead) -> bool:
-    """Return whether two signed catalog heads have the same version number and `new` wins by its lower hash."""
-    return new.version == current.version and new.head_id < current.head_id
 
 
 def check_not_future(head: SignedHead, now_ms: int) -> None:

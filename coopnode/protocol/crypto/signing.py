@@ -8,6 +8,7 @@ bytes and never re-encode them. See protocol/spec/identity.md.
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Iterable
 from dataclasses import dataclass
 
 from coopnode.protocol.crypto import keys
@@ -59,3 +60,8 @@ def sign_object(domain: str, coop_id: bytes, body: bytes, seed: bytes) -> Signed
 def verify_object(signed: SignedObject, domain: str, coop_id: bytes, public_key: bytes) -> None:
     """Verify the signature for the given domain and co-op. Raises ProtocolError (bad_key, bad_signature)."""
     keys.verify_signature(public_key, signed.signature, build_signing_input(domain, coop_id, signed.body))
+
+
+def rank_conflicting(objects: Iterable[bytes]) -> list[bytes]:
+    """Return the distinct ones of an author's conflicting signed objects by ascending ID. The first one wins."""
+    return sorted(set(objects), key=lambda data: parse_signed_object(data, len(data)).object_id)

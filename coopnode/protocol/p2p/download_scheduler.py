@@ -82,11 +82,6 @@ class RequestScheduler(Generic[ConnectionT]):
         """The available peers."""
         return list(self._peers)
 
-    @property
-    def in_flight_count(self) -> int:
-        """Number of requests awaiting a response."""
-        return len(self._get_assignments())
-
     def add_peer(self, connection: ConnectionT) -> None:
         """Make a connection available for requests."""
         self._peers.setdefault(connection, _PeerWindow())

@@ -11,6 +11,7 @@ from typing import Any
 from coopnode.protocol import encoding
 from coopnode.protocol.catalog import chunks, head, proof, proved_records, records, trie
 from coopnode.protocol.crypto import identity, keys, signing
+from coopnode.protocol.crypto.signing import rank_conflicting
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import invitation, statements, tally
 from coopnode.protocol.limits import REQUEST_TIMEOUT_MS
@@ -235,8 +236,8 @@ def op_head_supersedes(inputs: VectorInput) -> VectorOutput:
 
 
 def op_head_tie(inputs: VectorInput) -> VectorOutput:
-    first, second = head.decode_head(unhex(inputs["one"])), head.decode_head(unhex(inputs["other"]))
-    return {"winner": (first if head.wins_tie(first, second) else second).head_id.hex()}
+    winner = rank_conflicting([unhex(inputs["one"]), unhex(inputs["other"])])[0]
+    return {"winner": head.decode_head(winner).head_id.hex()}
 
 
 def op_head_time(inputs: VectorInput) -> VectorOutput:

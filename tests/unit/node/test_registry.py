@@ -11,8 +11,9 @@ import pytest
 
 import coopnode.web.control_operations  # noqa: F401 - (imports the requests that need a running node)
 from coopnode.common.rpc import RpcRequest, get_operation_name, get_result_type
-from coopnode.node.registry import find_operation, load_operations
+from coopnode.node.registry import find_operation
 from coopnode.node.runtime import NodeRuntime
+from tests.support.operations import load_operations
 
 OPERATIONS = load_operations()
 OPEN_FIELDS = {

@@ -12,7 +12,6 @@ from coopnode.modules.group_buys import operations as group_buy_operations
 from coopnode.modules.pickup_routes import operations as pickup_route_operations
 from coopnode.modules.trade_accounts import operations as customer_operations
 from coopnode.modules.trade_accounts.price_lists import operations as price_list_operations
-from coopnode.node.registry import load_operations
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.events import OrderEventKind
@@ -24,6 +23,7 @@ from coopnode.sales.orders import pick_list
 from coopnode.sales.payments import operations as payment_operations
 from coopnode.sales.shipping import delivery_day_operations
 from coopnode.sales.taxes import operations as tax_operations
+from tests.support.operations import load_operations
 from tests.support.rpc import rpc
 from tests.unit.modules.trade_accounts.trade_environment import set_terms
 from tests.unit.sales import order_environment

@@ -12,6 +12,7 @@ from coopnode.integrations.rpc_schemas import AddApiToken, AddWebhook
 from coopnode.node import runtime
 from coopnode.sales.orders.rpc_schemas import GetOrder, ListOrders
 from coopnode.storage import Transaction
+from tests.support.jobs import run_due_jobs
 from tests.support.webhooks import WebhookInbox, inbox
 from tests.unit.integrations.shop import ApiShop
 from tests.unit.modules.shopping.builders import create_default_coop
@@ -70,7 +71,7 @@ async def test_erasure_leaves_nothing_in_the_database_index_or_logs(
         await act_as_guest(node)
         (order,) = (await node.node.execute(ListOrders())).orders
         await api.json(f"POST /orders/{order.id}/shipments", {}, Idempotency_Key="1")
-        await node.node.jobs.run_due()
+        await run_due_jobs(node.node.jobs)
         await wait_until(lambda: any(MARK.encode() in delivery.body for delivery in inbox.received))
         assert await node.node.read(list_empty_tables) == []
         assert list_files_with_traces(context.data_dir.path)

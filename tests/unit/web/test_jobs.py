@@ -24,6 +24,7 @@ from coopnode.sales.orders.rpc_schemas import EraseCustomerData
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.web.services import checkout
+from tests.support.jobs import run_due_jobs
 from tests.unit.modules.companies.test_account_pages import ADA, DETAILS, PATH
 from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.web.admin.test_admin_pages import log_in_admin
@@ -56,7 +57,7 @@ async def check_out(shop: RunningNode, address: str, client: str = "198.51.100.1
 
 
 async def list_recipients(shop: RunningNode, smtp: FakeSmtpServer) -> list[str]:
-    await shop.node.jobs.run_due()
+    await run_due_jobs(shop.node.jobs)
     return [email["To"] for email in smtp.received]
 
 
@@ -134,7 +135,7 @@ async def test_operator_sees_retries_and_discards_failed_jobs(shop: RunningNode,
 async def test_invitations_are_limited_and_stop_no_order_confirmation(shop: RunningNode, smtp: FakeSmtpServer) -> None:
     ada = BuyerBrowser(shop)
     await ada.post("/account/sign-in", {"email": ADA})
-    await shop.node.jobs.run_due()
+    await run_due_jobs(shop.node.jobs)
     await ada.post(find_path(smtp.received.pop(), "/account/sign-in/"), {})
     await ada.submit(f"{PATH}/register", **DETAILS)
     responses = [await ada.submit(f"{PATH}/users", email=f"{number}@example.org", roles="1") for number in range(21)]

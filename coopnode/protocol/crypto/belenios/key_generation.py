@@ -39,7 +39,6 @@ from coopnode.protocol.crypto.belenios.serialization import dump_json, split_fie
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
 
 _HASH_BYTES = 32
-VERIFICATION_KEY_BYTES = POINT_BYTES + 2 * PROOF_BYTES
 COMPLAINT_BYTES = 1 + POINT_BYTES + PROOF_BYTES
 
 
@@ -62,11 +61,6 @@ class KeyCeremony:
     def threshold(self) -> int:
         """The number of trustees needed to decrypt: a majority."""
         return self.size // 2 + 1
-
-    @property
-    def dealing_size(self) -> int:
-        """The size of a dealing: 864 bytes with 13 trustees."""
-        return sum(_get_dealing_sizes(self))
 
     @cached_property
     def context(self) -> str:

@@ -170,16 +170,16 @@ async def test_idle_index_releases_merged_segments(
             anna.member_id, [(b"sku-%d" % number, encode({"title": "article"}))], is_new=True
         )
         search_indexer.index.commit(number)
-        segment_count = search_indexer.index.segment_count
+        segment_count = search_indexer.index._index.searcher().num_segments
         await asyncio.sleep(0.05)
         if len(json.loads(meta.read_text())["segments"]) < segment_count:
             break
     await search_indexer.start(on_writer)
     for _ in range(3_000 if settles else 0):
-        if search_indexer.index.segment_count < segment_count:
+        if search_indexer.index._index.searcher().num_segments < segment_count:
             break
         await asyncio.sleep(0.01)
-    assert (search_indexer.index.segment_count < segment_count) is settles
+    assert (search_indexer.index._index.searcher().num_segments < segment_count) is settles
     await search_indexer.stop()
     writer.shutdown()
 

@@ -32,6 +32,7 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, decode_record
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
+from tests.support.jobs import run_due_jobs
 from tests.support.members import FakeClock, InMemoryCoop
 from tests.support.rpc import rpc
 
@@ -85,7 +86,7 @@ class FeedHarness:
         """Advance the clock, run the scheduler once and wait for the runs it starts."""
         self.clock.now_us += seconds * 1_000_000
         await self.scheduler.poll()
-        await JobRunner(cast("Any", self), get_job_kind).run_due()
+        await run_due_jobs(JobRunner(cast("Any", self), get_job_kind))
         await self.scheduler.wait_idle()
 
     async def run_scheduled(self, name: str) -> FeedRunResult:

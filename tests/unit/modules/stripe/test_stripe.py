@@ -26,6 +26,7 @@ from coopnode.sales.payments.rpc_schemas import (
     RemovePaymentMethod,
 )
 from coopnode.storage import Transaction
+from tests.support.jobs import run_due_jobs
 from tests.support.module_hooks import list_obligations
 from tests.support.rpc import rpc
 from tests.support.stripe_server import API_KEY, StripeServer, running_stripe
@@ -60,7 +61,7 @@ class CardShop:
     async def poll(self, minutes: float = 31) -> None:
         """Let time pass, check the orders that are due, and deliver the resulting messages."""
         self.shop.net.clock.tick(minutes)
-        await JobRunner(cast("Any", self), get_job_kind).run_due()
+        await run_due_jobs(JobRunner(cast("Any", self), get_job_kind))
         self.shop.post.deliver_all()
 
     async def pay(self) -> None:

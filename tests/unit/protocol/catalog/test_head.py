@@ -9,6 +9,7 @@ import pytest
 from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion
 from coopnode.protocol.crypto import signing
+from coopnode.protocol.crypto.signing import rank_conflicting
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import InternalError, RejectionReason
 from tests.unit.protocol.builders import (
@@ -159,11 +160,8 @@ def test_two_heads_of_one_version_are_equivocation_and_lower_id_wins() -> None:
     for new, current in ((low, high), (high, low)):
         with raises_rejection(RejectionReason.EQUIVOCATION):
             head.check_head_supersedes(new, current)
-    assert head.wins_tie(low, high)
-    assert not head.wins_tie(high, low)
-    assert not head.wins_tie(low, low)
-    # Only equal versions can tie.
-    assert not head.wins_tie(make_head(0, 1), make_head(0, 2))
+    winner, loser = low.signed.to_bytes(), high.signed.to_bytes()
+    assert rank_conflicting([winner, loser]) == rank_conflicting([loser, winner, winner]) == [winner, loser]
 
 
 def test_later_head_resolves_equivocation() -> None:

@@ -209,7 +209,7 @@ def test_sync_pauses_without_peers_and_resumes_with_new_one() -> None:
     simulation.add_peer("goes", 10, lambda request, number: source_catalog().serve(request) if number < 5 else None)
     assert not simulation.run()
     assert simulation.scheduler.connections == []
-    assert simulation.scheduler.in_flight_count == 0
+    assert simulation.scheduler._get_assignments() == []
     simulation.add_peer("comes", 10)
     assert simulation.run()
     assert_fully_synced(simulation)
@@ -315,7 +315,7 @@ def test_duplicated_request_survives_loss_of_either_peer(first: str) -> None:
     scheduler.add_peer("other")
     scheduler.assign_requests(HEDGE_AFTER_MS)
     scheduler.remove_peer(first)
-    assert scheduler.in_flight_count == 1
+    assert len(scheduler._get_assignments()) == 1
     assert scheduler.assign_requests(HEDGE_AFTER_MS) == []
     scheduler.add_peer("third")
     (assignment,) = scheduler.assign_requests(5 * HEDGE_AFTER_MS)

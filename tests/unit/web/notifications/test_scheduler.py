@@ -12,6 +12,7 @@ import pytest
 from coopnode.node.notifications import scheduler
 from coopnode.node.rpc_schemas import ListFailedJobs
 from coopnode.storage.tables.notifications import DeliveryChannel
+from tests.support.jobs import run_due_jobs
 from tests.support.members import InMemoryCoop
 from tests.support.voting import cast_ballots, open_poll
 from tests.support.webhooks import WebhookInbox, inbox, subscribe_to_notifications
@@ -48,7 +49,7 @@ async def let_scheduler_run(node: RunningNode) -> None:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(scheduler, "_queue_due", record_pass)
         await wait_until(lambda: len(finished) == task_count)
-    await node.node.jobs.run_due()
+    await run_due_jobs(node.node.jobs)
 
 
 async def test_reminders_are_sent_at_open_and_a_day_before_close(

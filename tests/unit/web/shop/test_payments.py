@@ -20,6 +20,7 @@ from coopnode.sales.orders.rpc_schemas import GetOrder, ListOrders, OrderView
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod, PaymentMethodSettings
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support.bank_files import camt, camt_entry, parse_valid_pain
+from tests.support.jobs import run_due_jobs
 from tests.support.stripe_server import API_KEY, WEBHOOK_SECRET, StripeServer, running_stripe, sign_webhook
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.guest_browser import GuestBrowser
@@ -63,7 +64,7 @@ async def get_sale(shop: RunningNode) -> OrderView:
 
 async def wait_for_stripe(shop: RunningNode) -> None:
     """Wait until every requested check with Stripe has finished."""
-    await shop.node.jobs.run_due()
+    await run_due_jobs(shop.node.jobs)
 
 
 async def test_transfer_shows_account_reference_and_epc_code_at_once(shop: RunningNode) -> None:

@@ -24,7 +24,7 @@ KEYS = TRUSTEES.transcript.verification_keys
 def test_honest_round(size: int, threshold: int, dealing_size: int) -> None:
     trustees = generate_trustees(size)
     transcript, ceremony = trustees.transcript, trustees.transcript.ceremony
-    assert (ceremony.threshold, ceremony.dealing_size) == (threshold, dealing_size)
+    assert (ceremony.threshold, len(transcript.dealings[0])) == (threshold, dealing_size)
     for index, seed in enumerate(trustees.seeds):
         dkg.check_trustee_keys(ceremony.trustee_keys[index])
         dkg.check_commitment(ceremony, index, transcript.commitments[index])
@@ -90,7 +90,7 @@ def test_every_public_field_is_checked() -> None:
     for offset in range(0, len(DEALINGS[0]) - 5 * 32, 32):
         with pytest.raises(ProtocolError):
             dkg.check_dealing(CEREMONY, 0, attacks.replace_bytes(DEALINGS[0], offset, IDENTITY), COMMITMENTS)
-    for offset in range(0, dkg.VERIFICATION_KEY_BYTES, 32):
+    for offset in range(0, len(KEYS[0]), 32):
         with pytest.raises(ProtocolError):
             dkg.check_verification_key(CEREMONY, 0, attacks.replace_bytes(KEYS[0], offset, IDENTITY), DEALINGS)
 
