@@ -16,7 +16,8 @@ from itertools import pairwise
 
 from benchmarks.results import BenchmarkResult
 from coopnode.protocol.treasury import refunds, sales_reports
-from coopnode.protocol.treasury.sales import RecognizedSale, compute_fee
+from coopnode.protocol.treasury.models import RecognizedSale
+from coopnode.protocol.treasury.sales import compute_fee
 from tests.support.reconciliation import reconcile_accounts
 
 MEMBERS, PARTNERS = 1_000, 20

@@ -18,7 +18,6 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import SearchListings
 from coopnode.catalog.schemas import ListingSearchResponse
 from coopnode.catalog.search.indexer import SearchIndexer
-from coopnode.catalog.search_service import SearchService
 from coopnode.cli import output
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
@@ -106,6 +105,8 @@ class LocalRpcClient:
         self._lock.release()
 
     def _search(self, request: SearchListings) -> ListingSearchResponse:
+        from coopnode.catalog.search_service import SearchService
+
         indexer = SearchIndexer(self.context.data_dir.index, self.context.database)
         try:
             indexer.catch_up_sync()

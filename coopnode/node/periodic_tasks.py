@@ -12,10 +12,9 @@ from coopnode.accounts import audit
 from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
 from coopnode.core.supervision import TaskWork, idle, repeat
-from coopnode.governance import countersignatures
 from coopnode.integrations import idempotency
+from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION
 from coopnode.storage import Transaction
-from coopnode.treasury import totals
 
 IDLE_INTERVAL_S, BUSY_INTERVAL_S = 30.0, 0.2
 MAINTENANCE_INTERVAL_S = 300.0
@@ -27,9 +26,6 @@ def list_periodic_tasks(host: NodeHost) -> list[tuple[str, TaskWork]]:
     """Return the tasks with their names. They are supervised separately, so that none holds up another."""
     context = host.context
 
-    async def countersign() -> None:
-        await host.run_action(lambda tx: countersignatures.countersign_ended_terms(tx, context))
-
     async def expire_audit_log() -> None:
         await host.write_without_sync(lambda tx: audit.delete_expired_entries(tx, context.env.now_ms()))
 
@@ -38,7 +34,7 @@ def list_periodic_tasks(host: NodeHost) -> list[tuple[str, TaskWork]]:
 
     return [
         ("treasury totals", partial(update_treasury_totals, host)),
-        ("countersignatures", repeat(MAINTENANCE_INTERVAL_S, countersign)),
+        ("countersignatures", repeat(MAINTENANCE_INTERVAL_S, partial(_countersign, host))),
         ("audit log expiry", repeat(MAINTENANCE_INTERVAL_S, expire_audit_log)),
         ("integration expiry", repeat(MAINTENANCE_INTERVAL_S, expire_idempotency_keys)),
         ("report expiry", repeat(MAINTENANCE_INTERVAL_S, lambda: host.write(_erase_expired_reports, context))),
@@ -48,10 +44,25 @@ def list_periodic_tasks(host: NodeHost) -> list[tuple[str, TaskWork]]:
 async def update_treasury_totals(host: NodeHost, sleep: Callable[[float], Awaitable[object]] = idle) -> None:
     """Keep the stored treasury totals current. Runs forever."""
     while True:
-        outdated_count = await host.write_without_sync(
-            lambda tx: totals.update_stored_totals(tx, host.context, MAX_MEMBERS_PER_BATCH)
-        )
+        outdated_count = await host.write_without_sync(lambda tx: _update_totals(tx, host.context))
         await sleep(BUSY_INTERVAL_S if outdated_count else IDLE_INTERVAL_S)
+
+
+def _update_totals(tx: Transaction, context: NodeContext) -> int:
+    if not (tx.treasury_totals.get_roots() or tx.catalogs.get_collection_roots(ACCOUNT_COLLECTION)):
+        return 0
+    from coopnode.treasury import totals
+
+    return totals.update_stored_totals(tx, context, MAX_MEMBERS_PER_BATCH)
+
+
+async def _countersign(host: NodeHost) -> None:
+    membership = host.context.membership
+    if membership is None or not (membership.roster.outcomes or membership.roster.offices):  # nobody was ever elected
+        return
+    from coopnode.governance import countersignatures
+
+    await host.run_action(lambda tx: countersignatures.countersign_ended_terms(tx, host.context))
 
 
 def _erase_expired_reports(tx: Transaction, context: NodeContext) -> int:

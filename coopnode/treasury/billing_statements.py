@@ -21,7 +21,7 @@ from coopnode.common.money import format_amount
 from coopnode.common.text import escape_csv_formula
 from coopnode.core.context import NodeContext
 from coopnode.protocol.treasury import statements
-from coopnode.protocol.treasury.sales import to_month
+from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy
 from coopnode.protocol.treasury.statements import StatementDiscrepancy, StatementRun
 from coopnode.storage import Transaction

@@ -28,7 +28,7 @@ from coopnode.protocol.treasury.journal import (
     PASS_THROUGH_KINDS,
     PER_MEMBER_KINDS,
 )
-from coopnode.protocol.treasury.sales import to_month
+from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.statements import MemberStatement
 from coopnode.sales.payments.transfers import parse_party
 from coopnode.storage import Transaction

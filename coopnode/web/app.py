@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Iterable
 from functools import partial
+from importlib import import_module
 from typing import TYPE_CHECKING
 
 from aiohttp import web
@@ -22,10 +23,11 @@ from coopnode.core.supervision import cancel_tasks, idle
 from coopnode.node.connectivity.report import track_access
 from coopnode.node.disk_full import maintain_reserve
 from coopnode.node.https.router_ports import RouterPorts
-from coopnode.node.notifications.scheduler import run_notification_scheduler
 from coopnode.node.runtime import NodeRuntime
 from coopnode.node.scheduled_backups import MAX_BACKUP_S
 from coopnode.p2p.secure_socket import CHANNEL_PATH, ConnectionOrigin, accept_websocket
+from coopnode.storage import Transaction
+from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
 from coopnode.web import route_groups, tunnel_server
 from coopnode.web.control_socket import ControlServer
 from coopnode.web.listener import PublicListener
@@ -53,6 +55,7 @@ from coopnode.web.shutdown import (
 if TYPE_CHECKING:
     from coopnode.web.control_operations import ControlOperations
 
+SUBSCRIBER_CHECK_INTERVAL_S = 5.0
 METRICS_KEY = web.AppKey("metrics", MetricsCollector)
 TUNNEL_APP_KEY = web.AppKey("tunnel_app", web.Application)
 TUNNEL_SERVER_KEY = web.AppKey("tunnel_server", tunnel_server.TunnelServer)
@@ -165,7 +168,7 @@ async def serve(
         background_tasks += (
             asyncio.create_task(
                 node.settings.rerun_on_change(
-                    partial(context.tasks.start, "notifications", partial(run_notification_scheduler, node))
+                    partial(context.tasks.start, "notifications", partial(_run_notifications, node))
                 )
             ),
             context.tasks.start("settings trial", partial(node.settings.run_trial, shutdown.restart, idle)),
@@ -194,6 +197,18 @@ async def serve(
         await control.stop(context.data_dir)
         await node.stop()
     return listener if shutdown.should_restart else None
+
+
+async def _run_notifications(node: NodeRuntime) -> None:
+    """Run the notification scheduler, which loads much code, once it has a recipient or a failed alert to clear."""
+
+    def has_work(tx: Transaction) -> bool:
+        return bool(tx.webhooks.list_subscribers(NOTIFICATION_EVENT) or tx.jobs.count(kind="alert"))
+
+    while not (node.context.config.smtp_server or await node.read(has_work)):
+        await idle(SUBSCRIBER_CHECK_INTERVAL_S)
+    scheduler = await asyncio.to_thread(import_module, "coopnode.node.notifications.scheduler")
+    await scheduler.run_notification_scheduler(node)
 
 
 def _create_channel_handler(node: NodeRuntime) -> Handler:

@@ -21,7 +21,7 @@ from coopnode.inventory.rpc_schemas import BarcodeSuggestion, LookUpBarcode
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.findings import describe_invitation_problem
 from coopnode.node.liveness import report as liveness
-from coopnode.node.notifications import scheduler
+from coopnode.node.notifications.channels import send_test_notification
 from coopnode.node.registry import get_operation
 from coopnode.node.rpc_schemas import (
     Acknowledgment,
@@ -168,7 +168,7 @@ class ControlOperations:
         return result
 
     async def _send_test_notification(self, request: SendTestNotification) -> NotificationTestReport:
-        return NotificationTestReport(await scheduler.send_test_notification(self._node))
+        return NotificationTestReport(await send_test_notification(self._node))
 
     async def _look_up_barcode(self, request: LookUpBarcode) -> BarcodeSuggestion:
         """Return what other members publish about the product with this barcode."""

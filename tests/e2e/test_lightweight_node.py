@@ -14,6 +14,7 @@ DEFERRED_MODULES = (
     *("jinja2", "sqlite_utils", "segno", "stdnum", "aiosmtplib", "opening_hours", "prometheus_client"),
     *("coopnode.sales.orders.handlers", "coopnode.modules.goal_rooms.service", "coopnode.modules.feeds.scheduler"),
     *("coopnode.web.admin.dashboard", "coopnode.web.shop.catalog", "coopnode.web.control_operations"),
+    *("coopnode.node.notifications.scheduler", "coopnode.node.liveness.report", "coopnode.treasury.totals"),
 )
 SCRIPT = """
 import sys, threading

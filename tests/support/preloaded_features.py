@@ -5,6 +5,7 @@ from __future__ import annotations
 from unittest.mock import Mock
 
 import coopnode.cli.rpc_local
+import coopnode.node.notifications.scheduler
 import coopnode.web.control_operations  # noqa: F401
 from coopnode.p2p import mdns  # noqa: F401
 from coopnode.storage import _sqlite_utils  # noqa: F401

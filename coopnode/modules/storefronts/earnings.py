@@ -22,7 +22,7 @@ from coopnode.modules.storefronts.rpc_schemas import (
     MarkCommissionsPaid,
 )
 from coopnode.modules.storefronts.tables import CommissionRow, StorefrontTable
-from coopnode.protocol.treasury.sales import to_month
+from coopnode.protocol.treasury.models import to_month
 from coopnode.storage import Transaction
 
 

@@ -36,7 +36,7 @@ from coopnode.node.https.models import DomainState, DomainStatus
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import SECTION, STOREFRONT
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.treasury.sales import to_month
+from coopnode.protocol.treasury.models import to_month
 from coopnode.storage import Transaction
 
 _HEX_COLOR = re.compile(r"#?([0-9a-fA-F]{6})")

@@ -18,13 +18,16 @@ from email.utils import formataddr, formatdate
 
 from yarl import URL
 
+from coopnode.common import i18n
 from coopnode.common.config import NodeConfig, is_private_host
 from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import TranslatableError
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, _
 from coopnode.common.schemas import Json, to_json
 from coopnode.core.context import NodeContext
+from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind
+from coopnode.node.rpc_schemas import ChannelTestResult
 from coopnode.p2p.address_policy import AddressKind, AddressNotAllowedError, AddressPolicy, PolicyResolver
 from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.storage import Transaction
@@ -238,3 +241,17 @@ def _describe_smtp_error(error: Exception) -> Message:
     return Message(
         "The mail server did not accept the email. Check that it supports encryption and login on this port."
     )
+
+
+async def send_test_notification(node: NodeHost) -> list[ChannelTestResult]:
+    """Send the operator a test email, if email is configured. Webhooks have their own test event."""
+    context = node.context
+    if not context.config.smtp_server:
+        return []
+    with i18n.use_locale(context.config.language):
+        text = _("{name}: this is a test. You will be notified of votes and orders this way.", name=context.config.name)
+    try:
+        await EmailChannel(context).send(OutgoingNotification(f"{context.env.now_ms()}.test", {"text": text}, text))
+    except NotificationDeliveryError as error:
+        return [ChannelTestResult("email", error.message.translate())]
+    return [ChannelTestResult("email", "")]

@@ -10,7 +10,6 @@ import asyncio
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any
 
 from coopnode.common import i18n
 from coopnode.common.config import HTTPS_AUTO
@@ -18,26 +17,23 @@ from coopnode.common.i18n import Message, _, format_datetime
 from coopnode.core.context import NodeContext
 from coopnode.core.isolation import MAX_SET_ASIDE_PER_ORIGIN, set_aside
 from coopnode.core.supervision import contain_errors, idle
+from coopnode.governance import views
 from coopnode.governance.operator_alerts import get_alerts, get_name_warnings, get_term_end_warning
-from coopnode.node.notifications import daily_warnings, security
+from coopnode.governance.schemas import ProposalSchema
+from coopnode.node.notifications import daily_warnings, moderation, procedure, reconvene, security
 from coopnode.node.notifications.builders import describe_sender
 from coopnode.node.notifications.channels import (
     ALERT_JOB,
-    EmailChannel,
-    NotificationDeliveryError,
     OutgoingNotification,
     isolate,
     publish_webhook,
 )
-from coopnode.node.rpc_schemas import ChannelTestResult
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.durations import DAY_MS
+from coopnode.sales.guests import emails
 from coopnode.storage import StorageUnavailableError, Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
-
-if TYPE_CHECKING:
-    from coopnode.governance.schemas import ProposalSchema
 
 SENT_META_KEYS = {DeliveryChannel.WEBHOOK: "sent_webhook_reminders", DeliveryChannel.EMAIL: "sent_email_reminders"}
 """Keys in `meta` that hold the IDs of reminders already sent for open polls."""
@@ -60,8 +56,6 @@ def get_due_reminders(
     """Return the unsent governance alerts, and the unsent reminders of polls that the member has not voted in."""
     if context.membership is None:
         return []
-    from coopnode.node.notifications import procedure, reconvene
-
     parts = {
         "reconvene": reconvene.build_notices(tx, context, url),
         **{
@@ -78,8 +72,6 @@ def get_due_reminders(
 
 
 def _iter_reminders(tx: Transaction, context: NodeContext, url: str) -> Iterator[OutgoingNotification]:
-    from coopnode.governance import views
-
     for poll in views.GovernanceView(tx, context).list_awaiting_ballot():
         yield from isolate(poll.id, _iter_reminder(context, poll, url))
 
@@ -145,8 +137,6 @@ def _is_current(tx: Transaction, context: NodeContext, notification_id: str) -> 
     state = context.require_membership().roster
     if kind == "name":
         return subject in get_name_warnings(tx, context)
-    from coopnode.node.notifications import procedure, reconvene
-
     if kind in reconvene.KINDS:
         return subject == state.block_id.hex()
     if kind == procedure.PROXY_VOTE:
@@ -166,19 +156,9 @@ SECURITY_SOURCE = NotificationSource(
 )
 
 
-def _get_due_statements(*args: Any) -> list[OutgoingNotification]:
-    from coopnode.node.notifications import moderation  # not before the node has a way to send notifications
-
-    return moderation.get_due_statements(*args)
-
-
-def _mark_statement_sent(*args: Any) -> None:
-    from coopnode.node.notifications import moderation
-
-    moderation.mark_statement_sent(*args)
-
-
-MODERATION_SOURCE = NotificationSource("moderation", _get_due_statements, _mark_statement_sent, VOTES_POLL_INTERVAL_S)
+MODERATION_SOURCE = NotificationSource(
+    "moderation", moderation.get_due_statements, moderation.mark_statement_sent, VOTES_POLL_INTERVAL_S
+)
 
 
 async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float | None = None) -> None:
@@ -209,8 +189,6 @@ async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float |
 
 def _retry_emails(tx: Transaction) -> None:
     """End the backoff of waiting emails. The scheduler starts again when the mail settings change."""
-    from coopnode.sales.guests import emails
-
     for kind in (emails.EMAIL_JOB, emails.SIGN_IN_EMAIL_JOB, DeliveryChannel.EMAIL):
         tx.jobs.end_backoff(kind=kind)
 
@@ -229,8 +207,6 @@ async def _queue_due(node: NodeRuntime, channel: DeliveryChannel, source: Notifi
             return list(isolate("all", iter_due(tx))), {job.key for job in failed}
 
     def queue(tx: Transaction, due: OutgoingNotification) -> None:
-        from coopnode.sales.guests import emails
-
         if channel is DeliveryChannel.WEBHOOK:
             publish_webhook(tx, context, due)
         else:
@@ -257,17 +233,3 @@ async def _queue_due(node: NodeRuntime, channel: DeliveryChannel, source: Notifi
             errors[f"{origin} {due.notification_id}"] = error
     if errors.keys() != reported:
         await node.write(report)
-
-
-async def send_test_notification(node: NodeRuntime) -> list[ChannelTestResult]:
-    """Send the operator a test email, if email is configured. Webhooks have their own test event."""
-    context = node.context
-    if not context.config.smtp_server:
-        return []
-    with i18n.use_locale(context.config.language):
-        text = _("{name}: this is a test. You will be notified of votes and orders this way.", name=context.config.name)
-    try:
-        await EmailChannel(context).send(OutgoingNotification(f"{context.env.now_ms()}.test", {"text": text}, text))
-    except NotificationDeliveryError as error:
-        return [ChannelTestResult("email", error.message.translate())]
-    return [ChannelTestResult("email", "")]

@@ -24,7 +24,7 @@ from coopnode.protocol.governance.invitation import InvitationCode, format_invit
 from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury.journal import COST_COLLECTION, JOURNAL_COLLECTION
-from coopnode.protocol.treasury.sales import to_month
+from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION
 from coopnode.storage import StorageError, Transaction
 

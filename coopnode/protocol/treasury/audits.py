@@ -24,7 +24,7 @@ from coopnode.protocol.messaging.messages import THREAD_ID_BYTES, DirectMessage,
 from coopnode.protocol.orders import commissions, reducer
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
 from coopnode.protocol.treasury import sales, sales_reports
-from coopnode.protocol.treasury.sales import RecognizedSale
+from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import (
     MAX_MONTH,
     NO_ENTRY,

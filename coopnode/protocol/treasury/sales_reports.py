@@ -16,8 +16,7 @@ from typing import Any
 from coopnode.protocol import validation
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.treasury import sales
-from coopnode.protocol.treasury.sales import RecognizedSale
+from coopnode.protocol.treasury.models import RecognizedSale, compute_sales_root, to_month
 
 ACCOUNT_COLLECTION = "account"
 """The collection that holds account records."""
@@ -65,7 +64,7 @@ class SalesTotal:
     net_minor: int = 0
     fee_minor: int = 0
     count: int = 0
-    root: bytes = sales.compute_sales_root(())
+    root: bytes = compute_sales_root(())
     guest_fee_minor: int = 0
     """The part of the fee that is on guests' orders."""
     late_credit_minor: int = 0
@@ -163,7 +162,7 @@ def build_account(member_id: bytes, all_sales: Iterable[RecognizedSale]) -> dict
     """Total a member's sales and purchases by month, currency and counterparty. Other members' sales are ignored."""
     grouped: defaultdict[AccountKey, tuple[list[RecognizedSale], list[RecognizedSale]]] = defaultdict(lambda: ([], []))
     for sale in all_sales:
-        month = sales.to_month(sale.at_ms)
+        month = to_month(sale.at_ms)
         if sale.seller == member_id:
             grouped[AccountKey(month, sale.currency, sale.buyer)][0].append(sale)
         elif sale.buyer == member_id:
@@ -197,12 +196,12 @@ def build_account_entry(sold: Sequence[RecognizedSale], bought: Sequence[Recogni
 
 
 def _sum_sales(items: Sequence[RecognizedSale]) -> SalesTotal:
-    late = [sale for sale in items if sale.fee_minor < 0 < sale.first_year < sales.to_month(sale.at_ms) // 100]
+    late = [sale for sale in items if sale.fee_minor < 0 < sale.first_year < to_month(sale.at_ms) // 100]
     return SalesTotal(
         sum(sale.net_minor for sale in items),
         sum(sale.fee_minor for sale in items),
         len(items),
-        sales.compute_sales_root(sale.sale_id for sale in items),
+        compute_sales_root(sale.sale_id for sale in items),
         sum(sale.fee_minor for sale in items if sale.for_guest),
         -sum(sale.fee_minor for sale in late),
         min((sale.first_year for sale in late), default=0),

@@ -23,7 +23,7 @@ from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.treasury import sales
-from coopnode.protocol.treasury.sales import RecognizedSale
+from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import (
     ACCOUNT_COLLECTION,
     NO_ENTRY,

@@ -31,6 +31,7 @@ from coopnode.protocol.orders.models import (
 from coopnode.protocol.orders.totals import OrderTotal, compute_line_amount, is_deposit
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury import sales
+from coopnode.protocol.treasury.models import to_month
 from coopnode.sales.amendments import repricing
 from coopnode.sales.amendments import views as amendment_views
 from coopnode.sales.cart.pricing_inputs import SellerTerms
@@ -356,7 +357,7 @@ def _get_statement_month(thread_id: bytes, order: OrderState, now_ms: int) -> in
     if not order.is_centrally_billed:
         return 0
     order_sales = sales.derive_order_sales(thread_id, order, lambda _: 0, now_ms)
-    return next((sales.to_month(sale.at_ms) for sale in order_sales if sale.statement_minor), 0)
+    return next((to_month(sale.at_ms) for sale in order_sales if sale.statement_minor), 0)
 
 
 def _build_quote(order: OrderState, now_ms: int) -> QuoteSchema | None:

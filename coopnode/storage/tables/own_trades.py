@@ -10,7 +10,7 @@ from collections.abc import Iterable
 
 import msgspec
 
-from coopnode.protocol.treasury.sales import RecognizedSale, to_month
+from coopnode.protocol.treasury.models import RecognizedSale, to_month
 from coopnode.storage.table import Table
 
 _DECODER = msgspec.msgpack.Decoder(RecognizedSale)

@@ -18,7 +18,7 @@ from coopnode.common.setting_definitions import SettingSection, SettingValue
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.address_test import run_address_test
 from coopnode.node.https.manager import check_acme_installed
-from coopnode.node.notifications.scheduler import send_test_notification
+from coopnode.node.notifications.channels import send_test_notification
 from coopnode.node.rpc_schemas import SnapshotDatabase
 from coopnode.node.runtime import NodeRuntime
 from coopnode.node.settings import TRIAL_MINUTES

@@ -22,7 +22,6 @@ from coopnode.core.supervision import TaskSupervisor
 from coopnode.node import metric_definitions
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.models import BuyerAccessState, ConnectivityReport, PeerAccessState
-from coopnode.node.liveness import report as liveness
 from coopnode.node.liveness.models import LivenessReport
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.sync import progress
@@ -78,6 +77,8 @@ class MetricsCollector:
 
     async def get_series(self) -> list[MetricFamily]:
         """Return all metrics as Prometheus series."""
+        from coopnode.node.liveness import report as liveness
+
         node = self._node
         rejections = await node.read(lambda tx: tx.meta.get_rejection_counts())
         metrics, report = await self.collect(), await connectivity.get_report(node)

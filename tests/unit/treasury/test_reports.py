@@ -17,7 +17,7 @@ from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.governance.state import PolicyEntry
-from coopnode.protocol.treasury import sales
+from coopnode.protocol.treasury.models import to_month
 from coopnode.sales.orders import seller_automation, treasury_reporting
 from coopnode.sales.orders.rpc_schemas import (
     BuyItems,
@@ -220,7 +220,7 @@ def test_fee_payment_counts_toward_its_stated_month(transport: FakeTransport) ->
     publish_all_accounts(transport)
     appoint_treasurer(transport.net, "cara")
     anna, now_ms = transport.net["anna"].member_id.hex(), transport.net.clock.now_us // 1_000
-    month = str(sales.to_month(now_ms))
+    month = str(to_month(now_ms))
     for period in (f"{month[:4]}-{month[4:]}", "2001"):
         transport.net.run_operation(
             "cara", rpc(RecordJournalEntry), kind="fee", amount="0.10", member=anna, period=period

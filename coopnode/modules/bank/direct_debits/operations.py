@@ -44,7 +44,7 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import DirectMessage, make_party_id
 from coopnode.protocol.treasury.mandates import MANDATE, MandateEventKind
-from coopnode.protocol.treasury.sales import to_month
+from coopnode.protocol.treasury.models import to_month
 from coopnode.sales.payments import pain
 from coopnode.storage import Transaction
 from coopnode.treasury import billing_statements, reports

@@ -15,14 +15,14 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.reducer import reduce_order
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury import refunds, sales, sales_reports
-from coopnode.protocol.treasury.sales import RecognizedSale
+from coopnode.protocol.treasury.models import RecognizedSale, to_month
 from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey
 from tests.support.reconciliation import reconcile_accounts
 from tests.unit.protocol.builders import FAST_SETTINGS
 from tests.unit.protocol.order_harness import START_MS, OrderHarness
 
 ANNA, BERT, CARA, DORA = MEMBERS = tuple(name * 20 for name in (b"a", b"b", b"c", b"d"))
-YEAR = sales.to_month(START_MS) // 100
+YEAR = to_month(START_MS) // 100
 YEARS = (YEAR, YEAR + 1, YEAR + 2)
 PICKUP = {"name": "pickup", "kind": "pickup", "fee_minor": 0}
 Accounts = dict[bytes, dict[AccountKey, AccountEntry]]

@@ -18,7 +18,7 @@ from coopnode.protocol.messaging.messages import DirectMessage, get_party_member
 from coopnode.protocol.orders.reducer import reduce_order
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury import sales
-from coopnode.protocol.treasury.sales import RecognizedSale
+from coopnode.protocol.treasury.models import RecognizedSale, compute_sales_root, to_month
 from tests.unit.protocol.builders import FAST_SETTINGS
 from tests.unit.protocol.order_harness import BUYER, MINUTE_MS, SELLER, START_MS, OrderHarness
 
@@ -167,13 +167,13 @@ def test_fee_is_rounded_half_up(net_minor: int, fee_bp: int) -> None:
 @given(st.datetimes(datetime(1970, 1, 1), datetime(2200, 1, 1)))  # noqa: DTZ001 - (Hypothesis requires naive bounds)
 def test_month_of_timestamp_matches_calendar(when: datetime) -> None:
     at_ms = int(when.replace(tzinfo=UTC).timestamp() * 1_000)
-    assert sales.to_month(at_ms) == when.year * 100 + when.month
+    assert to_month(at_ms) == when.year * 100 + when.month
 
 
 def test_sales_root_is_order_independent() -> None:
     sale_ids = [hashlib.sha256(bytes([number])).digest() for number in range(40)]
-    assert sales.compute_sales_root(sale_ids) == sales.compute_sales_root(reversed(sale_ids))
-    assert sales.compute_sales_root(sale_ids) != sales.compute_sales_root(sale_ids[1:])
+    assert compute_sales_root(sale_ids) == compute_sales_root(reversed(sale_ids))
+    assert compute_sales_root(sale_ids) != compute_sales_root(sale_ids[1:])
 
 
 def test_storefront_commission_is_billed_once_due() -> None:

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.treasury import sales_reports
-from coopnode.protocol.treasury.sales import RecognizedSale
+from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey, GroupBuyFees, MemberTotals, SalesTotal
 from tests.support.reconciliation import reconcile_accounts
 from tests.unit.protocol.builders import FAST_SETTINGS, raises_rejection

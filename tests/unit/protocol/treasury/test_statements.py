@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from coopnode.protocol.treasury import journal, sales_reports, statements
 from coopnode.protocol.treasury.journal import JournalEntry, JournalEntryKind
-from coopnode.protocol.treasury.sales import RecognizedSale
+from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey, BilledAmounts
 from coopnode.protocol.treasury.statements import StatementRun
 from tests.support.reconciliation import reconcile_accounts

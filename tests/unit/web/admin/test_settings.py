@@ -17,7 +17,8 @@ from coopnode.common import config
 from coopnode.core import keystore
 from coopnode.node import backup
 from coopnode.node.connectivity import report as connectivity
-from coopnode.node.notifications.scheduler import run_notification_scheduler, send_test_notification
+from coopnode.node.notifications.channels import send_test_notification
+from coopnode.node.notifications.scheduler import run_notification_scheduler
 from coopnode.node.rpc_schemas import GetProfile
 from coopnode.node.settings import SettingsService, revert_trial
 from tests.unit.web.admin.test_admin_pages import AdminSession, coop, member, node

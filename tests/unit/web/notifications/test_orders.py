@@ -20,7 +20,7 @@ from coopnode.common import config
 from coopnode.common.config import NodeConfig
 from coopnode.common.errors import NodeError
 from coopnode.node.notifications import scheduler
-from coopnode.node.notifications.channels import SmtpServer
+from coopnode.node.notifications.channels import SmtpServer, send_test_notification
 from coopnode.node.rpc_schemas import ChannelTestResult
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
@@ -184,9 +184,9 @@ async def test_password_is_not_sent_to_remote_server_without_tls(
 async def test_operator_can_send_test_notifications(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
     configure(market, "anna", **mail_settings(smtp))
     async with serve_member(market.net) as node:
-        assert await scheduler.send_test_notification(node.node) == [ChannelTestResult("email", error="")]
+        assert await send_test_notification(node.node) == [ChannelTestResult("email", error="")]
         configure(market, "anna", smtp_server="127.0.0.1:1")
-        (mail,) = await scheduler.send_test_notification(node.node)
+        (mail,) = await send_test_notification(node.node)
     assert "Could not connect to the mail server" in mail.error
     subject = smtp.received[0]["Subject"].lstrip()  # the parser keeps the space of a fold right after the colon
     assert subject == "anna: this is a test. You will be notified of votes and orders this way."

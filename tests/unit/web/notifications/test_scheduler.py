@@ -9,9 +9,11 @@ from typing import Any
 
 import pytest
 
+from coopnode.core.supervision import cancel_tasks
 from coopnode.node.notifications import scheduler
 from coopnode.node.rpc_schemas import ListFailedJobs
 from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.web import app
 from tests.support.jobs import run_due_jobs
 from tests.support.members import InMemoryCoop
 from tests.support.voting import cast_ballots, open_poll
@@ -69,6 +71,23 @@ async def test_reminders_are_sent_at_open_and_a_day_before_close(
     assert (first["proposal"], first["title"], first["coop"]) == (poll, "Set the fee", "North")
     assert f"/votes/{poll}" in first["text"]
     assert inbox.received[0].payload["text"] == first["text"], "chat services display this field"
+
+
+async def test_scheduler_starts_with_the_first_subscriber(
+    four_members: InMemoryCoop, inbox: WebhookInbox, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    open_poll(four_members, title="Fee", window_ms=3 * 24 * 3_600_000)
+
+    async def subscribe_while_idle(_timeout_s: float) -> None:
+        subscribe_to_notifications(four_members, "anna", inbox.url)
+
+    monkeypatch.setattr(app, "idle", subscribe_while_idle)
+    async with serve_member(four_members) as node:
+        task = asyncio.create_task(app._run_notifications(node.node))
+        try:
+            await wait_until(lambda: len(inbox.received) == 1)
+        finally:
+            await cancel_tasks(task)
 
 
 async def test_delivered_reminder_is_not_resent_after_restart(four_members: InMemoryCoop, inbox: WebhookInbox) -> None:
