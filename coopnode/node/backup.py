@@ -131,7 +131,8 @@ def write_backup(
 def prune_backups(file: Path, count: int) -> list[Path]:
     """Delete all but the newest `count` backups of this node next to `file`; return the deleted paths.
 
-    Only files with generated names are considered.
+    Only files with generated names are considered. `file` counts as the newest, even if others were made while the
+    clock was ahead.
     """
     own_match = _FILE_NAME_PATTERN.fullmatch(file.name)
     assert own_match is not None
@@ -140,7 +141,7 @@ def prune_backups(file: Path, count: int) -> list[Path]:
         for path in file.parent.iterdir()
         if (match := _FILE_NAME_PATTERN.fullmatch(path.name)) and match[1] == own_match[1]
     )
-    older = sorted(backups, reverse=True)[count:]
+    older = sorted(backups, key=lambda path: (path == file, path), reverse=True)[count:]
     for path in older:
         path.unlink()
     return older
