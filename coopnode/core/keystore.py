@@ -74,19 +74,7 @@ class WrongPassphraseError(NodeError):
 
 def generate_keys(random_bytes: RandomBytes) -> tuple[MemberKeys, bytes]:
     """Generate keys for a new member; return them and the recovery seed, which must not be stored."""
-    signing_seed, rotation_seed, recovery_seed = random_bytes(32), random_bytes(32), random_bytes(32)
-    rotation = keys.derive_public_key(rotation_seed)
-    body = identity.encode_identity_body(
-        seq=0,
-        prev=None,
-        rotation=[rotation],
-        key=keys.derive_public_key(signing_seed),
-        epoch=0,
-        next_hash=_sha256(keys.derive_public_key(recovery_seed)),
-        signer_key=rotation,
-    )
-    signed = signing.sign_object(identity.IDENTITY_DOMAIN, signing.NO_COOP, body, rotation_seed)
-    return MemberKeys(signing_seed, rotation_seed, (signed.to_bytes(),)), recovery_seed
+    return generate_claim_keys((), 0, random_bytes)
 
 
 def rotate_keys(
@@ -133,13 +121,13 @@ def generate_claim_keys(
     """Generate keys for a member who has lost all of theirs; return them and the new recovery seed.
 
     *log* is the key history that the co-op has on record. The new keys take effect only after a `rekey` vote
-    (protocol/spec/voting.md).
+    (protocol/spec/voting.md). With an empty *log*, they start a new identity, which needs no vote.
     """
     signing_seed, rotation_seed, recovery_seed = random_bytes(32), random_bytes(32), random_bytes(32)
-    rotation, last = keys.derive_public_key(rotation_seed), log[-1]
+    rotation = keys.derive_public_key(rotation_seed)
     body = identity.encode_identity_body(
-        seq=last.seq + 1,
-        prev=last.statement_id,
+        seq=log[-1].seq + 1 if log else 0,
+        prev=log[-1].statement_id if log else None,
         rotation=[rotation],
         key=keys.derive_public_key(signing_seed),
         epoch=epoch,
@@ -148,7 +136,8 @@ def generate_claim_keys(
     )
     signed = signing.sign_object(identity.IDENTITY_DOMAIN, signing.NO_COOP, body, rotation_seed)
     existing_log = tuple(statement.signed.to_bytes() for statement in log)
-    return MemberKeys(signing_seed, rotation_seed, (*existing_log, signed.to_bytes()), signed.object_id), recovery_seed
+    claim_id = signed.object_id if log else None
+    return MemberKeys(signing_seed, rotation_seed, (*existing_log, signed.to_bytes()), claim_id), recovery_seed
 
 
 def is_current_recovery_key(member_keys: MemberKeys, recovery_seed: bytes) -> bool:

@@ -67,10 +67,7 @@ def _names_by_id(tx: Transaction, context: NodeContext) -> dict[bytes, str]:
 
 def get_pending_applications(tx: Transaction) -> list[SignedStatement]:
     """Return the latest pending application of each applicant."""
-    applications = (
-        statements.decode_statement(item.data)
-        for item in tx.gossip_items.list_by_topic(statements.APPLICATION.encode())
-    )
+    applications = tx.gossip_items.list_statements(statements.APPLICATION.encode())
     latest = {
         application.member_id: application
         for application in sorted(applications, key=lambda application: application.order)

@@ -169,7 +169,7 @@ def add_comment(tx: Transaction, context: NodeContext, proposal_id: bytes, text:
     """Publish a comment on a proposal."""
     numbers = [
         statement.fields["number"]
-        for statement in (statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(proposal_id))
+        for statement in tx.gossip_items.list_statements(proposal_id)
         if statement.kind == statements.COMMENT and statement.member_id == context.member_id
     ]
     fields = {"proposal": proposal_id, "number": max(numbers, default=-1) + 1, "text": text}

@@ -71,10 +71,7 @@ class GovernanceView:
 
     def list_proposals(self) -> list[SignedStatement]:
         """Return all pending, active and ended proposals."""
-        pending = [
-            statements.decode_statement(item.data)
-            for item in self._tx.gossip_items.list_by_topic(statements.PROPOSAL.encode())
-        ]
+        pending = self._tx.gossip_items.list_statements(statements.PROPOSAL.encode())
         active = [item.proposal for item in self._state.polls.values()]
         ended = [
             proposal
@@ -129,7 +126,7 @@ class GovernanceView:
         """Return a proposal with its text, rule, ballots and comments."""
         fields, poll_id = proposal.fields, proposal.statement_id
         poll = self._state.polls.get(poll_id)
-        items = [statements.decode_statement(item.data) for item in self._tx.gossip_items.list_by_topic(poll_id)]
+        items = self._tx.gossip_items.list_statements(poll_id)
         archived = [
             statements.decode_statement(data)
             for kind in (statements.COMMENT, statements.OUTCOME, statements.BALLOT)
@@ -377,7 +374,7 @@ class GovernanceView:
 
     def _load_ballots(self, poll: PollState) -> list[SignedStatement]:
         """Return a poll's locally stored ballots. Late ballots were already rejected on arrival."""
-        items = (statements.decode_statement(item.data) for item in self._tx.gossip_items.list_by_topic(poll.poll_id))
+        items = self._tx.gossip_items.list_statements(poll.poll_id)
         return [statement for statement in items if statement.kind == statements.BALLOT]
 
     def _serialize_ballots(

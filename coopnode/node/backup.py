@@ -179,13 +179,7 @@ def restore_backup(file: Path, passphrase: str | None, data_dir: DataDirectory, 
                 config.update_setting(
                     staging.config, "database_url", ""
                 )  # the restored database is SQLite; leave the PostgreSQL one untouched
-            database = open_database(staging.database)
-            try:
-                # Do not revive sessions that ended after the backup.
-                database.write(lambda tx: tx.sessions.delete_all())
-                database.write(lambda tx: tx.buyer_users.sign_out_all())
-            finally:
-                database.close()
+            archive.end_sessions(staging)  # Do not revive sessions that ended after the backup.
             staging.high_water.unlink(missing_ok=True)
             ImageStore(staging.images).import_own_images(
                 ImageStore(data_dir.images)

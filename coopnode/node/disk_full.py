@@ -6,11 +6,11 @@ Nothing is acknowledged unless it was written, so senders retry and no data is l
 from __future__ import annotations
 
 import logging
-from collections.abc import Awaitable, Callable, Mapping
-from typing import Protocol, TypeVar
+from collections.abc import Awaitable, Callable
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.core.supervision import idle
+from coopnode.p2p.gossip_service import GossipService
 from coopnode.storage import Database, StorageUnavailableError, Transaction
 from coopnode.storage.disk_reserve import restore_reserve
 
@@ -20,22 +20,9 @@ RETRY_INTERVAL_S = 2.0
 RESERVE_INTERVAL_S = 60.0
 PROBE_KEY = "disk_probe"
 """Key in `meta` that is written to probe the disk."""
-ConnectionT = TypeVar("ConnectionT")
 
 
-class CatchUpPeers(Protocol[ConnectionT]):
-    """The peers to catch up with once writes succeed again."""
-
-    def get_connections(self) -> Mapping[bytes, ConnectionT]:
-        """Return the open connections."""
-
-    def schedule_catch_up(self, connection: ConnectionT) -> None:
-        """Request missing data from a peer."""
-
-
-async def monitor_disk(
-    database: Database, write: Callable[..., Awaitable[None]], peers: CatchUpPeers[ConnectionT]
-) -> None:
+async def monitor_disk(database: Database, write: Callable[..., Awaitable[None]], peers: GossipService) -> None:
     """Probe the disk after write failures, then catch up with peers. Runs forever."""
     seen_failures = database.write_failures
     while True:

@@ -7,7 +7,6 @@ slow peer blocks only its own connection.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import logging
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
@@ -15,6 +14,7 @@ from typing import TypeVar
 import aiohttp
 
 from coopnode.common.environment import Environment
+from coopnode.core.supervision import wait_for_event
 from coopnode.p2p.address_policy import IpAddress, parse_ip
 from coopnode.p2p.secure_socket import ChannelError, ConnectionOrigin, SecureSocket
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
@@ -326,8 +326,6 @@ class PeerConnection:
             self._deadline_changed.clear()
             self._deadline_ms = deadline_ms
             wait_s = max(0.02, (deadline_ms - self._env.monotonic_ms()) / 1000)
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(wait_s):
-                    await self._deadline_changed.wait()
+            await wait_for_event(self._deadline_changed, wait_s)
             await self._handle_events(self.session.tick(self._env.monotonic_ms()))
             self._wake.set()

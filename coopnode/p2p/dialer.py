@@ -364,8 +364,7 @@ def load_peer_addresses(tx: Transaction) -> list[PeerAddressRow]:
     """
     stored = {address.url: address for address in tx.peers.list_addresses()}
     addresses = list(stored.values())
-    items = tx.gossip_items.list_by_topic(statements.CONTACT.encode())
-    contacts = [statements.decode_statement(item.data) for item in items]
+    contacts = tx.gossip_items.list_statements(statements.CONTACT.encode())
     for contact in contacts:
         for url in list_endpoints(contact):
             stored_address = stored.get(url)

@@ -53,7 +53,6 @@ BLOCKS_PATH, BALLOTS_PATH = "/coop/v1/blocks", "/coop/v1/ballots"
 SEARCH_PATH, LISTINGS_PATH = "/coop/v1/search", "/coop/v1/listings"
 MEMBERS_ONLY_PATHS = (BLOCKS_PATH, BALLOTS_PATH, SEARCH_PATH, LISTINGS_PATH)
 """Requests for these paths prove who we are. All others are anonymous."""
-# aiohttp's parser for this header takes quadratic time and raises arbitrary errors.
 
 
 class PeerRequestError(Exception):

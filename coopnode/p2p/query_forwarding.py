@@ -327,9 +327,7 @@ def _get_file_source(tx: Transaction, member_id: bytes) -> bytes:
 
 def _load_addresses_and_replicas(tx: Transaction) -> tuple[list[PeerAddressRow], dict[bytes, ReplicaMode]]:
     """Return all peer addresses, and each member's advertised replica mode (how much catalog data it stores)."""
-    contacts = (
-        statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode())
-    )
+    contacts = tx.gossip_items.list_statements(statements.CONTACT.encode())
     return load_peer_addresses(tx), {
         contact.member_id: parse_replica_mode(contact.fields.get("replica")) for contact in contacts
     }

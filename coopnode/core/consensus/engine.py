@@ -356,7 +356,7 @@ class ConsensusEngine:
             )
             self._recovery_rounds.add_statements(
                 ctx,
-                [statements.decode_statement(item.data) for item in ctx.tx.gossip_items.list_by_topic(CONSENSUS_TOPIC)],
+                ctx.tx.gossip_items.list_statements(CONSENSUS_TOPIC),
             )
         assert self._recovery_rounds is not None
         self._ingest.reconvened_state = self._recovery_rounds.base_state

@@ -87,7 +87,7 @@ class BallotCounter:
 
         Also republishes the ballots that are missing from other tellers' lists.
         """
-        return list(for_each_poll(ctx, self._get_due_polls(ctx), partial(self._publish_for_poll, ctx, own_id)))
+        return list(for_each_poll(ctx, list_polls_to_count(ctx), partial(self._publish_for_poll, ctx, own_id)))
 
     def _publish_for_poll(self, ctx: ValidationContext, own_id: bytes, poll: PollState) -> Iterator[GossipItem]:
         ballot_box = self._load_ballot_box(ctx, poll)
@@ -119,7 +119,7 @@ class BallotCounter:
         A poll is skipped until this node has the lists of on-time ballots from a quorum of tellers, and every ballot on
         them. Tellers that changed their list are ignored where possible, so that they cannot stall agreement.
         """
-        return for_each_poll(ctx, self._get_due_polls(ctx), partial(self._count_poll, ctx))
+        return for_each_poll(ctx, list_polls_to_count(ctx), partial(self._count_poll, ctx))
 
     def _count_poll(self, ctx: ValidationContext, poll: PollState) -> Iterator[Action]:
         needed = quorum_size(len(ctx.roster.tellers))
@@ -170,13 +170,6 @@ class BallotCounter:
             )
 
         return find_ballots
-
-    def _get_due_polls(self, ctx: ValidationContext) -> list[PollState]:
-        return [
-            poll
-            for poll in ctx.roster.polls.values()
-            if poll.due_ms is not None and get_ballot_list_time_ms(poll, ctx.roster) <= ctx.now_ms
-        ]
 
     def _load_ballot_box(self, ctx: ValidationContext, poll: PollState) -> BallotBox:
         """Return the cached ballots and tellers' ballot lists for a poll, updated with newly stored ones."""
@@ -278,6 +271,12 @@ class BallotCounter:
             ballots = _select_counted_ballots(ballot_box, lists.values(), len(ctx.roster.tellers))
             ballot_box.count_actions[cache_key] = build_count_action(poll, sorted(cache_key), ballots)
         return ballot_box.count_actions[cache_key]
+
+
+def list_polls_to_count(ctx: ValidationContext) -> list[PollState]:
+    """Return the polls whose ballots the tellers should have listed by now."""
+    polls = (poll for poll in ctx.roster.polls.values() if poll.due_ms is not None)
+    return [poll for poll in polls if get_ballot_list_time_ms(poll, ctx.roster) <= ctx.now_ms]
 
 
 def _select_counted_ballots(

@@ -203,14 +203,13 @@ class IngestPipeline:
         """Number of gossip items waiting for an unknown author, block or proposal."""
         return len(self._deferred)
 
-    def reverify_member(self, tx: Transaction, member_id: bytes) -> list[bytes]:
-        """Verify a member's stored gossip again after a key change; delete the invalid items and return their IDs.
+    def reverify_member(self, tx: Transaction, member_id: bytes) -> None:
+        """Verify a member's stored gossip again after a key change, and delete the invalid items.
 
         A catalog whose signature is now invalid is no longer served.
         """
         membership = self._require_membership()
         identity = membership.get_identity(member_id)
-        dropped = []
         for kind in (ItemKind.HEAD, ItemKind.STATEMENT):
             for item in tx.gossip_items.list_by_kind(kind, member_id):
                 try:
@@ -230,10 +229,8 @@ class IngestPipeline:
                         *tx.gossip_items.list_by_topic(item.item_id),
                     ):  # remove a proposal's dependent statements with it
                         tx.gossip_items.delete(removed.item_id)
-                    dropped.append(item.item_id)
                     if kind is ItemKind.HEAD:
                         tx.catalogs.clear_head(self._head_functions.decode_head(item.data).stream)
-        return dropped
 
     def store_identity(self, tx: Transaction, member_id: bytes, statement: IdentityStatement) -> None:
         """Store a signed key change that was already verified as part of the genesis or a block."""

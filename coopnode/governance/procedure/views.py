@@ -30,7 +30,7 @@ from coopnode.storage import Transaction
 
 def list_pending(tx: Transaction, kind: str) -> list[SignedStatement]:
     """Return the statements of a procedural kind that no finalized block includes."""
-    return [statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(kind.encode())]
+    return tx.gossip_items.list_statements(kind.encode())
 
 
 def serialize_procedure(

@@ -94,15 +94,17 @@ def import_node(file: Path, code: str, data_dir: DataDirectory, max_disk_mb: int
     try:
         with file.open("rb") as raw, closing(archive_encryption.ArchiveDecryptor(raw, code_bytes)) as decryptor:
             extract_archive(decryptor, staging.path, max_disk_mb=max_disk_mb)
-        database = open_database(staging.database)
-        try:
-            database.write(lambda tx: tx.sessions.delete_all())
-            database.write(lambda tx: tx.buyer_users.sign_out_all())
-        finally:
-            database.close()
+        end_sessions(staging)
         _install_files(staging.path, data_dir)
     finally:
         shutil.rmtree(staging.path, ignore_errors=True)
+
+
+def end_sessions(data_dir: DataDirectory) -> None:
+    """Sign out all users and buyers in an extracted database. Raises StorageError."""
+    with closing(open_database(data_dir.database)) as database:
+        database.write(lambda tx: tx.sessions.delete_all())
+        database.write(lambda tx: tx.buyer_users.sign_out_all())
 
 
 def find_own_images(data_dir: DataDirectory) -> dict[str, Path]:

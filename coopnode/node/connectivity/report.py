@@ -213,9 +213,7 @@ def _list_reachable_members(tx: Transaction, context: NodeContext, own_access: P
     """Return the members that advertise a direct URL and need no relay. Local URLs count only if nobody has others."""
     if context.membership is None:
         return []
-    contacts = (
-        statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode())
-    )
+    contacts = tx.gossip_items.list_statements(statements.CONTACT.encode())
     urls_by_member: dict[bytes, list[str]] = {
         contact.member_id: contact.fields["endpoints"]
         for contact in contacts

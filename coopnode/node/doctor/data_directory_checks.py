@@ -301,10 +301,7 @@ def get_peer_urls(tx: Transaction, own_id: bytes | None) -> list[str]:
     """Return peer URLs: observed ones first (most recent first), then those that members advertise."""
     try:
         urls = [address.url for address in tx.peers.list_addresses() if address.member_id != own_id]
-        for contact in (
-            statements.decode_statement(item.data)
-            for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode())
-        ):
+        for contact in tx.gossip_items.list_statements(statements.CONTACT.encode()):
             urls += contact.fields["endpoints"] if contact.member_id != own_id else ()
     except CORRUPTION_ERRORS:
         return []

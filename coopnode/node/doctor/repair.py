@@ -11,6 +11,7 @@ import asyncio
 import os
 import shutil
 from collections.abc import Iterator
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -103,11 +104,8 @@ def _rebuild_database(data_dir: DataDirectory, own_id: bytes, env: Environment) 
         if new_path.exists() and data_dir.get_free_bytes() < 1_000_000:
             raise
         summary = "Nothing could be salvaged, so a new database was created."
-    database = open_database(new_path)
-    try:
+    with closing(open_database(new_path)) as database:
         database.write(_clean_salvaged_data, own_id, env)
-    finally:
-        database.close()
     if (
         high_water_mark.load_mark(data_dir.high_water) is None
     ):  # a mark from another database tells the node that it was restored

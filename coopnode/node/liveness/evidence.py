@@ -11,12 +11,12 @@ from dataclasses import replace
 
 from coopnode.core.consensus import mempool
 from coopnode.core.consensus.statement_pruning import iter_included_statements
+from coopnode.core.consensus.tally import list_polls_to_count
 from coopnode.core.consensus.teller_replacement import ReconveneCalls, load_calls
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import get_object_id
 from coopnode.core.ingest.statement_rules import ValidationContext, get_ballot_list_time_ms
 from coopnode.protocol.governance import blocks, scheduled_effects, statements
-from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.simplex import max_faulty
 from coopnode.protocol.governance.state import CoopState
 
@@ -39,7 +39,7 @@ def get_due_since_ms(ctx: ValidationContext, calls: ReconveneCalls | None) -> in
     times = [
         scheduled_effects.next_due_ms(state),
         None if calls is None or calls.start_ms is None else max(calls.received_ms.values()),
-        *(get_ballot_list_time_ms(poll, state) for poll in _list_polls_to_count(ctx)),
+        *(get_ballot_list_time_ms(poll, state) for poll in list_polls_to_count(ctx)),
         *_iter_action_times_ms(ctx),
     ]
     due_ms = min((time_ms for time_ms in times if time_ms is not None and time_ms <= ctx.now_ms), default=None)
@@ -61,11 +61,6 @@ def _iter_action_times_ms(ctx: ValidationContext) -> Iterator[int]:
         yield max((item.received_ms for item in items if item is not None), default=ctx.now_ms)
 
 
-def _list_polls_to_count(ctx: ValidationContext) -> list[PollState]:
-    polls = (poll for poll in ctx.roster.polls.values() if poll.due_ms is not None)
-    return [poll for poll in polls if get_ballot_list_time_ms(poll, ctx.roster) <= ctx.now_ms]
-
-
 def find_silent_tellers(ctx: ValidationContext) -> set[bytes]:
     """Return the tellers that have not voted in the current round, or not listed the ballots of a closed poll.
 
@@ -79,7 +74,7 @@ def find_silent_tellers(ctx: ValidationContext) -> set[bytes]:
             latest_slots[vote.member_id] = max(latest_slots[vote.member_id], vote.fields["slot"])
     # A round that an honest teller has reached, so that a faulty one cannot blame the others by voting far ahead.
     current_slot = sorted(latest_slots.values(), reverse=True)[max_faulty(len(state.tellers))]
-    polls = _list_polls_to_count(ctx)
+    polls = list_polls_to_count(ctx)
     if current_slot > state.slot or not polls:  # no round starts for a count until a quorum has listed the ballots
         silent = {teller for teller, slot in latest_slots.items() if slot < max(current_slot, state.slot + 1)}
     for poll in polls:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import shutil
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -180,12 +180,9 @@ class NodeBuilder:
     @contextmanager
     def _open(self) -> Iterator[NodeContext]:
         context, lock = open_context(self._staging, self.env, self._passphrase)
-        with lock:
-            try:
-                context.consensus.heartbeats.is_node_running = False
-                yield context
-            finally:
-                context.database.close()
+        with lock, closing(context.database):
+            context.consensus.heartbeats.is_node_running = False
+            yield context
 
 
 def _execute(context: NodeContext, request: RpcRequest[Any]) -> None:
@@ -206,8 +203,5 @@ def _has_remote_database(data_dir: DataDirectory) -> bool:
     url = config_module.load_config(data_dir.config).database_url
     if not url:
         return False
-    database = open_database(data_dir.database, url)
-    try:
+    with closing(open_database(data_dir.database, url)) as database:
         return database.read(lambda tx: tx.meta.get("coop_id")) is not None
-    finally:
-        database.close()

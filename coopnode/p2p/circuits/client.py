@@ -313,8 +313,7 @@ def _load_relay_addresses(tx: Transaction, relay_id: bytes, dialed_url: str | No
 
 def _load_reachable_members(tx: Transaction) -> list[bytes]:
     """Return the members whose contact statements name a URL and do not depend on relays themselves."""
-    items = tx.gossip_items.list_by_topic(statements.CONTACT.encode())
-    contacts = (statements.decode_statement(item.data) for item in items)
+    contacts = tx.gossip_items.list_statements(statements.CONTACT.encode())
     return [
         contact.member_id
         for contact in contacts

@@ -42,9 +42,7 @@ def _get_request_key(member_id: bytes) -> str:
 
 def load_recovery_requests(tx: Transaction) -> list[tuple[bytes, int]]:
     """Return (member ID, time to resend from) for each member who asks for lost direct messages to be resent."""
-    contacts = (
-        statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode())
-    )
+    contacts = tx.gossip_items.list_statements(statements.CONTACT.encode())
     return [
         (contact.member_id, contact.fields["recover_since_ms"])
         for contact in contacts

@@ -11,6 +11,7 @@ import sqlite3
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
+from coopnode.protocol.governance.statements import SignedStatement, decode_statement
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage.table import Table
 
@@ -96,6 +97,10 @@ class GossipItemTable(Table):
         if member_id is None:
             return list(self._select("WHERE kind = ? ORDER BY seq", (kind.value,)))
         return list(self._select("WHERE kind = ? AND member_id = ? ORDER BY seq", (kind.value, member_id)))
+
+    def list_statements(self, topic: bytes) -> list[SignedStatement]:
+        """Return the decoded statements of a topic, in order of arrival."""
+        return [decode_statement(item.data) for item in self.list_by_topic(topic)]
 
     def list_by_topic(self, topic: bytes, after: int = 0) -> list[StoredItem]:
         """Return the signed statements under *topic* (a poll ID or a keyword) with a sequence number above *after*."""

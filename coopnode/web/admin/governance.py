@@ -29,7 +29,7 @@ from coopnode.protocol.governance import effects
 from coopnode.protocol.governance.effect_types import (
     get_parameter_name,
 )
-from coopnode.protocol.governance.statements import SECOND, decode_statement
+from coopnode.protocol.governance.statements import SECOND
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import parse_form
@@ -173,7 +173,7 @@ def build_ballot_form(
     number = own_ballot.choice if own_ballot and details.method == effects.MEDIAN else ""
     if number and isinstance(status.choice, int) and parameter.endswith("_bp"):
         number = format_scaled(status.choice, 2)  # the field's label has the percent sign
-    statements = (decode_statement(item.data) for item in tx.gossip_items.list_by_topic(proposal_id))
+    statements = tx.gossip_items.list_statements(proposal_id)
     procedure = serialize_procedure(tx, context, governance, proposal)
     candidates = (candidate.member for candidate in procedure.candidates)
     choice = status.choice if isinstance(status.choice, list) else None

@@ -6,7 +6,7 @@ import asyncio
 import errno
 import os
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 import pytest
 
@@ -89,7 +89,7 @@ async def test_node_catches_up_with_peers_after_disk_recovers(tmp_path: Path) ->
             free_disk(database)
         database.write(write_large_value)
 
-    monitor = asyncio.create_task(disk_full.monitor_disk(database, try_write, FakePeers()))
+    monitor = asyncio.create_task(disk_full.monitor_disk(database, try_write, cast("Any", FakePeers())))
     await asyncio.sleep(0)
     assert not tries, "a healthy disk is not probed"
     simulate_full_disk(database)
