@@ -205,7 +205,7 @@ async def _run_notifications(node: NodeRuntime) -> None:
     def has_work(tx: Transaction) -> bool:
         return bool(tx.webhooks.list_subscribers(NOTIFICATION_EVENT) or tx.jobs.count(kind="alert"))
 
-    while not (node.context.config.smtp_server or await node.read(has_work)):
+    while not node.context.config.smtp_server and not await node.read(has_work):
         await idle(SUBSCRIBER_CHECK_INTERVAL_S)
     scheduler = await asyncio.to_thread(import_module, "coopnode.node.notifications.scheduler")
     await scheduler.run_notification_scheduler(node)
