@@ -720,7 +720,7 @@ MUTANTS: tuple[Mutant, ...] = (
         (
             "keep the first two conflicting items",
             "catalog 3.4",
-            "conflicting = sorted({current, other, *([evidence] if evidence is not None else [])}, key=get_object_id)",
+            "conflicting = signing.rank_conflicting([current, other, evidence or current])",
             "conflicting = [current, *([evidence] if evidence is not None else []), other]",
             REQUIRED,
             "violations",
