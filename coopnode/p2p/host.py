@@ -27,7 +27,7 @@ IncomingItem = tuple[ItemKind, bytes]
 
 @dataclass(frozen=True, slots=True)
 class StreamSyncResult:
-    """The changes that a finished sync made to our copy of a catalog."""
+    """The changes that a finished sync, or a narrower replica scope, made to our copy of a catalog."""
 
     stream: StreamId
     changed: dict[str, CollectionChanges]

@@ -65,16 +65,6 @@ class SignedRow(NamedTuple):
     """Whether the object's hash matches its stored ID."""
 
 
-@dataclass(frozen=True, slots=True)
-class StructureCheckResult:
-    """The result of SQLite's integrity check."""
-
-    corrupt_tables: tuple[str, ...]
-    """Tables with corrupt pages or indexes."""
-    is_complete: bool
-    """Whether all tables were checked before the deadline."""
-
-
 def check_version(tx: Transaction) -> None:
     """Raise IncompatibleSchemaError if this version of coopnode cannot use the schema."""
     try:
@@ -85,12 +75,12 @@ def check_version(tx: Transaction) -> None:
         raise IncompatibleSchemaError(problem)
 
 
-def check_structure(tx: Transaction, is_expired: DeadlineCheck) -> StructureCheckResult:
-    """Run SQLite's integrity check on each table and its indexes until the deadline."""
+def check_structure(tx: Transaction, is_expired: DeadlineCheck) -> tuple[str, ...]:
+    """Run SQLite's integrity check on each table and its indexes until the deadline; return the corrupt tables."""
     corrupt_tables = list[str]()
     connection: Any = tx.connection
     if not isinstance(connection, sqlite3.Connection):
-        return StructureCheckResult((), is_complete=True)  # PostgreSQL checks its own pages.
+        return ()  # PostgreSQL checks its own pages.
     names = [row[0] for row in connection.execute("SELECT name FROM sqlite_master WHERE type = 'table' ORDER BY name")]
     corrupt_tables += _find_schema_mismatches(connection, names)
     connection.set_progress_handler(is_expired, PROGRESS_INTERVAL)
@@ -100,7 +90,7 @@ def check_structure(tx: Transaction, is_expired: DeadlineCheck) -> StructureChec
                 results = connection.execute(f'PRAGMA integrity_check("{name}")').fetchall()
             except sqlite3.OperationalError:
                 if is_expired():
-                    return StructureCheckResult(tuple(corrupt_tables), is_complete=False)
+                    break
                 results = []
             except sqlite3.DatabaseError:
                 results = []
@@ -108,7 +98,7 @@ def check_structure(tx: Transaction, is_expired: DeadlineCheck) -> StructureChec
                 corrupt_tables.append(name)
     finally:
         connection.set_progress_handler(None, 0)
-    return StructureCheckResult(tuple(corrupt_tables), is_complete=True)
+    return tuple(corrupt_tables)
 
 
 def _find_schema_mismatches(connection: sqlite3.Connection, names: list[str]) -> list[str]:

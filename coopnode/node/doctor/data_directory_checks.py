@@ -213,12 +213,12 @@ def _check_database(
     is_timed_out: DeadlineCheck,
 ) -> Iterator[CheckResult]:
     """Check the database structure, the governance chain, stored signatures and catalogs."""
-    integrity, is_damaged = check_structure(tx, is_timed_out), False
-    if integrity.corrupt_tables:
+    corrupt_tables, is_damaged = check_structure(tx, is_timed_out), False
+    if corrupt_tables:
         is_damaged = True
         yield error_result(
             "database",
-            f"The database has corrupt pages in: {_describe_tables(integrity.corrupt_tables)}.",
+            f"The database has corrupt pages in: {_describe_tables(corrupt_tables)}.",
             REPAIR_ADVICE,
             is_repairable=True,
         )

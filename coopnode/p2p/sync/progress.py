@@ -6,7 +6,6 @@ Counts of missing records come from peers, so they are estimates until a sync co
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from coopnode.protocol.catalog.head import StreamId
@@ -66,33 +65,3 @@ class StreamSyncProgress:
 def estimate_remaining_s(missing: int, rate: float) -> int | None:
     """Return the seconds needed for *missing* records at *rate* per second, rounded up."""
     return None if rate <= 0 else -(-missing // max(1, int(rate)))
-
-
-@dataclass(frozen=True, slots=True)
-class SyncProgressTotals:
-    """Sync progress summed over all catalogs."""
-
-    streams: int
-    active_streams: int
-    records: int
-    missing: int
-    bytes_in: int
-    rate: float
-
-    @property
-    def remaining_s(self) -> int | None:
-        """Estimated seconds remaining, or None if unknown."""
-        return estimate_remaining_s(self.missing, self.rate)
-
-
-def sum_progress(streams: Iterable[StreamSyncProgress]) -> SyncProgressTotals:
-    """Sum the sync progress of several catalogs."""
-    rows = list(streams)
-    return SyncProgressTotals(
-        streams=len(rows),
-        active_streams=sum(row.is_active for row in rows),
-        records=sum(row.records for row in rows),
-        missing=sum(row.missing for row in rows),
-        bytes_in=sum(row.bytes_in for row in rows),
-        rate=sum(row.rate for row in rows),
-    )

@@ -8,11 +8,11 @@ the member's location.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Any
 
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.core.ingest.pipeline import get_head_slot
+from coopnode.p2p.host import StreamSyncResult
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import SignedHead, StreamId
@@ -24,15 +24,6 @@ from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 from coopnode.storage.tables.catalogs import StreamState
 from coopnode.storage.trie.collections import CollectionChanges
-
-
-@dataclass(frozen=True, slots=True)
-class TrimmedStream:
-    """The records dropped from our copy of a catalog, for updating the search index and other derived data."""
-
-    stream: StreamId
-    changed: Mapping[str, CollectionChanges]
-    change_seq: int
 
 
 def get_wanted_collections(tx: Transaction, scope: ReplicaScope, head: SignedHead) -> CollectionFilter:
@@ -71,7 +62,7 @@ def find_lagging_heads(tx: Transaction, scope: ReplicaScope) -> list[SignedHead]
     return lagging_heads
 
 
-def trim_replicas(tx: Transaction, scope: ReplicaScope) -> list[TrimmedStream]:
+def trim_replicas(tx: Transaction, scope: ReplicaScope) -> list[StreamSyncResult]:
     """Drop the catalog records that this node no longer replicates. Return them so that indexes can be updated."""
     trimmed = []
     for stream_state in tx.catalogs.list_streams():  # a partly fetched stream waits for its sync to finish
@@ -79,7 +70,7 @@ def trim_replicas(tx: Transaction, scope: ReplicaScope) -> list[TrimmedStream]:
         wanted = get_wanted_collections(tx, scope, catalog_head.decode_head(stream_state.head))
         if changed := _trim_stream(tx, stream_state, wanted):
             tx.catalogs.set_head(stream_state, stream_state.head)
-            trimmed.append(TrimmedStream(stream_state.stream, changed, tx.catalogs.get_last_change_seq()))
+            trimmed.append(StreamSyncResult(stream_state.stream, dict(changed), tx.catalogs.get_last_change_seq()))
     return trimmed
 
 

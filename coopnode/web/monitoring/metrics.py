@@ -24,7 +24,6 @@ from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.models import BuyerAccessState, ConnectivityReport, PeerAccessState
 from coopnode.node.liveness.models import LivenessReport
 from coopnode.node.runtime import NodeRuntime
-from coopnode.p2p.sync import progress
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobStatus
@@ -46,7 +45,7 @@ class MetricsCollector:
         database, last_change_seq = await node.read(
             lambda tx: (_read_database_metrics(tx, node.context), tx.catalogs.get_last_change_seq())
         )
-        sync_totals = progress.sum_progress(await node.sync_scheduler.get_progress())
+        syncs = await node.sync_scheduler.get_progress()
         is_ready = not await self._readiness.get_unready_reasons()
         connections, closed_totals = node.gossiper.connections, node.gossiper.closed_traffic
         free, database_size, memory, files = await asyncio.to_thread(_read_system_metrics, node.context)
@@ -55,7 +54,7 @@ class MetricsCollector:
             connected_peers=len(node.cut_off_monitor.list_connected_members()),
             received_bytes=closed_totals["received"] + sum(connection.bytes_in for connection in connections),
             sent_bytes=closed_totals["sent"] + sum(connection.bytes_out for connection in connections),
-            missing_records=sync_totals.missing,
+            missing_records=sum(sync.missing for sync in syncs),
             index_lag_s=self._measure_index_lag_s(last_change_seq),
             workers=self._node.get_worker_count(),
             free_bytes=free,

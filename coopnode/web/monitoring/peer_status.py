@@ -16,7 +16,7 @@ from coopnode.node import rpc_schemas
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.peer_bans import PeerBan
 from coopnode.p2p.quota_throttle import ThrottleBacklog
-from coopnode.p2p.sync.progress import StreamSyncProgress, sum_progress
+from coopnode.p2p.sync.progress import StreamSyncProgress, estimate_remaining_s
 from coopnode.protocol.catalog.head import SignedHead
 
 
@@ -102,7 +102,6 @@ async def list_peers(node: NodeRuntime) -> rpc_schemas.PeerList:
 async def format_transfers(node: NodeRuntime, streams: list[StreamSyncProgress]) -> rpc_schemas.TransferReport:
     """Describe catalog downloads, with member names and totals."""
     names = await get_member_names(node, [entry.stream.member_id for entry in streams])
-    totals = sum_progress(streams)
     return rpc_schemas.TransferReport(
         streams=[
             rpc_schemas.StreamTransfer(
@@ -120,15 +119,21 @@ async def format_transfers(node: NodeRuntime, streams: list[StreamSyncProgress])
             )
             for entry, name in zip(streams, names, strict=True)
         ],
-        totals=rpc_schemas.TransferTotals(
-            streams=totals.streams,
-            active_streams=totals.active_streams,
-            records=totals.records,
-            missing_records=totals.missing,
-            bytes_in=totals.bytes_in,
-            records_per_second=round(totals.rate),
-            remaining_s=totals.remaining_s,
-        ),
+        totals=sum_progress(streams),
+    )
+
+
+def sum_progress(streams: list[StreamSyncProgress]) -> rpc_schemas.TransferTotals:
+    """Sum the sync progress of several catalogs."""
+    missing, rate = sum(entry.missing for entry in streams), sum(entry.rate for entry in streams)
+    return rpc_schemas.TransferTotals(
+        streams=len(streams),
+        active_streams=sum(entry.is_active for entry in streams),
+        records=sum(entry.records for entry in streams),
+        missing_records=missing,
+        bytes_in=sum(entry.bytes_in for entry in streams),
+        records_per_second=round(rate),
+        remaining_s=estimate_remaining_s(missing, rate),
     )
 
 

@@ -10,7 +10,6 @@ import msgspec
 import pytest
 
 from coopnode.common.environment import Environment
-from coopnode.p2p.sync import progress
 from coopnode.p2p.sync.progress import WINDOW_MS, StreamSyncProgress, TransferRate, estimate_remaining_s
 from coopnode.p2p.sync.trie_sync import TrieSyncDriver
 from coopnode.protocol.catalog.head import StreamId
@@ -19,6 +18,7 @@ from coopnode.protocol.catalog.trie import EMPTY_SUMMARY
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.p2p.catalog_sync import TrieSync
 from coopnode.web.control_operations import ControlOperations
+from coopnode.web.monitoring.peer_status import sum_progress
 from coopnode.web.shutdown import ShutdownController
 from tests.support.network import LiveNode, run_cluster, wait_until
 from tests.unit.protocol.builders import MemoryCatalog, make_member
@@ -47,9 +47,15 @@ def test_remaining_time_estimate(missing: int, rate: float, seconds: int | None)
 def test_totals_sum_all_streams() -> None:
     active = StreamSyncProgress(STREAM, 100, 40, 60, 600, 2, 10.0, is_active=True)
     waiting = StreamSyncProgress(STREAM, 50, 50, 0, 0, 0, 0.0, is_active=False)
-    sums = progress.sum_progress([active, waiting])
+    sums = sum_progress([active, waiting])
     assert (active.synced_records, active.remaining_s) == (60, 4)
-    assert (sums.streams, sums.active_streams, sums.records, sums.missing, sums.bytes_in) == (2, 1, 150, 90, 600)
+    assert (sums.streams, sums.active_streams, sums.records, sums.missing_records, sums.bytes_in) == (
+        2,
+        1,
+        150,
+        90,
+        600,
+    )
     assert sums.remaining_s == 9
 
 
