@@ -165,7 +165,7 @@ class GoalRoomTable(ModuleTable):
 
     def list_pending_deliveries(self) -> list[bytes]:
         """Return the IDs of the goal rooms with events that still have to be sent to other nodes."""
-        return self._list(bytes, "SELECT room FROM rooms WHERE delivery_pending = 1")
+        return self._list(bytes, "SELECT room FROM rooms WHERE delivery_pending = 1 ORDER BY room")
 
     def record_entry_request(self, room_id: bytes, request_key: bytes, now_ms: int, since_ms: int) -> bool:
         """Record that missing goal room events were requested from peers.
@@ -322,7 +322,9 @@ class GoalRoomTable(ModuleTable):
 
     def list_due_reminders(self, now_ms: int) -> list[tuple[bytes, int, int]]:
         """Return (room ID, participant number, due time) for all goal room reminders that are due."""
-        rows = self._execute("SELECT room, seat, at_ms FROM room_reminders WHERE at_ms <= ? ORDER BY at_ms", (now_ms,))
+        rows = self._execute(
+            "SELECT room, seat, at_ms FROM room_reminders WHERE at_ms <= ? ORDER BY at_ms, room, seat", (now_ms,)
+        )
         return [(room_id, seat, at_ms) for room_id, seat, at_ms in rows]
 
     # Deletion

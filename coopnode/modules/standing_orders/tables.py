@@ -42,7 +42,7 @@ class StandingOrderTable(ModuleTable):
 
     def list_active_owners(self) -> list[int]:
         """Return the account ID of each standing order that is not paused."""
-        sql = "SELECT account_id FROM standing_orders WHERE wake_at_ms IS NOT NULL"
+        sql = "SELECT account_id FROM standing_orders WHERE wake_at_ms IS NOT NULL ORDER BY 1"
         return [row[0] for row in self._execute(sql)]
 
     def list_due(self, now_ms: int, restored_ms: int, limit: int) -> list[bytes]:

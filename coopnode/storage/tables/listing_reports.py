@@ -56,11 +56,13 @@ class ListingReportTable(Table):
 
     def list_emails(self) -> list[tuple[bytes, str]]:
         """Return (report ID, address) for each report with an email address."""
-        return [(row[0], row[1]) for row in self._execute("SELECT id, email FROM listing_reports WHERE email != ''")]
+        return list(self._execute("SELECT id, email FROM listing_reports WHERE email != '' ORDER BY id"))
 
     def list_expired(self, decided_before_ms: int, created_before_ms: int) -> list[bytes]:
         """Return the IDs of the reports decided before the first time, and of open ones made before the second."""
-        sql = "SELECT id FROM listing_reports WHERE decided_ms < ? OR (decided_ms IS NULL AND created_ms < ?)"
+        sql = (
+            "SELECT id FROM listing_reports WHERE decided_ms < ? OR (decided_ms IS NULL AND created_ms < ?) ORDER BY 1"
+        )
         return [row[0] for row in self._execute(sql, (decided_before_ms, created_before_ms))]
 
     def count(self) -> tuple[int, int]:

@@ -225,7 +225,7 @@ class OrderTable(Table):
 
     def list_by_payment_reference(self, reference: str) -> list[OrderRow]:
         """Return this member's sales with a payment reference. There are several only if a buyer forced a collision."""
-        return self._select("payment_reference = ? AND side = 'seller'", reference)
+        return self._select("payment_reference = ? AND side = 'seller' ORDER BY rowid", reference)
 
     def list_sales_by_cart(self, cart_id: bytes) -> list[OrderRow]:
         """Return this member's sales that share a `cart_id`, in arrival order."""
