@@ -275,3 +275,12 @@ def test_require_all_turns_skips_into_failures(tmp_path: Path, required: str, su
     )
     assert summary in result.stdout.splitlines()[-1]
     assert ("no browser here" in result.stdout) is (required == "1")
+
+
+def test_no_generic_dataclass_is_both_frozen_and_slotted() -> None:
+    """Calling `Name[T](...)` on one raises TypeError before Python 3.11.9, and Debian 12 has 3.11.2."""
+    pattern = re.compile(r"@dataclass\((?=.*frozen=True)(?=.*slots=True).*\nclass (\w+)\(.*Generic\[")
+    assert pattern.search("@dataclass(frozen=True, slots=True)\nclass Name(Generic[T]):")
+    assert [
+        name for path in (ROOT / "coopnode").rglob("*.py") for name in pattern.findall(path.read_text("utf-8"))
+    ] == []

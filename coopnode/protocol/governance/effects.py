@@ -47,7 +47,7 @@ EffectT = TypeVar("EffectT", bound=Effect)
 _MEMBER = validation.binary(MEMBER_ID_BYTES)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class EffectDefinition(Generic[EffectT]):
     """Definition of one type of proposal effect."""
 

@@ -39,7 +39,7 @@ _PATH_PATTERN = re.compile(r":[^}]*")
 ResponseT = TypeVar("ResponseT", bound=ApiResponse)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class ApiEndpoint(Generic[ResponseT]):
     """The definition of one HTTP endpoint."""
 
