@@ -110,6 +110,8 @@ class Module(Manifest):
     """The other modules that it may import."""
     collections: Sequence[str] = ()
     """Catalog collections. It is active as soon as any member publishes a record in one."""
+    policy_prefixes: tuple[bytes, ...] = ()
+    """How the keys of its records in the base's `policy` collection begin. Recovering one from peers enables it."""
     order_fields: Sequence[str] = ()
     """Fields of an order's requests, quote or payment method that enable it; `buyer:name` does so on one side only."""
     order_texts: Sequence[Message] = ()

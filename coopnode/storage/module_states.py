@@ -43,9 +43,9 @@ class ModuleStateTable:
         queries = (f"SELECT 1 FROM {table} LIMIT 1" for table in feature.maintained_tables)
         return self.was_used(feature) or any(self._db.execute(sql).fetchone() for sql in queries)
 
-    def is_used_only_by_others(self, module: Manifest) -> bool:
-        """Return whether the module is active, but has never been enabled here."""
-        return {state for name, state in self._load() if name == module.name} == {_PUBLISHED}
+    def was_enabled(self, module: Manifest) -> bool:
+        """Return whether the module is enabled or has been disabled."""
+        return self.is_enabled(module) or (module.name, _DISABLED) in self._load()
 
     def enable(self, module: Manifest) -> None:
         """Enable the module. Writes nothing if it is enabled."""

@@ -24,4 +24,5 @@ MODULE = Module(
     order_fields=["stops"],
     order_texts=[NOTHING_TO_COLLECT, STOP_DROPPED, CARRIER_DROPPED],
     panels=["order_stops"],
+    policy_prefixes=(b"pickup-route/",),
 )

@@ -36,4 +36,5 @@ MODULE = Module(
     order_fields=["commission"],
     panels=["cart_notices", "member_details", "dashboard_warnings"],
     entry_panels=["offer_actions", "order_referral", "profile"],
+    policy_prefixes=(b"license/",),
 )

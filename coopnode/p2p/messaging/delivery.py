@@ -16,6 +16,7 @@ from coopnode.common.features import get_index, get_modules
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.isolation import set_aside
+from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.core.supervision import cancel_tasks, contain_errors, idle, waiting
 from coopnode.p2p.hooks import run_module_maintenance
 from coopnode.p2p.host import PeerHost
@@ -24,6 +25,7 @@ from coopnode.p2p.messaging.addresses_and_relays import build_messaging_fields, 
 from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH, post_packets
 from coopnode.p2p.messaging.outbox import MAX_BACKOFF_MS, DeliveryBatch
 from coopnode.p2p.peer_client import PeerClient, PeerRequestError
+from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_FETCH_ACKS
 from coopnode.protocol.messaging import envelopes as messaging_envelopes
@@ -307,15 +309,24 @@ def run_message_maintenance(tx: Transaction, context: NodeContext, *, check_reco
         if tx.modules.needs_maintenance(send_receive.get_message_owner(kind)):
             with mailbox.isolate(kind):
                 send_receive.load_message_handler(kind).process_pending(mailbox)
+    _enable_recovered_modules(tx, context)
     for name, module in get_modules().items():
-        if tx.modules.is_used_only_by_others(module) and any(
-            own_records.get_own_records(tx, context, collection) for collection in module.collections
-        ):
-            tx.modules.enable(module)  # its records came back from peers after a restore
         if tx.modules.was_used(module):
             with mailbox.isolate(name):
                 run_module_maintenance(mailbox, module)
     mailbox.run_timers()
+
+
+def _enable_recovered_modules(tx: Transaction, context: NodeContext) -> None:
+    """Enable the modules whose records have come back from peers after a restore."""
+    policies = own_records.get_own_records(tx, context, POLICY) if tx.meta.get(RESTORED_AT_KEY) else {}
+    for module in get_modules().values():
+        collections = module.collections if tx.modules.is_active(module) else ()
+        if not tx.modules.was_enabled(module) and (
+            any(key.startswith(module.policy_prefixes) for key in policies)
+            or any(own_records.get_own_records(tx, context, collection) for collection in collections)
+        ):
+            tx.modules.enable(module)
 
 
 def _maintenance_action(tx: Transaction, context: NodeContext, *, check_recovery_requests: bool) -> None:
