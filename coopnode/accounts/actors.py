@@ -9,6 +9,7 @@ from typing import Any
 
 from coopnode.accounts.audit import IDENTIFYING_FIELDS, AuditEvent, describe_target
 from coopnode.accounts.rpc_schemas import AuditChannel, AuditOutcome
+from coopnode.common.errors import truncate_input
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest, get_operation_name
 
@@ -71,6 +72,8 @@ class Actor:
             if is_audited:
                 action = get_operation_name(type(request))
                 target = describe_target({name: getattr(request, name, None) for name in IDENTIFYING_FIELDS}, self.path)
+                if request.is_name_audited:
+                    target = f"{target} name={truncate_input(getattr(request, 'name', ''))}".lstrip()
                 self.events.append(
                     AuditEvent(self.channel, self.name, action, target, outcome, is_sensitive, self.address)
                 )

@@ -71,8 +71,11 @@ class ParseError(TranslatableError, ValueError):
 
 @contextmanager
 def parsing_input(field: str = "") -> Iterator[None]:
-    """Turn a ParseError in the block into an InvalidInputError, which a form shows beside *field*."""
+    """Turn a ParseError in the block into an InvalidInputError, and have a form show either beside *field*."""
     try:
         yield
     except ParseError as error:
         raise InvalidInputError("{reason:sentence}", reason=error).for_field(field) from error
+    except NodeError as error:
+        error.field = error.field or field
+        raise

@@ -39,6 +39,8 @@ class RpcRequest(msgspec.Struct, Generic[ResultT], forbid_unknown_fields=True, t
     """For an operation that changes or exports credentials, bank details, keys or users: what the owner is told."""
     is_audited: ClassVar[bool] = True
     """False for a write that is no decision of its own, such as marking something as read."""
+    is_name_audited: ClassVar[bool] = False
+    """Whether the audit log may record its `name` field, which in other requests can be a person's."""
     http: ClassVar[str] = ""
     """Its route in the admin API, if any, such as "PUT /tax-rates/{destination}". See `Manifest.admin_api`."""
     is_long_running: ClassVar[bool] = False

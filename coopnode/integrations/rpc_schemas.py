@@ -55,6 +55,7 @@ class AddApiToken(RpcRequest[IssuedSecret], tag="token.add"):
 
     permission = Permission.SECURITY_WRITE
     sensitive_action = Message("Created an API token")
+    is_name_audited = True
     name: Annotated[str, Input("Name", max_length=60)]
     scopes: list[str] = field(default_factory=list)
     role: str = ""
@@ -67,6 +68,7 @@ class RevokeApiToken(RpcRequest[ApiTokenList], tag="token.revoke"):
 
     permission = Permission.SECURITY_WRITE
     sensitive_action = Message("Revoked an API token")
+    is_name_audited = True
     # Its requests that have not been committed yet fail.
     name: str
 

@@ -95,10 +95,12 @@ def build_feed_config(
     if not _NAME.fullmatch(name):
         raise InvalidInputError(
             "'{name}' is not a valid feed name: use up to 40 characters from a-z, 0-9 and '-'.", name=name[:60]
-        )
+        ).for_field("name")
     feed_kind = _resolve_kind(kind, source)
     if feed_kind in LOCAL_KINDS and not allow_private:
-        raise InvalidInputError("File feeds must be added on your node's machine with `coopnode feed add`.")
+        raise InvalidInputError("File feeds must be added on your node's machine with `coopnode feed add`.").for_field(
+            "source"
+        )
     interval_s = DEFAULT_INTERVAL_S[feed_kind] if interval_s is None else interval_s
     if not MIN_INTERVAL_S[feed_kind] <= interval_s <= MAX_INTERVAL_S:
         raise InvalidInputError(
@@ -114,7 +116,9 @@ def build_feed_config(
             value=missing_policy[:40],
         )
     if currency and not re.fullmatch("[A-Z]{3}", currency):
-        raise InvalidInputError("'{currency}' is not a currency code such as EUR.", currency=currency[:40])
+        raise InvalidInputError("'{currency}' is not a currency code such as EUR.", currency=currency[:40]).for_field(
+            "currency"
+        )
     return FeedConfig(
         name,
         feed_kind,
@@ -146,7 +150,7 @@ def _validate_source(kind: FeedKind, source: str) -> str:
         if not path.is_absolute():
             raise InvalidInputError(
                 "Use an absolute path for {path}: the node may run in another directory.", path=source[:200]
-            )
+            ).for_field("source")
         return str(path)
     try:
         parts = urlsplit(source)
@@ -154,9 +158,9 @@ def _validate_source(kind: FeedKind, source: str) -> str:
     except ValueError:
         is_valid = False
     if not is_valid or any(char.isspace() for char in source):
-        raise InvalidInputError("Enter the URL of the shop or file, such as https://shop.example.")
+        raise InvalidInputError("Enter the URL of the shop or file, such as https://shop.example.").for_field("source")
     if parts.username or parts.password:
         raise InvalidInputError(
             "Remove the user name and password from the URL. They are entered separately and stored encrypted."
-        )
+        ).for_field("source")
     return source if kind is FeedKind.URL else source.rstrip("/")

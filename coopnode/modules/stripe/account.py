@@ -84,9 +84,13 @@ def save_credentials(mailbox: MessageBox, api_key: str, webhook_secret: str) -> 
     stored = load_credentials(tx, context) or StripeCredentials("", "")
     api_key, webhook_secret = api_key.strip() or stored.api_key, webhook_secret.strip() or stored.webhook_secret
     if not re.fullmatch(r"[sr]k_(test|live)_\w{1,255}", api_key, re.ASCII):
-        raise InvalidInputError("Enter a restricted or secret Stripe API key. It starts with rk_ or sk_.")
+        raise InvalidInputError("Enter a restricted or secret Stripe API key. It starts with rk_ or sk_.").for_field(
+            "api_key"
+        )
     if not re.fullmatch(r"(whsec_[!-~]{1,255})?", webhook_secret):
-        raise InvalidInputError("The signing secret of a Stripe webhook starts with whsec_.")
+        raise InvalidInputError("The signing secret of a Stripe webhook starts with whsec_.").for_field(
+            "webhook_secret"
+        )
     secret = f"{api_key}\n{webhook_secret}".encode()
     tx.meta.set(
         _CREDENTIALS_KEY, keystore.encrypt_secret(context.keys, secret, _CREDENTIALS_KEY, context.env.random_bytes)

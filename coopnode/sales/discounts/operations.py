@@ -100,7 +100,7 @@ def _parse_conditions(request: SetDiscount) -> DiscountRule:
     """Parse the discount's scope and end date. Raises InvalidInputError."""
     min_quantity, last_day = request.min_quantity.strip(), request.until.strip()
     if min_quantity and not _QUANTITY_PATTERN.fullmatch(min_quantity):
-        raise InvalidInputError("Enter the minimum quantity as a whole number, such as 10.")
+        raise InvalidInputError("Enter the minimum quantity as a whole number, such as 10.").for_field("min_quantity")
     return {
         "category": [segment.strip() for segment in request.category.split(">") if segment.strip()],
         "tag": request.tag.strip(),

@@ -47,14 +47,16 @@ def set_guest_limits(tx: Transaction, context: NodeContext, request: SetGuestLim
     """Change the limits, also for open orders. Raises InvalidInputError."""
     changes = {name: value for name, value in asdict(request).items() if value is not None}
     updated = replace(limits.load_limits(tx), **changes)
-    for percent in (updated.stock_percent, updated.confirmed_percent):
+    for name, percent in (("stock_percent", updated.stock_percent), ("confirmed_percent", updated.confirmed_percent)):
         if not 0 <= percent <= 100:
-            raise InvalidInputError("The share must be from 0 to 100 percent, not {value}.", value=percent)
-    for days in (updated.payment_days, updated.pickup_days):
+            raise InvalidInputError("The share must be from 0 to 100 percent, not {value}.", value=percent).for_field(
+                name
+            )
+    for name, days in (("payment_days", updated.payment_days), ("pickup_days", updated.pickup_days)):
         if not 1 <= days <= MAX_DAYS:
             raise InvalidInputError(
                 "The period must be from 1 to {limit} days, not {value}.", limit=MAX_DAYS, value=days
-            )
+            ).for_field(name)
     tx.meta.set(limits.LIMITS_KEY, msgspec.json.encode(updated))
     return _review_orders(tx, context, OPEN_STATUSES)
 

@@ -34,20 +34,20 @@ def parse_iban(text: str) -> str:
         raise InvalidInputError(
             "'{text}' is not a valid IBAN: it must start with two letters and two digits, such as DE89.",
             text=truncate_input(text),
-        )
+        ).for_field("iban")
     try:
         iban_format.validate(iban, check_country=False)
     except InvalidChecksum:
         raise InvalidInputError(
             "'{text}' is not a valid IBAN: the check digits do not match. Check for typos and missing characters.",
             text=truncate_input(text),
-        ) from None
+        ).for_field("iban") from None
     except ValidationError:
         raise InvalidInputError(
             "'{text}' is not a valid IBAN: accounts in {country} have another length or format.",
             text=truncate_input(text),
             country=iban[:2],
-        ) from None
+        ).for_field("iban") from None
     return iban
 
 
@@ -57,7 +57,7 @@ def parse_bic(text: str) -> str:
     if not (bic.isascii() and bic.isalnum() and bic_format.is_valid(bic)):
         raise InvalidInputError(
             "'{text}' is not a valid BIC: expected 8 or 11 characters, such as COBADEFF.", text=truncate_input(text)
-        )
+        ).for_field("bic")
     return bic
 
 

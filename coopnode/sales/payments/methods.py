@@ -91,16 +91,18 @@ def validate_payment_method(
         currency=method.currency.upper(),
     )
     if method.iban and method.kind not in _KINDS_WITH_ACCOUNT:
-        raise InvalidInputError("A bank account applies only to payment by transfer or invoice.")
+        raise InvalidInputError("A bank account applies only to payment by transfer or invoice.").for_field("iban")
     if (method.bic or method.account_holder) and not method.iban:
-        raise InvalidInputError("Enter the IBAN of the account that buyers should pay into.")
+        raise InvalidInputError("Enter the IBAN of the account that buyers should pay into.").for_field("iban")
     if method.url and method.kind != PaymentKind.LINK:
-        raise InvalidInputError("A URL applies only to payment by link.")
+        raise InvalidInputError("A URL applies only to payment by link.").for_field("url")
     if method.kind == PaymentKind.LINK and not is_secure_url(method.url):
-        raise InvalidInputError("Enter the address of your payment page, starting with https://.")
+        raise InvalidInputError("Enter the address of your payment page, starting with https://.").for_field("url")
+    if not 0 <= (method.due_days or 0) <= 365:
+        raise InvalidInputError("Enter 0 to {limit} days.", limit=365).for_field("due_days")
     offer = build_offer(tx, context, method)
     if method.kind == PaymentKind.TRANSFER and "account" not in offer:
-        raise InvalidInputError("Enter the IBAN of the account that buyers should pay into.")
+        raise InvalidInputError("Enter the IBAN of the account that buyers should pay into.").for_field("iban")
     try:
         events.PAYMENT_METHOD(offer, method.kind)
     except ProtocolError as error:

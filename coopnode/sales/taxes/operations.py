@@ -21,13 +21,15 @@ from coopnode.sales.taxes.rpc_schemas import ListTaxRates, RemoveTaxRate, SetTax
 from coopnode.sales.taxes.table import DestinationRate, normalize_postcode
 from coopnode.storage import Transaction
 
+_POSTCODE = re.compile(r"[A-Za-z0-9][A-Za-z0-9 -]*\*?")
 _DESTINATION = re.compile(r"([A-Z]{2})(?:-([A-Z0-9]{1,3}))?")
 
 
 def set_tax_rate(tx: Transaction, context: NodeContext, request: SetTaxRate) -> PublishResult:
     """Add or replace a row of the tax table."""
     with parsing_input("percent"):
-        rate = _parse_row(request, parse_tax_rate(request.percent))
+        rate_bp = parse_tax_rate(request.percent)
+    rate = _parse_row(request, rate_bp)
     own_records.publish_records(tx, context, [(POLICY, rate.key, rate.to_record())])
     return PublishResult(get_publication_status(tx, context))
 
@@ -64,7 +66,12 @@ def _parse_row(request: SetTaxRate | RemoveTaxRate, rate_bp: ExactNumber) -> Des
         raise InvalidInputError(
             "'{text}' is not a destination. Enter a country such as FR, or a state such as US-NY.",
             text=truncate_input(request.destination),
-        )
+        ).for_field("region" if "-" in destination else "destination")
+    if request.postcode.strip() and not _POSTCODE.fullmatch(request.postcode.strip()):
+        raise InvalidInputError(
+            "'{text}' is not the start of a postal code. Enter one code, using letters and digits.",
+            text=truncate_input(request.postcode),
+        ).for_field("postcode")
     tax_class = " ".join(request.tax_class.casefold().split())
     with suppress(ParseError):  # "7,0 %" names the same products as "7"
         tax_class = format_tax_rate(parse_tax_rate(tax_class))

@@ -72,6 +72,7 @@ async def test_operation_needs_its_permission_and_fresh_authentication(market: O
         assert len((await node.execute(ListApiTokens())).tokens) == 1
         (entry,) = (await node.execute(ListAuditEntries())).entries
     assert (entry.actor, entry.action, entry.outcome) == ("ben", "token.revoke", "denied")
+    assert entry.target == "name=till"
 
 
 async def test_http_route_yields_endpoint_openapi_entry_and_client_call(market: OrderEnvironment) -> None:

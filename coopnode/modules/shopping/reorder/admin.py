@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.catalog.models import SearchQuery
+from coopnode.common.errors import parsing_input
 from coopnode.modules.shopping.models import ShoppingList
 from coopnode.modules.shopping.reorder.rpc_schemas import ListReorderRules, RemoveReorderRule, SetReorderRule
 from coopnode.modules.shopping.service import ShoppingService
@@ -52,4 +53,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 
 def _parse_form(form: Form) -> SetReorderRule:
-    return parse_form(SetReorderRule, form, reorder_point_milli=parse_stock_quantity(form.get("reorder_point", "")))
+    with parsing_input("reorder_point"):
+        point_milli = parse_stock_quantity(form.get("reorder_point", ""))
+    return parse_form(SetReorderRule, form, reorder_point_milli=point_milli)

@@ -35,17 +35,19 @@ def set_reorder_rule(tx: Transaction, context: NodeContext, request: SetReorderR
     sku = request.sku
     listing = _find_listing(tx, context, sku)
     if listing is None:
-        raise NotFoundError("Product '{sku}' is not in your inventory.", sku=sku)
+        raise NotFoundError("Product '{sku}' is not in your inventory.", sku=sku).for_field("sku")
     if not 0 <= request.reorder_point_milli <= MAX_QUANTITY_MILLI:
-        raise InvalidInputError("The reorder point must be 0 or more.")
+        raise InvalidInputError("The reorder point must be 0 or more.").for_field("reorder_point")
     if not 1 <= request.quantity <= MAX_REORDER_QUANTITY:
-        raise InvalidInputError("The reorder quantity must be between 1 and {limit:,}.", limit=MAX_REORDER_QUANTITY)
+        raise InvalidInputError(
+            "The reorder quantity must be between 1 and {limit:,}.", limit=MAX_REORDER_QUANTITY
+        ).for_field("quantity")
     line = request.line or f"{request.quantity} x {listing.get('gtin') or listing['title']}"
     parsed_line = parse.parse_line(line)
     if parsed_line is None or not (parsed_line.words or parsed_line.code):
         raise InvalidInputError(
             "'{line}' is not a valid shopping list line. Example: 25 kg rye flour.", line=line[:100]
-        )
+        ).for_field("line")
     rule = ReorderRuleRow(sku, request.reorder_point_milli, parsed_line.raw)
     tx.table(ReorderRuleTable).save(rule)
     return _build_view(tx, context, rule, listing)

@@ -24,6 +24,7 @@ from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
     SetPriceListCustomers,
 )
 from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import FormErrors, read_currency
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import REMOVED, flash
 from coopnode.web.rendering.headers import download_response
@@ -82,7 +83,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     ) -> web.StreamResponse:
         context = values | {
             "form": {"currency": node.context.config.currency, **form},
-            "errors": {} if error is None else {"": error.message},
+            "errors": FormErrors.of(error),
             "bad_rows": error.rows if isinstance(error, code_tables.InvalidRowsError) else (),
         }
         return await admin.render_page(request, template, context, status=error.status if error else 200)
@@ -98,7 +99,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 raise InvalidInputError("A price list named '{name}' exists already. Open it to change it.", name=name)
             if isinstance(file, web.FileField):
                 return await import_file(request, form, file, customers)
-            currency, tax_included = form.get("currency", ""), _TAX_BASES.get(form.get("tax_basis", ""))
+            currency, tax_included = read_currency(form), _TAX_BASES.get(form.get("tax_basis", ""))
             await admin.execute(request, ImportPriceList(name, [], currency, tax_included, customers))
         except NodeError as error:
             return await render_overview(request, form, error)

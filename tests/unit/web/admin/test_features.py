@@ -9,6 +9,7 @@ import pytest
 
 from coopnode.common.features import get_modules
 from coopnode.core.own_records import publish_records
+from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.modules.feeds.rpc_schemas import AddFeed, RemoveFeed
 from coopnode.modules.standing_orders.tables import StandingOrderRow, StandingOrderTable
 from coopnode.node.rpc_schemas import EnableFeature, ListFeatures
@@ -90,3 +91,35 @@ async def test_recovered_records_enable_their_module(node: RunningNode) -> None:
     await node.node.run_action(lambda tx: publish_records(tx, context, [("storefront", b"main", {"name": "Picks"})]))
     await node.node.run_action(lambda tx: run_message_maintenance(tx, context))
     assert await list_enabled(node) == ["storefronts"]
+
+
+@pytest.mark.parametrize(("kind", "module"), [("pickup-route", "pickup_routes"), ("license", "storefronts")])
+async def test_recovered_policy_enables_its_module(node: RunningNode, kind: str, module: str) -> None:
+    context, row = node.node.context, ("policy", f"{kind}/all".encode(), {"kind": kind})
+    await node.node.run_action(lambda tx: publish_records(tx, context, [row]))
+    await node.node.write(lambda tx: tx.meta.set_int(RESTORED_AT_KEY, context.env.now_ms()))
+    await node.node.run_action(lambda tx: run_message_maintenance(tx, context))
+    assert await list_enabled(node) == [module]
+
+
+@pytest.mark.parametrize(
+    ("page", "valid", "field", "value"),
+    [
+        *(("taxes", {"destination": "DE", "percent": "7"}, "postcode", text) for text in ("!!", "10,12", "*")),
+        ("taxes", {"destination": "US", "percent": "7"}, "region", "ZZZZZ"),
+        ("payments", {"kind": "transfer"}, "iban", "DE12"),
+        ("payments", {"kind": "invoice"}, "due_days", "999"),
+        ("payments", {"kind": "link"}, "url", ""),
+        ("guests", {}, "stock_percent", "500"),
+        ("reorder", {"reorder_point": "1"}, "sku", "nope"),
+        ("reorder", {"sku": "nope"}, "reorder_point", "x"),
+        ("price-lists", {"name": "Trade"}, "currency", "EUROX"),
+    ],
+)
+async def test_error_marks_its_field(
+    member: AdminSession, page: str, valid: dict[str, str], field: str, value: str
+) -> None:
+    response = await member.post_form(f"/admin/{page}", **valid, **{field: value})
+    (control,) = re.findall(r"<[^>]*aria-invalid[^>]*>", response.text)
+    assert response.status == 400
+    assert f'name="{field}"' in control
