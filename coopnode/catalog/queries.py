@@ -154,7 +154,9 @@ class _CachedState:
 class CatalogCache:
     """Caches values for the latest database version, shared between `CatalogReader` instances."""
 
-    def __init__(self) -> None:
+    def __init__(self, count_unranked: Callable[[], int] = int) -> None:
+        self.count_unranked = count_unranked
+        """Returns how many listings the search index has yet to analyze."""
         self._state: _CachedState | None = None
 
     def get_state(self, tx: Transaction, version: StoreVersion) -> _CachedState:
@@ -220,6 +222,7 @@ class CatalogReader:
             self.visibility.tag,
             0 if lookups is None else lookups.catalogs.failure_count,
         )
+        self.unranked_count = 0 if cache is None else cache.count_unranked()
         self._cache = (cache or CatalogCache()).get_state(tx, self.version)
 
     @property
@@ -423,6 +426,7 @@ class CatalogReader:
             "replica": self._context.scope.replica.value,
             "not_replicated": self._cache.remote_count,
             **self.get_cut_off_fields(),
+            **({"unranked": self.unranked_count} if self.unranked_count else {}),
         }
 
     def get_cut_off_fields(self) -> Json:

@@ -183,6 +183,9 @@ class CoverageSchema(ApiResponse, frozen=True, kw_only=True):
     replica: Annotated[ReplicaModeName, describe_field("How much of other members' catalogs this node replicates.")]
     not_replicated: Annotated[int, describe_field("Members whose listings or stock this node does not replicate.")]
     cut_off_since_ms: CutOffSinceMs = None
+    unranked: Annotated[
+        int, describe_field("New listings that can be found, but are not yet fully ranked, grouped and categorized.")
+    ] = 0
 
 
 class ListingSearchResponse(PaginatedResponse, frozen=True, kw_only=True):

@@ -1,6 +1,6 @@
 """The node runtime: wires the components together and owns their threads.
 
-One writer thread runs all write transactions, including validation, and feeds the search index. Reader threads serve
+One writer thread runs all write transactions, including validation; another feeds the index. Reader threads serve
 queries, and the event loop only does I/O. Data is always made durable before peers are told.
 
 An item is a signed object that spreads by gossip. One kind is the head, which holds a catalog's latest version and root
@@ -51,7 +51,7 @@ from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.cut_off import CutOffMonitor
 from coopnode.p2p.dialer import PeerDialer, record_dial_results
 from coopnode.p2p.gossip_service import GossipService
-from coopnode.p2p.host import IncomingItem, StagedListingChunk, StreamSyncResult
+from coopnode.p2p.host import IncomingItem, StreamSyncResult
 from coopnode.p2p.join import poll_for_admission
 from coopnode.p2p.messaging import recovery
 from coopnode.p2p.messaging.delivery import MessageDeliveryService
@@ -65,7 +65,7 @@ from coopnode.p2p.secure_socket import ChannelListener
 from coopnode.p2p.sync.retention import find_lagging_heads, trim_replicas
 from coopnode.p2p.sync.scheduler import SyncScheduler
 from coopnode.protocol.catalog import head as catalog_head
-from coopnode.protocol.catalog.head import SignedHead, StreamId
+from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.items import ItemKind
@@ -116,7 +116,7 @@ class NodeRuntime:
         self.geocoder = Geocoder(context.env)
         self.jobs = JobRunner(self, get_job_kind)
         self.certificates = CertificateManager(context.data_dir, context.config, context.env, tasks=context.tasks)
-        self.catalog_cache = CatalogCache()
+        self.catalog_cache = CatalogCache(lambda: self.indexer.index.unranked_count)
         self.services = ModuleServices(self)
         self.domains = ServedDomains(self.services, self.certificates, is_hosted=bool(context.config.hosting_url))
         self.get_worker_count: Callable[[], int] = lambda: 0
@@ -151,7 +151,7 @@ class NodeRuntime:
         self._dialer.get_banned_peers = self.peer_bans.get_active_bans
         self.peer_client.own_url = self.reachability.own_url
         anti_entropy = AntiEntropy(self.context, self.gossiper, self._dialer.visit)
-        await self.indexer.start(self._run_on_writer, self.context.tasks)
+        await self.indexer.start(self.context.tasks)
         await self._trim_replica()
         await self.reachability.start()
         self._is_running = True
@@ -446,19 +446,6 @@ class NodeRuntime:
         is_small_coop = is_full_mesh(len(self.context.require_membership().roster.current))
         order = [*own, *candidates] if is_small_coop else [*candidates, *own]
         return sorted(order, key=lambda connection: connection.session.is_unresponsive)
-
-    def start_preindexing(self, stream: StreamId) -> None:
-        """Prepare to add a catalog to the search index while it is first being downloaded."""
-        self.indexer.begin_preindexing(stream)
-
-    async def stage_chunks(self, stream: StreamId, function: Callable[[Transaction], list[StagedListingChunk]]) -> None:
-        """Store verified records of a catalog download and add its listings to the search index before it completes."""
-
-        def stage_and_index() -> None:
-            staged = self.context.database.write_unsynced(function)  # chunks lost in a power failure are fetched again
-            self.indexer.preindex_chunks(stream, ((entry.chunk_id, entry.chunk) for entry in staged))
-
-        await self._run_on_writer(stage_and_index)
 
     async def write_without_sync(self, function: Callable[[Transaction], T]) -> T:
         """Run a write transaction without waiting for fsync. A power failure may undo it."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
 
@@ -15,9 +15,7 @@ if TYPE_CHECKING:
     from coopnode.p2p.connection import PeerConnection
     from coopnode.p2p.peer_client import PeerClient
     from coopnode.p2p.secure_socket import ChannelListener
-    from coopnode.protocol.catalog.chunks import RecordChunk
     from coopnode.protocol.catalog.head import SignedHead, StreamId
-    from coopnode.storage import Transaction
     from coopnode.storage.post_commit import PostCommit
     from coopnode.storage.trie.collections import CollectionChanges
 
@@ -32,14 +30,6 @@ class StreamSyncResult:
     stream: StreamId
     changed: dict[str, CollectionChanges]
     change_seq: int
-
-
-@dataclass(frozen=True, slots=True)
-class StagedListingChunk:
-    """A verified batch of downloaded listings that stays invisible until the whole catalog version has arrived."""
-
-    chunk_id: int
-    chunk: RecordChunk
 
 
 class PeerHost(NodeHost, Protocol):
@@ -90,12 +80,6 @@ class PeerHost(NodeHost, Protocol):
 
     def rank_sync_peers(self, author: bytes, providers: list[PeerConnection]) -> list[PeerConnection]:
         """Return the open connections in the order in which to request a catalog from them."""
-
-    def start_preindexing(self, stream: StreamId) -> None:
-        """Prepare to add listings to the search index while a catalog is downloaded for the first time."""
-
-    async def stage_chunks(self, stream: StreamId, function: Callable[[Transaction], list[StagedListingChunk]]) -> None:
-        """Run *function* in a write transaction to store downloaded records. Its listings may be indexed early."""
 
     async def on_stream_synced(self, result: StreamSyncResult) -> None:
         """Update read models, such as the search index, after a synced catalog was committed."""

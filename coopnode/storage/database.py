@@ -10,6 +10,7 @@ from __future__ import annotations
 import errno
 import sqlite3
 import threading
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -56,6 +57,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 BUSY_TIMEOUT_S = 10
+MAX_PAUSE_MS = 20
 WRITER_CACHE_KB = 16_000
 READER_CACHE_KB = 4_000
 """Page cache per reader thread. Small, because readers mostly read each chunk once and the OS caches those."""
@@ -178,6 +180,7 @@ class Database:
         self.path = path
         self._write_lock = threading.Lock()
         self._local = threading.local()
+        self._busy_threads: set[int] = set()
         self._chunk_cache = ChunkCache()
         self.version = 0
         """Incremented after each commit that changed any rows."""
@@ -221,6 +224,7 @@ class Database:
         """Run *work* in a write transaction. The caller must hold the write lock."""
         connection = self._writer.connection
         try:
+            self._busy_threads.add(threading.get_ident())
             changes_before = connection.total_changes
             connection.execute("BEGIN IMMEDIATE")
             self._writer.modules.clear_cache()
@@ -241,6 +245,7 @@ class Database:
                 raise storage_error from error
             raise
         finally:
+            self._busy_threads.discard(threading.get_ident())
             self._writer.take_post_commit()  # nothing may carry over to the next transaction
         if connection.total_changes != changes_before:
             self.version, self.write_error = self.version + 1, ""
@@ -275,6 +280,7 @@ class Database:
             self._readers.append(connection)
             tx = self._local.tx = Transaction(connection, self._chunk_cache)
         try:
+            self._busy_threads.add(threading.get_ident())
             tx.connection.execute("BEGIN")
             tx.modules.clear_cache()
             tx.catalogs.begin_read(self._get_data_version(tx.connection))
@@ -282,9 +288,21 @@ class Database:
         except sqlite3.Error as error:
             raise translate_error(error, self.path) from error
         finally:
+            self._busy_threads.discard(threading.get_ident())
             tx.catalogs.clear_prefetched()
             if tx.connection.in_transaction:
                 tx.connection.execute("ROLLBACK")
+
+    def pause_for_other_threads(self) -> None:
+        """Sleep for up to `MAX_PAUSE_MS` while other threads run transactions. Bulk work calls this between batches.
+
+        Every SQL statement releases the GIL, and then waits 5 ms to get it back from a thread that only computes.
+        """
+        self._busy_threads.discard(threading.get_ident())
+        for _ in range(MAX_PAUSE_MS):
+            if not self._busy_threads:
+                return
+            time.sleep(0.001)
 
     def _get_data_version(self, reader: sqlite3.Connection) -> int | None:
         """Return a number that is the same for a connection's snapshots only if they are equal, or None if unknown."""

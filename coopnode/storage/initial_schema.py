@@ -52,6 +52,7 @@ CREATE TABLE streams (
     desync TEXT,
     UNIQUE (member_id, number)
 ) STRICT;
+CREATE INDEX streams_by_change ON streams (changed_seq);
 
 -- The collections of each stream. A partial replica stores only the summary (is_local = 0).
 CREATE TABLE collections (

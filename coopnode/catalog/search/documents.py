@@ -10,8 +10,9 @@ from __future__ import annotations
 import re
 from binascii import crc32, crc_hqx
 from bisect import bisect_right
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from functools import lru_cache, partial
+from hashlib import sha256
 
 import msgspec
 
@@ -30,12 +31,18 @@ TITLE, LABEL, TEXT, SUFFIXES = "title", "label", "text", "suffixes"
 
 SUFFIXES holds the reversed title for compounding languages, so that "mehl" finds "weizenmehl".
 """
+QUICK_FIELDS = {TITLE: "quick_title", TEXT: "quick_text"}
+"""Where a quick document has its words. Deleted documents count in word frequencies, so these must be kept apart."""
+QUICK_TERM = "q"
+"""Marks a quick document, which stands in for a listing until there is time to analyze it."""
 TERMS = "terms"
 KEY, SELLER, BRAND, CATEGORY, BREVITY = "key", "seller", "brand", "category", "brevity"
 """KEY is the member ID followed by the SKU, and the only stored field of a listing."""
 INTEGER_COLUMNS = LISTING_HASH, PRODUCT, FAMILY, PRICE, PRICE_BAND, UNIT_PRICE = (
     *("listing_hash", "product", "family", "price", "price_band", "unit_price"),
 )
+POSITION, DIGEST = "position", "digest"
+"""Columns for comparing the index with the database: the start of the key's SHA-256, and `compute_digests`."""
 CHECKPOINT = "checkpoint"
 CHECKPOINT_KEY = b"checkpoint"  # Shorter than a member ID, so it cannot collide with a listing key.
 
@@ -49,6 +56,8 @@ MAX_TAG_WORDS = 12
 """Further words in a listing's tags are not searched, so that a long list of keywords gains nothing."""
 BREVITY_DIVISOR = 64
 """The BREVITY column makes Tantivy multiply a score by 1 + brevity / BREVITY_DIVISOR."""
+_QUICK_WORD_CHARS = 5
+"""Estimates a title's words on the high side, so that a seller gains nothing from quick documents."""
 _CODE_PART = re.compile(r"(?<![a-z0-9])(?=[a-z]*[0-9])[a-z0-9]{3,}")
 
 
@@ -79,7 +88,11 @@ class IndexDocument(msgspec.Struct, omit_defaults=True, gc=False):
     seller: str
     listing_hash: int
     product: int
+    position: int
     terms: str
+    digest: int | None = None
+    quick_title: str = ""
+    quick_text: str = ""
     title: str = ""
     brevity: float = 0.0
     family: int | None = None
@@ -103,10 +116,11 @@ def build_documents(
 
     *mappings* are the seller's choices of co-op categories. Raises ProtocolError if any listing is invalid.
     """
-    listings = [msgspec.convert(decode_record(LISTING, key, value), SearchableListing) for key, value in rows]
-    entries = [
-        (_start_document(member_id, row[0], listing), listing) for row, listing in zip(rows, listings, strict=True)
-    ]
+    entries = _start_documents(member_id, rows)
+    for (document, listing), digest in zip(entries, compute_digests(rows, mappings), strict=True):
+        document.digest = digest
+        for fingerprint in compute_fingerprints(listing.title, listing.gtin):
+            document.terms += " #" + fingerprint.hex()
     # One stage at a time, which keeps its code and tables in the processor's caches.
     for add in (_add_title, _add_descriptions, partial(_add_category, mappings), _add_prices, _add_product):
         for document, listing in entries:
@@ -114,24 +128,48 @@ def build_documents(
     return [_encode_document(document).decode() for document, _ in entries]
 
 
-def _start_document(member_id: bytes, key: bytes, listing: SearchableListing) -> IndexDocument:
-    """Return a document with the codes and fingerprints that identify a listing."""
-    listing_hash = hash_listing(member_id, key)
-    terms = f"{_BUCKET_TERMS[get_bucket(listing_hash)]} x{tokenizer.normalize_sku_key(key)}"
-    for fingerprint in compute_fingerprints(listing.title, listing.gtin):
-        terms += " #" + fingerprint.hex()
-    if listing.gtin:
-        terms += " " + gtin_term(listing.gtin)
-    if listing.mpn:
-        terms += " " + code_term(tokenizer.normalize_code(listing.mpn))
-    if listing.language:
-        listing.language = listing.language[:2].lower()
-        terms += " " + language_term(listing.language)
-    document = IndexDocument(member_id + key, member_id.hex(), listing_hash, listing_hash, terms)
-    if listing.variant_of:
-        document.family = product_identity.compute_family_id(member_id, listing.variant_of)
-        document.terms += " " + family_term(document.family)
-    return document
+def build_quick_documents(member_id: bytes, rows: Sequence[tuple[bytes, bytes]]) -> list[str]:
+    """Like `build_documents` at a third of the cost, for documents that match only words, codes and prices."""
+    entries = _start_documents(member_id, rows)
+    for document, listing in entries:
+        document.terms += " " + QUICK_TERM
+        document.quick_title, document.brevity = (
+            tokenizer.fold_text(listing.title),
+            _encode_brevity(len(listing.title) // _QUICK_WORD_CHARS),
+        )
+        document.quick_text = tokenizer.fold_text(f"{listing.brand} {' '.join(listing.category)} {listing.text}")
+        _add_prices(document, listing)
+    return [_encode_document(document).decode() for document, _ in entries]
+
+
+def compute_digests(rows: Iterable[tuple[bytes, bytes]], mappings: CategoryMappings) -> list[int]:
+    """Return a 64-bit hash of all that each listing's document depends on."""
+    salt = sha256(repr(sorted(mappings.items())).encode()).digest()[:8]
+    return [int.from_bytes(sha256(b"%b%b\0%b" % (salt, key, value)).digest()[:8]) for key, value in rows]
+
+
+def _start_documents(
+    member_id: bytes, rows: Sequence[tuple[bytes, bytes]]
+) -> list[tuple[IndexDocument, SearchableListing]]:
+    """Validate listings, and return each with a document that has its codes."""
+    listings = [msgspec.convert(decode_record(LISTING, key, value), SearchableListing) for key, value in rows]
+    seller, entries = member_id.hex(), []
+    for (key, _), listing in zip(rows, listings, strict=True):
+        listing_hash, position = hash_listing(member_id, key), int.from_bytes(sha256(key).digest()[:8])
+        terms = f"{_BUCKET_TERMS[get_bucket(listing_hash)]} x{tokenizer.normalize_sku_key(key)}"
+        if listing.gtin:
+            terms += " " + gtin_term(listing.gtin)
+        if listing.mpn:
+            terms += " " + code_term(tokenizer.normalize_code(listing.mpn))
+        if listing.language:
+            listing.language = listing.language[:2].lower()
+            terms += " " + language_term(listing.language)
+        document = IndexDocument(member_id + key, seller, listing_hash, listing_hash, position, terms)
+        if listing.variant_of:
+            document.family = product_identity.compute_family_id(member_id, listing.variant_of)
+            document.terms += " " + family_term(document.family)
+        entries.append((document, listing))
+    return entries
 
 
 def _add_title(document: IndexDocument, listing: SearchableListing) -> None:

@@ -21,11 +21,12 @@ def _build_schema() -> tantivy.Schema:
     builder = tantivy.SchemaBuilder()
     for name in (documents.TITLE, documents.LABEL, documents.SUFFIXES, documents.TERMS):
         builder.add_text_field(name, tokenizer_name="whitespace", index_option="basic")
-    builder.add_text_field(documents.TEXT, tokenizer_name="default", index_option="basic")
+    for name in (documents.TEXT, *documents.QUICK_FIELDS.values()):
+        builder.add_text_field(name, tokenizer_name="default", index_option="basic")
     builder.add_bytes_field(documents.KEY, stored=True, indexed=True)
     for name in (documents.SELLER, documents.BRAND, documents.CATEGORY):
         builder.add_text_field(name, tokenizer_name="raw", index_option="basic", fast=True)
-    for name in documents.INTEGER_COLUMNS:
+    for name in (*documents.INTEGER_COLUMNS, documents.POSITION, documents.DIGEST):
         builder.add_unsigned_field(name, fast=True)
     builder.add_float_field(documents.BREVITY, fast=True)
     builder.add_unsigned_field(documents.CHECKPOINT, stored=True)

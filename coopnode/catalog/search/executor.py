@@ -151,7 +151,8 @@ class SearchExecutor:
         hits = self._rank(with_score(query, 0), seed, _STOCK_FILTER_WINDOW, is_text=False)
 
         def is_offer(hit: RankedHit) -> bool:
-            return hit.product_id == product_id and (
+            # A link that was made from a quick document has the listing hash.
+            return product_id in (hit.product_id, hit.listing_hash) and (
                 not self._search.in_stock or self._context.is_in_stock(hit.listing_hash)
             )
 

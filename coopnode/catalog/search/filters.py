@@ -67,7 +67,8 @@ def build_exclusions(sellers: frozenset[str], targets: frozenset[ModerationTarge
         queries.append(engine.match_terms(KEY, [member_id + sku.encode() for member_id, sku, _ in targets]))
     terms: dict[str, list[str]] = {}
     for member_id, _, fingerprints in targets:
-        terms.setdefault(member_id.hex(), []).extend(map(documents.fingerprint_term, fingerprints))
+        # A quick document has no fingerprints, so any of this seller's may be a copy.
+        terms.setdefault(member_id.hex(), [documents.QUICK_TERM]).extend(map(documents.fingerprint_term, fingerprints))
     for seller, fingerprint_terms in terms.items():
         queries.append(
             engine.combine([engine.match_term(SELLER, seller), engine.match_terms(TERMS, fingerprint_terms)])

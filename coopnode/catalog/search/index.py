@@ -10,13 +10,11 @@ One thread writes and any number search. A search sees the last complete commit.
 from __future__ import annotations
 
 import shutil
-from array import array
-from bisect import bisect_left
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import islice
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import NamedTuple, TypeVar
 
 import tantivy
 from tantivy import Document, Query
@@ -24,8 +22,17 @@ from tantivy import Document, Query
 from coopnode.catalog.categories.classifier import NO_MAPPINGS, CategoryMappings
 from coopnode.catalog.models import ListingHit, ListingHits, OfferHit, ProductCode, SearchQuery, SearchResults
 from coopnode.catalog.search import documents as search_documents
-from coopnode.catalog.search import engine, suggestions
-from coopnode.catalog.search.documents import CHECKPOINT, CHECKPOINT_KEY, KEY, LISTING_HASH, SELLER, TERMS
+from coopnode.catalog.search import engine, facets, suggestions
+from coopnode.catalog.search.documents import (
+    CHECKPOINT,
+    CHECKPOINT_KEY,
+    DIGEST,
+    KEY,
+    POSITION,
+    QUICK_TERM,
+    SELLER,
+    TERMS,
+)
 from coopnode.catalog.search.executor import SearchExecutor
 from coopnode.catalog.search.ranking import SCORE_SCALE
 from coopnode.catalog.search.ranking_context import RankingContext
@@ -35,7 +42,7 @@ from coopnode.catalog.seller_share import get_seller_share, share_first_page
 from coopnode.common.errors import NodeError
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 
-INDEX_FORMAT = "7"
+INDEX_FORMAT = "8"
 """Increment whenever an older index would give wrong results, such as after a schema or normalization change."""
 
 WRITER_HEAP_BYTES = 30_000_000
@@ -45,6 +52,16 @@ MAX_RESULT_WINDOW = 10_000
 """Maximum offset plus limit. Larger result sets need a narrower query or an export."""
 
 ResultT = TypeVar("ResultT")
+DocumentBuilder = Callable[[Sequence[tuple[bytes, bytes]]], list[str]]
+"""Turns one seller's listings, given as (key, encoded value), into documents. Raises if any of them is invalid."""
+
+
+class RangeDifference(NamedTuple):
+    """The listings, as (key, encoded value), that a part of the index lacks."""
+
+    new: list[tuple[bytes, bytes]]
+    """Those that had no document, or a quick one."""
+    changed: list[tuple[bytes, bytes]]
 
 
 class CorruptIndexError(Exception):
@@ -62,6 +79,9 @@ class SearchIndex:
         """
         self._directory, self._format_file = path / "tantivy", path / "format"
         self._writable = writable
+        self._loaded_meta = b""
+        self.is_dirty = False
+        """Whether listings have been added or removed since the last commit."""
         self.is_corrupt = False
         """Whether a search has detected corruption, which requires a rebuild."""
         if writable:
@@ -76,6 +96,18 @@ class SearchIndex:
         """The sequence number of the last database change committed to the index, or 0 for a new index."""
         return self._checkpoint
 
+    @property
+    def unranked_count(self) -> int:
+        """The number of listings that had only a quick document at the last commit."""
+        return self._vocabulary.unranked_count
+
+    def count_unranked(self) -> dict[bytes, int]:
+        """Return `unranked_count` by member ID, without zeros."""
+        if not self.unranked_count:
+            return {}
+        counts = facets.count_values(self._vocabulary.searcher, engine.match_term(TERMS, QUICK_TERM), [SELLER])
+        return {bytes.fromhex(seller): count for seller, count in counts[SELLER].items()}
+
     def add_listings(
         self,
         member_id: bytes,
@@ -84,18 +116,19 @@ class SearchIndex:
         is_new: bool,
         mappings: CategoryMappings = NO_MAPPINGS,
         on_error: Callable[[bytes, Exception], None] = lambda *_: None,
+        build: DocumentBuilder | None = None,
     ) -> int:
         """Index a member's listings, given as (key, encoded value), and return the number of skipped ones.
 
         *on_error* gets the key of each listing that is invalid or raises. Set *is_new* only if none of them is in the
-        index yet; it saves time by not deleting their old versions.
+        index yet; it saves time by not deleting their old versions. *build* is tried first.
         """
         if len(member_id) != MEMBER_ID_BYTES:
             raise ValueError(f"a member ID must be {MEMBER_ID_BYTES} bytes long")
         remaining, skipped_count = iter(dict(records).items()), 0
         for rows in iter(lambda: list(islice(remaining, _BATCH_SIZE)), []):
             try:
-                documents = search_documents.build_documents(member_id, rows, mappings)
+                documents = build(rows) if build else search_documents.build_documents(member_id, rows, mappings)
             except Exception:
                 documents = []
                 for row in rows:
@@ -105,6 +138,7 @@ class SearchIndex:
                         on_error(row[0], error)
             if not is_new:
                 self.remove_listings(member_id, (key for key, _ in rows))
+            self.is_dirty = True
             for document in documents:
                 self._writer.add_json(document)
             skipped_count += len(rows) - len(documents)
@@ -116,48 +150,56 @@ class SearchIndex:
 
     def remove_listings(self, member_id: bytes, keys: Iterable[bytes]) -> None:
         """Remove listings of a member. Unknown keys are ignored."""
-        for key in keys:
-            self._delete(KEY, member_id + key)
+        if terms := [member_id + key for key in keys]:
+            self._delete(engine.match_terms(KEY, terms))
 
-    def retain_listings(self, member_id: bytes, listing_hashes: Iterable[int]) -> None:
-        """Remove a member's listings whose hashes are not in *listing_hashes*. Uncommitted listings are not checked."""
-        retained, searcher = array("Q", sorted(listing_hashes)), self._vocabulary.searcher
-        member_query = engine.match_term(SELLER, member_id.hex())
-        # One bucket at a time: a member may have millions of listings.
-        for bucket in range(search_documents.BUCKET_COUNT):
-            query = engine.combine([member_query, engine.match_term(TERMS, search_documents.bucket_term(bucket))])
-            count = engine.count_matches(searcher, query)
-            addresses = [address for _, address in searcher.search(query, max(count, 1), count=False).hits]
-            indexed_hashes: Any = searcher.fast_field_values(
-                LISTING_HASH, addresses
-            )  # Integers, according to the schema.
-            for listing_hash, address in zip(indexed_hashes, addresses, strict=True):
-                position = bisect_left(retained, listing_hash)
-                if position == len(retained) or retained[position] != listing_hash:
-                    self._delete(KEY, bytes(searcher.doc(address)[KEY][0]))
+    def retain_listings(
+        self, member_id: bytes, start: str, end: str | None, rows: Mapping[bytes, bytes], mappings: CategoryMappings
+    ) -> RangeDifference:
+        """Keep only the full documents of *rows* in a part of a member's catalog, and return what is then missing.
 
-    def remove_member(self, member_id: bytes) -> None:
-        """Remove all listings of a member."""
-        self._delete(SELLER, member_id.hex())
+        The part has the keys whose hex SHA-256 is at least *start* and below *end*. Its changes must be committed.
+        """
+        searcher, limit = self._vocabulary.searcher, 2 * len(rows) + 1
+        positions = engine.match_range(POSITION, _to_position(start), None if end is None else _to_position(end) - 1)
+        part = engine.combine([engine.match_term(SELLER, member_id.hex()), positions])
+        addresses = [address for _, address in searcher.search(part, limit, count=False).hits]
+        if len(addresses) == limit:  # Most are gone, perhaps millions.
+            self._delete(part)
+            return RangeDifference([], list(rows.items()))
+        indexed = dict(zip(searcher.fast_field_values(DIGEST, addresses), addresses, strict=True)) if addresses else {}
+        if indexed.pop(None, None) is not None:
+            self._delete(engine.combine([part, engine.match_term(TERMS, QUICK_TERM)]))
+        if not indexed:
+            return RangeDifference(list(rows.items()), [])
+        digests = search_documents.compute_digests(rows.items(), mappings)
+        missing = [row for row, digest in zip(rows.items(), digests, strict=True) if indexed.pop(digest, None) is None]
+        outdated = {bytes(searcher.doc(address)[KEY][0])[MEMBER_ID_BYTES:] for address in indexed.values()}
+        self.remove_listings(member_id, outdated)
+        return RangeDifference(
+            [row for row in missing if row[0] not in outdated], [row for row in missing if row[0] in outdated]
+        )
 
     def commit(self, checkpoint: int) -> None:
         """Atomically make all pending changes durable and visible.
 
         *checkpoint* is stored with them: the sequence number of the last database change that is indexed.
         """
-        self._delete(KEY, CHECKPOINT_KEY)
+        self._delete(engine.match_term(KEY, CHECKPOINT_KEY))
         document = Document()
         document.add_bytes(KEY, CHECKPOINT_KEY)
         document.add_unsigned(CHECKPOINT, checkpoint)
         self._writer.add_document(document)
         self._writer.commit()
         self.refresh()
-        self._checkpoint = checkpoint
+        self._checkpoint, self.is_dirty = checkpoint, False
 
     def refresh(self) -> None:
         """Reload the searcher to pick up merged segments and release the old files."""
-        self._index.reload()
-        self._vocabulary = Vocabulary(self._index.searcher())
+        meta = (self._directory / "meta.json").read_bytes()
+        if meta != self._loaded_meta:  # A new vocabulary has to expand every word again.
+            self._index.reload()
+            self._vocabulary, self._loaded_meta = Vocabulary(self._index.searcher()), meta
 
     def close(self) -> None:
         """Release the directory, discarding uncommitted changes."""
@@ -235,8 +277,9 @@ class SearchIndex:
                 self._format_file.unlink(missing_ok=True)
             raise CorruptIndexError("The search index is being rebuilt. Please try again in a minute.") from error
 
-    def _delete(self, field: str, value: bytes | str) -> None:
-        self._writer.delete_documents_by_query(engine.match_term(field, value))
+    def _delete(self, query: Query) -> None:
+        self.is_dirty = True
+        self._writer.delete_documents_by_query(query)
 
     def _open_or_create(self) -> tuple[tantivy.Index, int]:
         try:
@@ -269,6 +312,10 @@ class SearchIndex:
         return index
 
 
+def _to_position(hash_prefix: str) -> int:
+    return int(hash_prefix.ljust(16, "0")[:16], 16)
+
+
 def _is_corruption_error(error: BaseException) -> bool:
     # A Rust panic is not an Exception subclass, and its class cannot be imported.
     return isinstance(error, OSError | ValueError | RuntimeError) or type(error).__name__ == "PanicException"
@@ -281,5 +328,6 @@ def _read_checkpoint(searcher: tantivy.Searcher) -> int:
     """
     for _, address in searcher.search(Query.all_query(), 2).hits:
         searcher.doc(address)
+    engine.count_matches(searcher, engine.match_term(TERMS, QUICK_TERM))
     result = searcher.search(engine.match_term(KEY, CHECKPOINT_KEY), 1)
     return int(searcher.doc(result.hits[0][1])[CHECKPOINT][0]) if result.hits else 0

@@ -32,7 +32,7 @@ from coopnode.storage.trie.scan import ScanBatch
 log = logging.getLogger(__name__)
 
 SCAN_BATCH_SIZE = 8_000
-"""Records read per step. Other writers wait for each step."""
+"""Records read per step. Other changes wait for each step."""
 MIN_SNAPSHOT_RECORDS = 100
 """Below this many stock records, scanning is as fast as loading a snapshot."""
 WorkSteps = Iterator[None]
@@ -121,15 +121,17 @@ class StockIndexer:
             self.locations[stream.member_id] = location
 
     def _apply_stock_change(self, stream: StreamId, stock: CollectionChanges) -> None:
-        chunks = [
-            self._database.read(get_chunk_records, chunk_id) for chunk_id in (*stock.new_chunks, *stock.replaced_chunks)
-        ]
-        if stock.is_reset or None in chunks:
+        if stock.is_reset:
             run_steps(self._rescan_steps(stream))
             return
         self.stock.remove(stream.member_id, stock.removed)
-        for rows in (*chunks, stock.put):
-            self._index_rows(stream, rows or {})
+        for chunk_id in (*stock.new_chunks, *stock.replaced_chunks):
+            self._database.pause_for_other_threads()
+            if (rows := self._database.read(get_chunk_records, chunk_id)) is None:
+                run_steps(self._rescan_steps(stream))
+                return
+            self._index_rows(stream, rows)
+        self._index_rows(stream, stock.put)
 
     def _rescan_steps(self, stream: StreamId) -> WorkSteps:
         self.stock.set_member_stock(stream.member_id, MemberStockSet())

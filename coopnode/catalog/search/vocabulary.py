@@ -19,6 +19,8 @@ from tantivy import Query
 from coopnode.catalog.search import engine, facets, title_terms, tokenizer
 from coopnode.catalog.search.documents import (
     LABEL,
+    QUICK_FIELDS,
+    QUICK_TERM,
     SELLER,
     SUFFIXES,
     TERMS,
@@ -98,6 +100,9 @@ class Vocabulary:
 
     def __init__(self, searcher: tantivy.Searcher) -> None:
         self.searcher = searcher
+        self.unranked_count = engine.count_matches(searcher, engine.match_term(TERMS, QUICK_TERM))
+        """The number of quick documents."""
+        self._quick_fields = QUICK_FIELDS if self.unranked_count else {}
         self._default_currency: str | None = None
         self._cache: dict[object, WordExpansion] = {}
         self._terms_by_initial: dict[str, dict[str, int]] = {}
@@ -116,6 +121,14 @@ class Vocabulary:
     def look_up(self, kind: MatchKind, terms: Iterable[str], fields: Sequence[str] = (TITLE, LABEL)) -> list[WordMatch]:
         """Return a match for each of the words that occurs in one of the fields."""
         count_docs = self.searcher.doc_freq
+        if self._quick_fields:
+            return [
+                WordMatch(kind, field, engine.match_any([engine.match_term(name, term) for name in names]), count, term)
+                for term in terms
+                for field in fields
+                for names in [{field, self._quick_fields.get(field, field)}]
+                if (count := sum(count_docs(name, term) for name in names))
+            ]
         return [
             WordMatch(kind, field, engine.match_term(field, term), count, term)
             for term in terms
@@ -136,7 +149,15 @@ class Vocabulary:
 
     def complete(self, field: str, prefix: str, limit: int = MAX_EXPANSIONS) -> list[str]:
         """Return the most frequent terms of a field that start with *prefix*."""
-        return [term for term, _ in self.searcher.terms_with_prefix(field, prefix, limit=limit)]
+        return list(self._count_terms(field, prefix, limit))
+
+    def _count_terms(self, field: str, prefix: str, limit: int) -> dict[str, int]:
+        """Like `complete`, with each term's frequency. The terms of quick documents follow, and displace none."""
+        counts = dict(self.searcher.terms_with_prefix(field, prefix, limit=limit))
+        if field in self._quick_fields:
+            for term, count in self.searcher.terms_with_prefix(self._quick_fields[field], prefix, limit=limit):
+                counts[term] = counts.get(term, 0) + count
+        return counts
 
     def _complete_fairly(self, field: str, prefix: str, limit: int = MAX_EXPANSIONS) -> list[str]:
         """Like `complete`, but if one seller's words take the last places, also return those of the other sellers."""
@@ -204,7 +225,7 @@ class Vocabulary:
             stated = self.look_up_derived(MatchKind.EXACT, {ABSENT + to_key(form) for form in forms})
             return stated + [
                 match
-                for field in (LABEL, TEXT)
+                for field in (LABEL, *(self._quick_fields or [TEXT]))
                 for match in self._match_all(MatchKind.EXACT, field, [forms, ["free", "frei"]])
             ]
         matches = self.look_up(MatchKind.EXACT, forms, (TITLE, LABEL, TEXT))
@@ -235,7 +256,8 @@ class Vocabulary:
                 matches += self.look_up(MatchKind.PREFIX, self.complete(TITLE, word.text))
             return matches
         # Descriptions are not searched for measures when they are indexed, which would take too long.
-        matches += self._match_all(MatchKind.EXACT, TEXT, [[part] for part in tokenizer.split_words(word.typed)])
+        for field in self._quick_fields or [TEXT]:
+            matches += self._match_all(MatchKind.EXACT, field, [[part] for part in tokenizer.split_words(word.typed)])
         return matches + self.look_up(MatchKind.NUMBER, [word.number], (TITLE,))
 
     def _iter_stem_matches(self, word: str) -> Iterator[WordMatch]:
@@ -294,7 +316,7 @@ class Vocabulary:
             return []
         terms = self._terms_by_initial.get(word[0])
         if terms is None:
-            terms = dict(self.searcher.terms_with_prefix(TITLE, word[0], limit=_MAX_TERMS_PER_INITIAL))
+            terms = self._count_terms(TITLE, word[0], _MAX_TERMS_PER_INITIAL)
             self._terms_by_initial[word[0]] = terms
         max_edits = 2 if len(word) > 5 and count < 3 else 1
         near = process.extract(word, list(terms), scorer=distance.OSA.distance, score_cutoff=max_edits, limit=None)

@@ -17,11 +17,10 @@ from coopnode.common.environment import Environment
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.core.supervision import cancel_tasks
 from coopnode.p2p.connection import NoResponseError, PeerBusyError, PeerConnection
-from coopnode.p2p.host import PeerHost, StagedListingChunk, StreamSyncResult
+from coopnode.p2p.host import PeerHost, StreamSyncResult
 from coopnode.p2p.sync.progress import StreamSyncProgress, TransferRate
 from coopnode.p2p.sync.retention import get_wanted_collections
 from coopnode.protocol.catalog.head import SignedHead, StreamId
-from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.catalog.trie import SubtreeSummary
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.p2p.catalog_sync import TrieSync
@@ -185,15 +184,10 @@ class TrieSyncDriver:
 
     async def _stage_response(self, assignment: RequestAssignment[PeerConnection], response: TrieResponse) -> None:
         """Verify a peer's sync response and store its records. Disconnect the peer if the response is invalid."""
-        count = 0
-
-        def stage_in_transaction(tx: Transaction) -> list[StagedListingChunk]:
-            nonlocal count
-            staged, count = _verify_and_stage(tx, self.walk, assignment.request, response)
-            return staged
-
-        try:
-            await self.host.stage_chunks(self.walk.head.stream, stage_in_transaction)
+        try:  # Chunks that a power failure loses are fetched again.
+            count = await self.host.write_without_sync(
+                lambda tx: _verify_and_stage(tx, self.walk, assignment.request, response)
+            )
         except ProtocolError as rejection:
             log.warning("Rejected a response from %r: %s", assignment.connection, rejection)
             assignment.connection.close(rejection.reason, rejection.detail)
@@ -230,9 +224,7 @@ async def start_trie_sync(
     host: PeerHost, env: Environment, head: SignedHead, has_waiters: Callable[[], bool]
 ) -> TrieSyncDriver:
     """Prepare to sync our copy of a catalog to version *head* by comparing Merkle tries."""
-    walk, is_initial = await host.write(_create_walk, head, host.scope)
-    if is_initial:
-        host.start_preindexing(head.stream)
+    walk = await host.write(_create_walk, head, host.scope)
     return TrieSyncDriver(host, env, walk, has_waiters)
 
 
@@ -254,29 +246,23 @@ def _discard_staged(tx: Transaction, stream: StreamId) -> None:
     tx.catalogs.discard_staged(tx.catalogs.get_or_create_stream(stream))
 
 
-def _create_walk(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> tuple[TrieSync, bool]:
-    """Return a state machine for syncing a catalog, and whether our copy of that catalog has no listings yet."""
+def _create_walk(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> TrieSync:
+    """Return a state machine for syncing a catalog."""
     stream_state = tx.catalogs.get_or_create_stream(head.stream)
 
     def get_summary(collection: str, prefix: str) -> SubtreeSummary:
         return tx.catalogs.get_staged_summary(stream_state, collection, prefix)
 
-    walk = TrieSync(head, stream_state.local_summaries, get_summary, get_wanted_collections(tx, scope, head))
-    return walk, LISTING not in stream_state.local_summaries
+    return TrieSync(head, stream_state.local_summaries, get_summary, get_wanted_collections(tx, scope, head))
 
 
-def _verify_and_stage(
-    tx: Transaction, walk: TrieSync, request: TrieRequest, response: TrieResponse
-) -> tuple[list[StagedListingChunk], int]:
-    """Verify and store a peer's sync response. Return the batches of listings in it and its total record count."""
+def _verify_and_stage(tx: Transaction, walk: TrieSync, request: TrieRequest, response: TrieResponse) -> int:
+    """Verify and store a peer's sync response. Return its number of records."""
     changes = walk.receive(request, response)
     stream_state = tx.catalogs.get_or_create_stream(walk.head.stream)
-    staged = []
     for change in changes:
-        chunk_id = tx.catalogs.stage_subtree(stream_state, change)
-        if change.collection == LISTING and change.chunk is not None:
-            staged.append(StagedListingChunk(chunk_id, change.chunk))
-    return staged, sum(change.summary.count for change in changes)
+        tx.catalogs.stage_subtree(stream_state, change)
+    return sum(change.summary.count for change in changes)
 
 
 def _commit_walk(tx: Transaction, walk: TrieSync) -> StreamSyncResult:

@@ -193,7 +193,7 @@ async def respond_from_snapshot(
 
     def read_snapshot(tx: Transaction) -> tuple[str, str | None, str, list[int]]:
         catalog = CatalogReader(tx, node.context, cache)
-        etag = f"{node.context.publisher.instance.hex()}.{catalog.version}.{node.indexer.searchable_seq}"
+        etag = f"{node.context.publisher.instance.hex()}.{catalog.version}.{node.indexer.version}"
         if node.context.scope.replica is not ReplicaMode.FULL:  # another node's answers change independently
             etag = f"{etag}.{node.context.env.now_ms()}"
         if etag_suffix:

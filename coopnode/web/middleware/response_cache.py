@@ -156,7 +156,7 @@ def get_data_version(node: NodeRuntime) -> Hashable:
     """Return a value that changes whenever the data behind responses changes."""
     membership = node.context.membership
     block_id = None if membership is None else membership.roster.block_id
-    return node.context.database.version, node.indexer.searchable_seq, block_id
+    return node.context.database.version, node.indexer.version, block_id
 
 
 def create_cache_entry(response: web.Response, now_ms: int) -> CachedResponse:

@@ -260,6 +260,7 @@ async def render_page(
             "own_member_id": node.context.member_id.hex(),
             "now_ms": node.context.env.now_ms(),
             "alerts": get_alerts(tx, node.context, is_public=not can(Permission.ADMIN_ACCESS)),
+            "unranked_count": catalog.unranked_count,
             "cut_off_since_ms": catalog.version.cut_off_since_ms,
             "forwards_searches": node.context.config.replica != ReplicaMode.FULL,
             "images": node.context.config.images,

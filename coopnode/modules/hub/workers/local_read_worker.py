@@ -60,10 +60,10 @@ class IndexWatcher(SearchIndexer):
         """Update the set of a member's in-stock listings. If *profile_changed*, also reload the member's location."""
         self._stock_indexer.apply_change(stream, stock, profile_changed=profile_changed)
 
-    def advance_to(self, seq: int) -> None:
+    def advance_to(self, seq: int, version: str) -> None:
         """Reload the index after the writing process has committed all changes up to sequence number *seq*."""
         self.index.refresh()
-        self._searchable_seq = seq
+        self._searchable_seq, self.version = seq, version
 
 
 def open_read_only_node(init: dict[str, Any]) -> NodeRuntime:
@@ -77,7 +77,7 @@ def open_read_only_node(init: dict[str, Any]) -> NodeRuntime:
     node = NodeRuntime(context, watcher)
     node.url = init["url"]
     watcher.load_sellers()
-    watcher.advance_to(init["searchable_seq"])
+    watcher.advance_to(init["searchable_seq"], init["index_version"])
     return node
 
 
@@ -90,7 +90,7 @@ def create_app(node: NodeRuntime) -> web.Application:
 
         They state how up to date the worker's data was, and the values for the body's `age_s` (data age) placeholders.
         """
-        progress = f"{node.indexer.searchable_seq}.{node.context.require_membership().roster.slot}"
+        progress = f"{node.indexer.version}.{node.context.require_membership().roster.slot}"
         response = await handler(request)
         response.headers[ipc.PROGRESS_HEADER] = progress
         if CACHEABLE_AGES_KEY in response:
@@ -118,7 +118,7 @@ async def follow_node(node: NodeRuntime, pipe: asyncio.StreamReader) -> None:
             context.membership is None or message["block"] != context.membership.roster.slot
         ):  # the node may have just joined a co-op
             await node.read(context.reload)
-        await asyncio.to_thread(watcher.advance_to, message["searchable_seq"])
+        await asyncio.to_thread(watcher.advance_to, message["searchable_seq"], message["index_version"])
 
 
 async def run_worker() -> None:

@@ -195,10 +195,10 @@ class WorkerPool(ModuleService[NodeRuntime]):
         if ipc.AGES_HEADER not in headers:
             return response
         response[CACHEABLE_AGES_KEY] = [int(age) for age in headers[ipc.AGES_HEADER].split(",") if age]
-        indexed_seq, slot = map(int, headers[ipc.PROGRESS_HEADER].split("."))
+        index_version, slot = headers[ipc.PROGRESS_HEADER].split(".")
         if (
-            indexed_seq >= self.node.indexer.searchable_seq
-            and slot >= self.node.context.require_membership().roster.slot
+            index_version == self.node.indexer.version
+            and int(slot) >= self.node.context.require_membership().roster.slot
         ):
             return response
         return response_cache.fill_age_placeholders(response)
@@ -231,6 +231,7 @@ class WorkerPool(ModuleService[NodeRuntime]):
                     "url": node.url,
                     "socket": str(path),
                     "searchable_seq": node.indexer.searchable_seq,
+                    "index_version": node.indexer.version,
                 }
                 worker.send(ipc.encode_message(ipc.INIT_MESSAGE, **init))
                 exited = asyncio.create_task(process.wait())
@@ -256,15 +257,18 @@ class WorkerPool(ModuleService[NodeRuntime]):
 
     async def _broadcast_progress(self) -> None:
         """Keep the workers informed of the latest indexed change and the latest governance block."""
-        indexer, last_sent = self.node.indexer, (-1, -1)
+        indexer, last_sent = self.node.indexer, b""
         while True:
             membership = self.node.context.membership
-            current = indexer.searchable_seq, -1 if membership is None else membership.roster.slot
-            if current != last_sent:
-                last_sent = current
+            seq, slot = indexer.searchable_seq, -1 if membership is None else membership.roster.slot
+            message = ipc.encode_message(
+                ipc.PROGRESS_MESSAGE, searchable_seq=seq, index_version=indexer.version, block=slot
+            )
+            if message != last_sent:
+                last_sent = message
                 for worker in self.workers.values():
-                    worker.send(ipc.encode_message(ipc.PROGRESS_MESSAGE, searchable_seq=current[0], block=current[1]))
-            if current[0] < self._seq:
+                    worker.send(message)
+            if seq < self._seq:
                 await idle(INDEX_POLL_INTERVAL_S)
                 continue
             self._changed.clear()

@@ -81,13 +81,12 @@ class RemoteWorker:
         self.database_error = ""
         """Why the database is unavailable, or "" while it is available."""
         self._trail = ChangePoller()
-        self._index_executor = ThreadPoolExecutor(1, "index")
         self._listen_executor = ThreadPoolExecutor(1, "listener")
 
     async def start(self) -> None:
         """Start building or updating the search index."""
         await self.node.read(self._trail.mark_all_seen)
-        await self.node.indexer.start(partial(_run_in, self._index_executor))
+        await self.node.indexer.start()
 
     async def follow_changes(self) -> None:
         """Watch the database for changes. Raises if it is taken over by another node or its schema version changes."""
@@ -116,7 +115,6 @@ class RemoteWorker:
         """Stop indexing and close the database."""
         await self.node.indexer.stop()
         self._listen_executor.shutdown()
-        self._index_executor.shutdown()
         self.database.close()
 
     @property
