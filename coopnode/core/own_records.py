@@ -19,6 +19,9 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.inventory import InventoryFilter
 from coopnode.storage.trie.chunk_rows import get_hash_range
 
+INDEX_REBUILT_KEY = "inventory_index_rebuilt"
+"""Key in `meta`: tells a running import that the stock levels that it indexed in advance are gone."""
+
 
 def publish_records(tx: Transaction, context: NodeContext, rows: Iterable[tuple[str, bytes, Json | None]]) -> None:
     """Publish records in this member's catalog; a value of None deletes one. Raises InvalidInputError."""
@@ -108,6 +111,7 @@ def rebuild_inventory_index(tx: Transaction, member_id: bytes) -> None:
         for collection in (LISTING, STOCK)
     )
     tx.inventory.rebuild(listings, stock)
+    tx.meta.set(INDEX_REBUILT_KEY, b"1")
 
 
 def _own_stream(context: NodeContext, collection: str) -> StreamId:

@@ -323,7 +323,8 @@ CREATE INDEX audit_log_by_sensitivity ON audit_log (is_sensitive, id);
 
 -- This member's products, for searching and sorting. Derived from the catalog, pending_edits and unpublished_listings.
 CREATE TABLE inventory_index (
-    sku TEXT PRIMARY KEY,
+    part INTEGER NOT NULL,
+    sku TEXT NOT NULL,
     has_listing INTEGER NOT NULL DEFAULT 0,
     is_published INTEGER NOT NULL DEFAULT 0,
     quantity_milli INTEGER NOT NULL DEFAULT -1,
@@ -332,20 +333,17 @@ CREATE TABLE inventory_index (
     category TEXT NOT NULL DEFAULT '',
     variant_of TEXT NOT NULL DEFAULT '',
     search_text TEXT NOT NULL DEFAULT '',
-    sort_title TEXT NOT NULL DEFAULT ''
+    sort_title TEXT NOT NULL DEFAULT '',
+    PRIMARY KEY (part, sku)
 ) STRICT, WITHOUT ROWID;
--- One index for each sort order. Each holds all columns, so that no filter has to look up rows in the table.
-CREATE INDEX inventory_by_title ON inventory_index (
-    sort_title, sku, has_listing, is_published, quantity_milli, currency, price_minor, category, search_text
-) WHERE has_listing = 1;
-CREATE INDEX inventory_by_price ON inventory_index (
-    currency, price_minor, sku, has_listing, is_published, quantity_milli, category, search_text, sort_title
-) WHERE has_listing = 1;
+-- Each order is split into parts by hash. An import writes one part after another, so it touches few pages at a time.
+CREATE INDEX inventory_by_title ON inventory_index (part, sort_title, sku, has_listing) WHERE has_listing = 1;
+CREATE INDEX inventory_by_price ON inventory_index (part, currency, price_minor, sku) WHERE has_listing = 1;
 CREATE INDEX inventory_by_quantity ON inventory_index (
-    quantity_milli, sku, has_listing, is_published, currency, price_minor, category, search_text, sort_title
+    part, quantity_milli, sku, has_listing, is_published
 ) WHERE has_listing = 1;
-CREATE INDEX inventory_by_category ON inventory_index (category);
-CREATE INDEX inventory_by_variant ON inventory_index (variant_of) WHERE variant_of <> '';
+CREATE INDEX inventory_by_category ON inventory_index (category) WHERE category > '';
+CREATE INDEX inventory_by_variant ON inventory_index (part, variant_of, sort_title) WHERE variant_of <> '';
 
 -- Listings that the member has taken out of the catalog, or not put in yet.
 CREATE TABLE unpublished_listings (

@@ -75,7 +75,9 @@ def import_inventory(
                 _print_questions(pending)
                 return yes or (_can_prompt() and _prompt(pending))
 
-            outcome = runner.run_import(client.execute, state.data_dir, file, options, confirm, advance)
+            outcome = runner.run_import(
+                client.execute, state.data_dir, file, options, confirm, advance, is_remote=client.is_running
+            )
     _print_outcome(outcome, options)
 
 

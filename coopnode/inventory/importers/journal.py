@@ -16,7 +16,7 @@ from hashlib import sha256
 import msgspec
 
 from coopnode.core.context import PUBLISHING_PAUSED_KEY, NodeContext
-from coopnode.core.own_records import load_own_records
+from coopnode.core.own_records import INDEX_REBUILT_KEY, load_own_records
 from coopnode.core.publisher import PublisherPhase
 from coopnode.inventory.importers.diff import decode_stock
 from coopnode.inventory.importers.models import PRICE_FIELDS
@@ -31,6 +31,7 @@ from coopnode.protocol.encoding import unpack
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
+from coopnode.storage.tables.pending_edits import PendingEditRow
 from coopnode.storage.trie.staged_edits import stage_next_edits
 
 JOURNAL_KEY = "import_journal"
@@ -56,7 +57,7 @@ class ImportJournal(msgspec.Struct):
     undo_batches: int = 0
     """The changes of `last` are the batches with numbers below this one."""
     remaining: tuple[int, int] = (0, 0)
-    """A range of batch numbers, applied from its end. Stock then precedes listings, which is faster to index."""
+    """A range of batch numbers, applied from its end. See `ChangeBatch.levels`."""
     remaining_subtrees: int = 0
     """After the batches, the parts of the catalog that are yet to be prepared for publishing."""
     is_undoing: bool = False
@@ -76,6 +77,8 @@ def load_journal(tx: Transaction) -> ImportJournal:
 
 def save_journal(tx: Transaction, journal: ImportJournal) -> None:
     """Save the journal, and pause publishing while work remains."""
+    if not is_applying(tx):
+        tx.meta.set(INDEX_REBUILT_KEY, None)
     tx.meta.set(JOURNAL_KEY, msgspec.msgpack.encode(journal))
     tx.meta.set(PUBLISHING_PAUSED_KEY, b"import" if journal.remaining_steps else None)
 
@@ -122,7 +125,7 @@ def apply_next_batches(tx: Transaction, context: NodeContext) -> None:
             kept_count = apply_batch(tx, context, batch, undo_since_ms)
             if journal.is_undoing and journal.last:
                 journal.last.kept += kept_count
-            applied_count += len(batch.products) + len(batch.stock)
+            applied_count += len(batch.products) + len(batch.stock) + len(batch.levels)
     journal.remaining = first, end
     if end == first and journal.is_undoing:
         journal.undo_batches = 0
@@ -182,17 +185,19 @@ def apply_batch(tx: Transaction, context: NodeContext, batch: ChangeBatch, undo_
 
     stream = StreamId(context.member_id, STREAM_PUBLIC)
     values = load_own_records(tx, stream, STOCK, [key for key, _, _ in batch.stock])
-    rows = []
+    tx.inventory.save_levels((key, before if is_undo else after) for key, before, after in batch.levels)
+    planned, merged_rows = list[PendingEditRow](), list[PendingEditRow]()
     for key, old, new in batch.stock:
         if is_undo and _get_level(old) == _get_level(new):
             continue
-        value = old if is_undo else new
-        if is_undo or values.get(key) != old:
-            change = (key, new, old) if is_undo else (key, old, new)
+        change = (key, new, old) if is_undo else (key, old, new)
+        value, is_untouched = change[2], values.get(key) == change[1]
+        if is_undo or not is_untouched:
             value = _merge_stock(tx, change, values.get(key), undo_since_ms, now_ms)
             kept_count += _get_level(value) != _get_level(change[2])
-        rows.append((STOCK, key, value))
-    tx.pending_edits.add(rows)
+        (planned if is_untouched and value == change[2] else merged_rows).append((STOCK, key, value))
+    tx.pending_edits.add(planned, is_indexed=tx.meta.get(INDEX_REBUILT_KEY) is None)
+    tx.pending_edits.add(merged_rows)
     return kept_count
 
 

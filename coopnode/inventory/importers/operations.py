@@ -108,7 +108,8 @@ def preview_import(tx: Transaction, context: NodeContext, request: PreviewImport
     try:
         with _get_plan_path(context, plan_id).open("wb") as file:
             for batch in planner.iter_batches():
-                if size := len(batch.products) + len(batch.stock):
+                context.database.pause_for_other_threads()
+                if (size := len(batch.products) + len(batch.stock)) or batch.levels:
                     batch_count, record_count = batch_count + 1, record_count + size
                     encoded = journal.encode_batch(batch)
                     file.write(len(encoded).to_bytes(_SIZE_BYTES, "big") + encoded)

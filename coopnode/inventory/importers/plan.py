@@ -5,13 +5,16 @@ Both sides are read in key hash order, one batch at a time.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator
 from datetime import tzinfo
 from functools import cache, cached_property
+from io import BytesIO
 from itertools import chain, groupby, islice
 from operator import itemgetter
 from typing import TypeVar
 
+import msgpack
 import msgspec
 
 from coopnode.catalog.models import SearchLocation
@@ -33,7 +36,7 @@ from coopnode.protocol.encoding import unpack
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
-from coopnode.storage.tables.inventory import InventoryFilter
+from coopnode.storage.tables.inventory import InventoryFilter, get_part, to_level
 
 T = TypeVar("T")
 BATCH_RECORDS = 2_000
@@ -52,6 +55,11 @@ class ChangeBatch(msgspec.Struct, array_like=True):
 
     products: list[ProductChange] = []
     stock: list[StockChange] = []
+    levels: list[tuple[bytes, int, int]] = []
+    """The stock changes of other batches for the inventory index, in its order: (listing key, before, after).
+
+    Stock records are ordered by another hash. Indexing them as they come would rewrite a page for each.
+    """
 
 
 class ImportPlanner:
@@ -75,6 +83,7 @@ class ImportPlanner:
         self._is_current = context.publisher.phase is PublisherPhase.READY
         self._diff = ImportDiff(MAX_EXAMPLES)
         self._product_count = tx.inventory.count(InventoryFilter(is_published=True))
+        self._has_products = bool(self._product_count or tx.inventory.count(InventoryFilter()))
         self._matched_count = self._scheduled_count = 0
         self._has_titles = False
         self._unknown_index = CompactIndex()
@@ -85,14 +94,23 @@ class ImportPlanner:
     def iter_batches(self) -> Iterator[ChangeBatch]:
         """Yield the changes: first to listings, then to stock, then the withdrawals of missing products.
 
+        The batches with `levels` come last, and must be applied first.
+
         Raises InvalidInputError if a product would become invalid.
         """
         for products in self.iter_products():
             yield ChangeBatch(products=[change for change in products if self._record_product(*change)])
+        levels = defaultdict[int, bytearray](bytearray)  # Packed, a million take 25 MB.
         for rows in _batched(_iter_draft(self._tx, STOCK)):
-            yield ChangeBatch(stock=self._plan_stock(rows))
+            stock = self._plan_stock(rows)
+            for key, before, after in stock:
+                if key.endswith(b"\0") and (old := to_level(before)) != (new := to_level(after)):
+                    levels[get_part(key[:-1])] += msgspec.msgpack.encode((key[:-1], old, new))
+            yield ChangeBatch(stock=stock)
         if self._is_complete or self._has_titles:
             yield from self._plan_missing()
+        parts = (msgpack.Unpacker(BytesIO(levels.pop(part))) for part in sorted(levels))
+        yield from (ChangeBatch(levels=batch) for batch in _batched(chain.from_iterable(parts)))
 
     @property
     def unknown_count(self) -> int:
@@ -175,8 +193,8 @@ class ImportPlanner:
         unseen = {sku for sku in skus if sku not in self._diff}
         is_published = self._tx.inventory.find_products([sku.decode() for sku in unseen])
         self._matched_count += sum(is_published.values())
-        added = [key[:-1].decode() for key, value in rows if value and key.endswith(b"\0") and current.get(key) is None]
-        for existing in sorted(self._tx.inventory.find_products(added)):
+        added = [key[:-1].decode() for key, value in rows if value and key.endswith(b"\0") and key not in current]
+        for existing in sorted(self._tx.inventory.find_products(added) if self._has_products else ()):
             if existing.encode() in self._skus_at_named_locations:
                 self._diff.add_extra_location(existing.encode())
         changes: list[StockChange] = []

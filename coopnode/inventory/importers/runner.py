@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -69,11 +70,13 @@ def run_import(
     options: ImportOptions,
     confirm: Callable[[ImportOutcome], bool],
     on_rows: Callable[[int], None] = lambda _: None,
+    *,
+    is_remote: bool = False,
 ) -> ImportOutcome:
     """Import a file, all of it or nothing. The caller holds `pipeline.acquire_import_lock`.
 
     *confirm* is called if there are questions, and returns whether to go on. *on_rows* is told how many more rows have
-    been read.
+    been read. If the node *is_remote*, in another process, reading goes on while it stores a batch.
 
     Raises:
         UnreadableFileError: The file as a whole cannot be read.
@@ -84,7 +87,7 @@ def run_import(
     if started.report is not None:
         return ImportOutcome(started.report, started.preview, status=execute(rpc_schemas.ContinueImport()))
     try:
-        outcome = _prepare(execute, data_dir, file, options, started, on_rows)
+        outcome = _prepare(execute, data_dir, file, options, started, on_rows, is_remote)
         if fingerprint != _compute_fingerprint(data_dir, file, options):
             raise NodeError("The file changed while it was being read. Try again when it is complete.")
         has_rows = outcome.report.imported or (outcome.preview is not None and outcome.preview.withdrawn)
@@ -114,6 +117,7 @@ def _prepare(
     options: ImportOptions,
     started: rpc_schemas.ImportStarted,
     on_rows: Callable[[int], None],
+    is_remote: bool,
 ) -> ImportOutcome:
     """Send the file's rows to the node and find out what they would change."""
     from coopnode.inventory.importers import models
@@ -123,11 +127,18 @@ def _prepare(
     reading = pipeline.FileReading(data_dir, file, options.format_name, context, report, started.now_ms)
     # An invalid row may be one of the products that seem to be missing.
     can_skip = options.keep_going and not options.is_complete
-    for batch in pipeline.batch_records(reading.records):
-        if can_skip or not report.invalid:  # otherwise keep reading only to report all errors at once
-            execute(rpc_schemas.AddImportRows(batch))
-        on_rows(report.imported + report.invalid + report.skipped - row_count)
-        row_count = report.imported + report.invalid + report.skipped
+    with ThreadPoolExecutor(1) as sender:
+        wait_until_stored: Callable[[], object] = object
+        for batch in pipeline.batch_records(reading.records):
+            wait_until_stored()
+            if can_skip or not report.invalid:  # otherwise keep reading only to report all errors at once
+                if is_remote:
+                    wait_until_stored = sender.submit(execute, rpc_schemas.AddImportRows(batch)).result
+                else:
+                    execute(rpc_schemas.AddImportRows(batch))
+            on_rows(report.imported + report.invalid + report.skipped - row_count)
+            row_count = report.imported + report.invalid + report.skipped
+        wait_until_stored()
     questions = reading.ask(options.ignored_columns)
     if report.invalid and not can_skip:
         return outcome

@@ -9,6 +9,9 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import lru_cache
+from hashlib import sha256
+from itertools import chain
 from typing import Any, TypeVar
 
 import msgspec
@@ -42,19 +45,22 @@ STOCK_CONDITIONS = {
 """Low stock includes what is sold out."""
 _UNKNOWN_MILLI, _UNCOUNTED_MILLI = -1, 2**62
 """Stand-ins for a product without stock information, and for one that is in stock without a quantity."""
+_IN_EVERY_PART = f"part IN {tuple(range(256))}"
+"""Always true, but lets SQLite seek in each part of an index, and leave it once its rows are too late for the page."""
 _SORT_CHARS = 60
 _KEYS_PER_QUERY = 250
 _NO_LISTING = (0, 0, "", "", "", "", "", -1)
 _SAVE_LISTING = (
-    "INSERT INTO inventory_index (sku, has_listing, is_published, sort_title, search_text, category, variant_of,"
-    " currency, price_minor) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (sku) DO UPDATE SET"
+    "INSERT INTO inventory_index (part, sku, has_listing, is_published, sort_title, search_text, category,"
+    " variant_of, currency, price_minor) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
+    " ON CONFLICT (part, sku) DO UPDATE SET"
     " has_listing = excluded.has_listing, is_published = excluded.is_published, sort_title = excluded.sort_title,"
     " search_text = excluded.search_text, category = excluded.category, variant_of = excluded.variant_of,"
     " currency = excluded.currency, price_minor = excluded.price_minor"
 )
 _SAVE_STOCK = (
-    "INSERT INTO inventory_index (sku, quantity_milli) VALUES (?, ?)"
-    " ON CONFLICT (sku) DO UPDATE SET quantity_milli = excluded.quantity_milli"
+    "INSERT INTO inventory_index (part, sku, quantity_milli) VALUES (?, ?, ?)"
+    " ON CONFLICT (part, sku) DO UPDATE SET quantity_milli = excluded.quantity_milli"
 )
 
 
@@ -93,20 +99,30 @@ class InventoryTable(Table):
         # Jumps from one value to the next in the index, where DISTINCT would read an entry for every product.
         sql = (
             "WITH RECURSIVE paths (path) AS (SELECT min(category) FROM inventory_index WHERE category > ''"
-            " UNION ALL SELECT (SELECT min(category) FROM inventory_index WHERE category > path) FROM paths"
-            " WHERE path IS NOT NULL) SELECT path FROM paths WHERE path IS NOT NULL LIMIT ?"
+            " UNION ALL SELECT (SELECT min(category) FROM inventory_index WHERE category > path AND category > '')"
+            " FROM paths WHERE path IS NOT NULL) SELECT path FROM paths WHERE path IS NOT NULL LIMIT ?"
         )
         return [row[0] for row in self._execute(sql, (limit,))]
 
     def list_variants(self, variant_of: str) -> list[str]:
         """Return the SKUs of the listings that are variants of one product, by title."""
-        sql = "SELECT sku FROM inventory_index WHERE variant_of = ? AND variant_of <> '' ORDER BY sort_title, sku"
+        sql = (
+            f"SELECT sku FROM inventory_index WHERE {_IN_EVERY_PART} AND variant_of = ? AND variant_of <> ''"
+            " ORDER BY sort_title, sku"
+        )
         return [row[0] for row in self._execute(sql, (variant_of,))]
 
     def find_products(self, skus: list[str]) -> dict[str, bool]:
         """Return whether each of these products is published. Those that do not exist are left out."""
-        rows = select_by_keys(self._db, "sku, is_published, has_listing", "inventory_index", skus, "sku")
-        return {sku: bool(is_published) for sku, is_published, has_listing in rows if has_listing}
+        keys, products = sorted((get_part(sku.encode()), sku) for sku in skus), dict[str, bool]()
+        for start in range(0, len(keys), _KEYS_PER_QUERY):
+            batch = keys[start : start + _KEYS_PER_QUERY]
+            matches = " OR ".join(["part = ? AND sku = ?"] * len(batch))
+            rows = self._execute(
+                f"SELECT sku, is_published, has_listing FROM inventory_index WHERE {matches}", [*chain(*batch)]
+            )
+            products |= {sku: bool(is_published) for sku, is_published, has_listing in rows if has_listing}
+        return products
 
     # Unpublished listings
 
@@ -154,8 +170,12 @@ class InventoryTable(Table):
                 self.save_unpublished(key, value)
                 withheld.add(key)
         stock = {key: value for collection, key, value in edits if collection == STOCK}
-        self._index(sorted(listings.items()), sorted(stock.items()))
+        self._index(listings.items(), stock.items())
         return withheld
+
+    def save_levels(self, levels: Iterable[tuple[bytes, int]]) -> None:
+        """Index stock ahead of its edits, given as (listing key, result of `to_level`)."""
+        self._save(_SAVE_STOCK, [(get_part(key), _to_sku(key), level) for key, level in levels], _UNKNOWN_MILLI)
 
     def rebuild(
         self, listings: Iterable[tuple[bytes, bytes | None]], stock: Iterable[tuple[bytes, bytes | None]]
@@ -164,8 +184,7 @@ class InventoryTable(Table):
         self._execute("DELETE FROM inventory_index")
         self._index(listings, stock)
         for key, value in self.iter_unpublished():
-            sql = "SELECT 1 FROM inventory_index WHERE sku = ? AND has_listing = 1"
-            if self._execute(sql, (_to_sku(key),)).fetchone():
+            if self.find_products([_to_sku(key)]):
                 self.delete_unpublished(key)  # it was published after the backup that this node was restored from
             else:
                 self.save_unpublished(key, value)
@@ -173,25 +192,39 @@ class InventoryTable(Table):
     def _index(
         self, listings: Iterable[tuple[bytes, bytes | None]], stock: Iterable[tuple[bytes, bytes | None]]
     ) -> None:
-        listing_rows = [_to_listing_row(key, value, is_published=True) for key, value in listings]
-        stock_rows = [_to_stock_row(key, value) for key, value in stock if key.endswith(b"\0")]
-        for sql, rows in ((_SAVE_LISTING, listing_rows), (_SAVE_STOCK, stock_rows)):
-            if rows:
-                self._execute_many(sql, {row[0]: row for row in rows}.values())
-        # This scans all products without stock information, so it runs only after a deletion.
-        if any(row[1:] == _NO_LISTING for row in listing_rows) or any(row[1] == _UNKNOWN_MILLI for row in stock_rows):
-            self._execute("DELETE FROM inventory_index WHERE has_listing = 0 AND quantity_milli = -1")
+        self._save(_SAVE_LISTING, [_to_listing_row(key, value, is_published=True) for key, value in listings], 0)
+        self.save_levels((key[:-1], to_level(value)) for key, value in stock if key.endswith(b"\0"))
+
+    def _save(self, sql: str, rows: list[tuple[Any, ...]], absent: int) -> None:
+        """Write rows that start with (part, SKU, a column that is *absent* for a deleted record)."""
+        if rows:
+            self._execute_many(sql, sorted({row[1]: row for row in rows}.values()))
+        if keys := [row[:2] for row in rows if row[2] == absent]:
+            sql = "DELETE FROM inventory_index WHERE part = ? AND sku = ? AND has_listing = 0 AND quantity_milli = -1"
+            self._execute_many(sql, keys)
 
 
-def select_by_keys(
-    db: sqlite3.Connection, columns: str, table: str, keys: Sequence[bytes | str], key_column: str = "key"
-) -> Iterator[Any]:
+def get_part(key: bytes) -> int:
+    """Return the part of the index for a listing key. Parts follow the catalog's order."""
+    return sha256(key).digest()[0]
+
+
+@lru_cache(maxsize=256)  # Records from one import differ only in quantity.
+def to_level(value: bytes | None) -> int:
+    """Return an encoded stock record, or its absence, as the number by which the index sorts and filters."""
+    stock = _decode(_STOCK_DECODER, value) or _IndexedStock()
+    if stock.quantity_milli is not None:
+        return stock.quantity_milli
+    return {True: _UNCOUNTED_MILLI, False: 0, None: _UNKNOWN_MILLI}[stock.available]
+
+
+def select_by_keys(db: sqlite3.Connection, columns: str, table: str, keys: Sequence[bytes]) -> Iterator[Any]:
     """Yield the rows with these keys, in any order. Costs next to nothing if the table is empty."""
     if not keys or db.execute(f"SELECT 1 FROM {table} LIMIT 1").fetchone() is None:
         return
     for start in range(0, len(keys), _KEYS_PER_QUERY):
         batch = keys[start : start + _KEYS_PER_QUERY]
-        sql = f"SELECT {columns} FROM {table} WHERE {key_column} IN ({', '.join('?' * len(batch))})"
+        sql = f"SELECT {columns} FROM {table} WHERE key IN ({', '.join('?' * len(batch))})"
         yield from db.execute(sql, tuple(batch)).fetchall()
 
 
@@ -229,8 +262,9 @@ def _to_sku(key: bytes) -> str:
 def _to_listing_row(key: bytes, value: bytes | None, *, is_published: bool) -> tuple[Any, ...]:
     sku, listing = _to_sku(key), _decode(_LISTING_DECODER, value)
     if listing is None:
-        return sku, *_NO_LISTING
+        return get_part(key), sku, *_NO_LISTING
     return (
+        get_part(key),
         sku,
         1,
         int(is_published),
@@ -243,16 +277,13 @@ def _to_listing_row(key: bytes, value: bytes | None, *, is_published: bool) -> t
     )
 
 
-def _to_stock_row(key: bytes, value: bytes | None) -> tuple[str, int]:
-    stock = _decode(_STOCK_DECODER, value) or _IndexedStock()
-    if stock.quantity_milli is not None:
-        return _to_sku(key), stock.quantity_milli
-    return _to_sku(key), {True: _UNCOUNTED_MILLI, False: 0, None: _UNKNOWN_MILLI}[stock.available]
-
-
 def _build_where(inventory_filter: InventoryFilter) -> tuple[str, list[Any]]:
     values: list[Any] = [to_search_pattern(word) for word in inventory_filter.text[:MAX_QUERY_CHARS].split()]
-    conditions = [*[SEARCH_CONDITION] * len(values), "has_listing = 1"]
+    # Text is found faster by reading the table. The sum keeps the planner off the indexes.
+    conditions = [
+        *[SEARCH_CONDITION] * len(values),
+        "has_listing + 0 = 1" if values else f"has_listing = 1 AND {_IN_EVERY_PART}",
+    ]
     if inventory_filter.is_published is not None:
         conditions.append("is_published = ?")
         values.append(int(inventory_filter.is_published))

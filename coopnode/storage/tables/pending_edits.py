@@ -60,14 +60,15 @@ class PendingEditTable(Table):
         )
         return {key: value for key, value in rows if key in keys and value is not None}
 
-    def add(self, rows: Iterable[PendingEditRow]) -> None:
+    def add(self, rows: Iterable[PendingEditRow], *, is_indexed: bool = False) -> None:
         """Queue catalog edits for publication, replacing earlier edits of the same records.
 
-        Also updates the inventory index. A listing that the member has unpublished is updated there and not queued.
+        Also updates the inventory index, unless *is_indexed*. A listing that the member has unpublished is updated
+        there and not queued.
         """
         remaining, is_late = iter(rows), int(MetaTable(self._db).get(STAGING_KEY) is not None)
         while batch := list(islice(remaining, BATCH_ROWS)):
-            withheld = self._inventory.apply_edits(batch)
+            withheld = () if is_indexed else self._inventory.apply_edits(batch)
             self._execute_many(
                 "INSERT OR REPLACE INTO pending_edits VALUES (?, ?, ?, ?, ?)",
                 [

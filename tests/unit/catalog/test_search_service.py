@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
@@ -89,12 +88,7 @@ def test_all_offers_of_product_can_be_listed(anna: NodeContext, search_indexer: 
 
 
 async def test_stock_changes_need_no_index_commit(anna: NodeContext, search_indexer: SearchIndexer) -> None:
-    writer = ThreadPoolExecutor(1)
 
-    async def on_writer(function: Callable[..., Any], *args: Any) -> Any:
-        return await asyncio.get_running_loop().run_in_executor(writer, lambda: function(*args))
-
-    search_indexer._run_on_writer = on_writer
     checkpoint = search_indexer.index.checkpoint
     changes: list[tuple[list[Row], list[str]]] = [
         ([stock("a", 0), stock("b", 2)], ["b"]),
@@ -113,7 +107,6 @@ async def test_stock_changes_need_no_index_commit(anna: NodeContext, search_inde
     await asyncio.gather(*search_indexer._jobs)
     assert search_indexer.locations == {}
     assert search_indexer.index.checkpoint == checkpoint
-    writer.shutdown()
 
 
 def test_distance_calculation_and_bounds() -> None:

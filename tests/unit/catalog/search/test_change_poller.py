@@ -76,10 +76,10 @@ def test_large_import_is_indexed_incrementally(tmp_path: Path) -> None:
     def update_index() -> CollectionChanges:
         """Update the index without rebuilding it."""
         ((stream, changed, seq),) = database.read(poller.poll)
-        with patch.object(search_indexer.index, "remove_member", side_effect=AssertionError):
-            search_indexer._apply_listing_change(stream, changed[LISTING], seq)
+        search_indexer._apply_change(stream, changed, seq)
         assert search_indexer.searchable_seq < seq, "progress must not advance before the commit"
-        search_indexer._commit()
+        while search_indexer.searchable_seq < seq:
+            search_indexer._advance()
         for word in ("Hammer", "Chisel", "Saw"):
             assert search_indexer.search(word, 1, 0).total == list(titles.values()).count(word), word
         return changed[LISTING]
@@ -95,9 +95,7 @@ def test_large_import_is_indexed_incrementally(tmp_path: Path) -> None:
 
     publish_titles({3_000: "Hammer"})
     ((stream, post_commit, seq),) = database.read(poller.poll)
-    search_indexer._apply_listing_change(
-        stream, post_commit[LISTING], seq
-    )  # Deleted again before it becomes searchable.
+    search_indexer._apply_change(stream, post_commit, seq)  # Deleted again before it becomes searchable.
     publish_titles(dict.fromkeys(range(2_000), "Saw") | {3_000: ""})
     database.write(_drop_all_deltas)
     assert update_index().rewritten

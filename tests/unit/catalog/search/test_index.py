@@ -227,7 +227,7 @@ def populated_index(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Search
     title=st.text(st.characters(codec="utf-8", exclude_categories=["Cc"]), min_size=1, max_size=40),
 )
 def test_arbitrary_listing_is_indexed_and_found_by_sku(reusable_index: SearchIndex, key: str, title: str) -> None:
-    reusable_index.remove_member(ANNA)
+    reusable_index.retain_listings(ANNA, "", None, {}, {})
     reusable_index.add_listings(ANNA, [(key.encode(), encode_listing(title))], is_new=True)
     reusable_index.commit(1)
     assert [hit.sku for hit in reusable_index.search("").hits] == [key]
@@ -342,7 +342,7 @@ def test_put_replaces_and_remove_deletes(index: SearchIndex) -> None:
     index.remove_listings(ANNA, [b"1", b"never there"])
     index.commit(6)
     assert (search_skus(index, "newer"), index.search("").total) == ([], 2)
-    index.remove_member(BERT)
+    index.retain_listings(BERT, "", None, {}, {})
     index.commit(7)
     assert [(hit.member_id, hit.sku) for hit in index.search("").hits] == [(ANNA, "2")]
 

@@ -11,7 +11,7 @@ from unittest.mock import patch
 
 import pytest
 
-from coopnode.catalog.search import indexer, stock_indexer
+from coopnode.catalog.search import listing_indexer, stock_indexer
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
@@ -27,7 +27,7 @@ IN_STOCK = records.encode_record(STOCK, make_stock_key("1"), {"updated_at_ms": 1
 
 @pytest.fixture
 def store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Database]:
-    monkeypatch.setattr(indexer, "REINDEX_BATCH_SIZE", 400)
+    monkeypatch.setattr(listing_indexer, "STEP_LISTINGS", 400)
     monkeypatch.setattr(stock_indexer, "SCAN_BATCH_SIZE", 400)
     monkeypatch.setattr(
         stock_indexer, "MIN_SNAPSHOT_RECORDS", 10**6
@@ -51,7 +51,7 @@ def apply_change(
     return stream, changed, tx.catalogs.get_last_change_seq()
 
 
-class InterceptingWriter:
+class InterceptingExecutor:
     """Runs jobs in order and calls a callback before the chosen one."""
 
     def __init__(self, before: int = -1, callback: Callable[[], object] = lambda: None) -> None:
@@ -88,12 +88,16 @@ async def test_change_at_any_rebuild_step_is_indexed_once(
         store.write(apply_change, ANNA, (), range(2_000))
         store.write(apply_change, ANNA, range(before))
         search_indexer = SearchIndexer(tmp_path / f"index-{step}", store)
-        writer = InterceptingWriter(
+        writer = InterceptingExecutor(
             step, lambda: search_indexer.submit_change(*store.write(apply_change, ANNA, range(after), range(before)))
         )
-        await search_indexer.start(writer)
+        search_indexer._execute = writer
+        await search_indexer.start()
         await wait_until(lambda: search_indexer.is_ready)
         was_applied, writer.remaining = writer.remaining < 0, -1
+        await wait_until(
+            lambda: search_indexer.searchable_seq == store.read(lambda tx: tx.catalogs.get_last_change_seq())
+        )
         await search_indexer.stop()
         expected = after if was_applied else before
         assert (search_indexer.search("hammer", 1, 0).total, len(search_indexer.stock)) == (expected, expected), step
@@ -109,7 +113,8 @@ async def test_change_at_any_rebuild_step_is_indexed_once(
 async def test_changes_pending_at_stop_are_indexed_on_restart(tmp_path: Path, store: Database, turns: int) -> None:
     store.write(apply_change, ANNA, range(1_100))
     search_indexer = SearchIndexer(tmp_path / "index", store)
-    await search_indexer.start(InterceptingWriter())
+    search_indexer._execute = InterceptingExecutor()
+    await search_indexer.start()
     search_indexer.submit_change(*store.write(apply_change, BERT, [1]))
     for _ in range(turns):
         await asyncio.sleep(0)
@@ -119,7 +124,8 @@ async def test_changes_pending_at_stop_are_indexed_on_restart(tmp_path: Path, st
 
 async def test_failed_change_is_not_masked_by_later_change(tmp_path: Path, store: Database) -> None:
     search_indexer = SearchIndexer(tmp_path / "index", store)
-    await search_indexer.start(InterceptingWriter())
+    search_indexer._execute = InterceptingExecutor()
+    await search_indexer.start()
     await wait_until(lambda: search_indexer.is_ready)
     with patch.object(search_indexer.index, "add_listings", side_effect=OSError):
         search_indexer.submit_change(*store.write(apply_change, ANNA, [1]))
@@ -131,11 +137,12 @@ async def test_failed_change_is_not_masked_by_later_change(tmp_path: Path, store
 
 @pytest.mark.parametrize("is_stopped_early", [False, True])
 async def test_bulk_change_is_indexed_in_steps(tmp_path: Path, store: Database, *, is_stopped_early: bool) -> None:
-    search_indexer, writer = SearchIndexer(tmp_path / "index", store), InterceptingWriter()
-    await search_indexer.start(writer)
+    search_indexer = SearchIndexer(tmp_path / "index", store)
+    search_indexer._execute = InterceptingExecutor()
+    await search_indexer.start()
     await wait_until(lambda: search_indexer.is_ready)
     search_indexer._apply_change(*store.write(apply_change, ANNA, range(1_200)))
-    assert list(search_indexer._deferred) == [ANNA], "the job that receives it leaves the writer thread to orders"
+    assert not search_indexer.index.is_dirty, "the job that receives it must not hold up other changes"
     change = store.write(apply_change, ANNA, range(1_200, 1_203), range(5))
     search_indexer.submit_change(*change)
     if not is_stopped_early:

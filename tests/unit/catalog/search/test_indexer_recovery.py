@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-import hashlib
 import itertools
 import json
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -17,11 +14,8 @@ from coopnode.catalog.search import indexer
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import RemoveListing
-from coopnode.protocol.catalog.chunks import decode_chunk, encode_chunk
-from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.encoding import encode
-from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 from coopnode.storage.post_commit import PostCommit
 from tests.support.members import InMemoryCoop
@@ -111,12 +105,7 @@ def test_invalid_listings_are_not_indexed(anna: NodeContext) -> None:
 async def test_changes_are_indexed_incrementally(anna: NodeContext) -> None:
     search_indexer = SearchIndexer(anna.data_dir.index, anna.database)
 
-    writer = ThreadPoolExecutor(1)
-
-    async def on_writer(function: Callable[..., Any], *args: Any) -> Any:
-        return await asyncio.get_running_loop().run_in_executor(writer, lambda: function(*args))
-
-    await search_indexer.start(on_writer)
+    await search_indexer.start()
     steps: list[tuple[dict[bytes, bytes | None], int]] = [
         ({b"sku-%d" % number: encode_title(f"article {number}") for number in range(500)}, 500),
         ({b"sku-%d" % number: encode_title(f"thing {number}") for number in range(300)}, 200),
@@ -132,24 +121,6 @@ async def test_changes_are_indexed_incrementally(anna: NodeContext) -> None:
         assert search_indexer.search("article", 1, 0).total == expected
     assert search_indexer.search("thing", 1, 0).total == 301
     await search_indexer.stop()
-    writer.shutdown()
-
-
-def test_preindexed_chunks_are_not_duplicated_after_crash(anna: NodeContext) -> None:
-    rows = sorted(((b"sku-%d" % number, encode({"title": "article"})) for number in range(5)), key=hash_key)
-    chunk = decode_chunk(encode_chunk(rows), "")
-    stream = StreamId(b"B" * 20, STREAM_PUBLIC)
-    for _ in range(2):
-        search_indexer = SearchIndexer(anna.data_dir.index, anna.database)
-        search_indexer.begin_preindexing(stream)
-        search_indexer.preindex_chunks(stream, [(1, chunk)])
-        search_indexer.index.commit(1)
-        assert search_indexer.search("article", 1, 0).total == 5
-        search_indexer.index.close()
-
-
-def hash_key(row: tuple[bytes, bytes]) -> bytes:
-    return hashlib.sha256(row[0]).digest()
 
 
 @pytest.mark.parametrize("settles", [True, False])
@@ -157,10 +128,6 @@ async def test_idle_index_releases_merged_segments(
     anna: NodeContext, monkeypatch: pytest.MonkeyPatch, settles: bool
 ) -> None:
     monkeypatch.setattr(indexer, "REFRESH_DELAYS_S", (0.05,) if settles else (3_600.0,))
-    writer = ThreadPoolExecutor(1)
-
-    async def on_writer(function: Callable[..., Any], *args: Any) -> Any:
-        return await asyncio.get_running_loop().run_in_executor(writer, lambda: function(*args))
 
     search_indexer = SearchIndexer(anna.data_dir.index, anna.database)
     meta = anna.data_dir.index / "tantivy" / "meta.json"
@@ -174,21 +141,16 @@ async def test_idle_index_releases_merged_segments(
         await asyncio.sleep(0.05)
         if len(json.loads(meta.read_text())["segments"]) < segment_count:
             break
-    await search_indexer.start(on_writer)
+    await search_indexer.start()
     for _ in range(3_000 if settles else 0):
         if search_indexer.index._index.searcher().num_segments < segment_count:
             break
         await asyncio.sleep(0.01)
     assert (search_indexer.index._index.searcher().num_segments < segment_count) is settles
     await search_indexer.stop()
-    writer.shutdown()
 
 
 async def test_stock_updates_do_not_commit_index_until_idle(anna: NodeContext, monkeypatch: pytest.MonkeyPatch) -> None:
-    writer = ThreadPoolExecutor(1)
-
-    async def on_writer(function: Callable[..., Any], *args: Any) -> Any:
-        return await asyncio.get_running_loop().run_in_executor(writer, lambda: function(*args))
 
     async def wait_for(condition: Callable[[], bool]) -> None:
         for _ in range(3_000):
@@ -204,7 +166,7 @@ async def test_stock_updates_do_not_commit_index_until_idle(anna: NodeContext, m
 
     monkeypatch.setattr(indexer, "REFRESH_DELAYS_S", (3_600.0,))
     search_indexer = SearchIndexer(anna.data_dir.index, anna.database)
-    await search_indexer.start(on_writer)
+    await search_indexer.start()
     listing_seq = feed(publish_rows(anna, {b"flour": encode_title("wheat flour")}))
     await wait_for(lambda: search_indexer.index.checkpoint == listing_seq)
     stock_seq = feed(publish_rows(anna, {b"flour": encode({"updated_at_ms": 1, "quantity_milli": 5})}, STOCK))
@@ -219,7 +181,6 @@ async def test_stock_updates_do_not_commit_index_until_idle(anna: NodeContext, m
     stock_seq = feed(publish_rows(anna, {b"flour": encode({"updated_at_ms": 2, "quantity_milli": 4})}, STOCK))
     await wait_for(lambda: search_indexer.index.checkpoint == stock_seq)
     await search_indexer.stop()
-    writer.shutdown()
 
 
 def test_removed_listing_is_not_found(net: InMemoryCoop, anna: NodeContext) -> None:
@@ -236,12 +197,8 @@ async def test_corrupt_index_is_rebuilt_while_running(anna: NodeContext, monkeyp
     monkeypatch.setattr(indexer, "REFRESH_DELAYS_S", (0.001,))
     publish_rows(anna, {b"a": encode_title("wheat flour")})
     search_indexer = SearchIndexer(anna.data_dir.index, anna.database)
-    pool = ThreadPoolExecutor(1)
 
-    async def on_writer(function: Callable[..., Any], *args: Any) -> Any:
-        return await asyncio.get_running_loop().run_in_executor(pool, function, *args)
-
-    await search_indexer.start(on_writer)
+    await search_indexer.start()
     await wait_until(lambda: search_indexer.searchable_seq > 0, "for the first index")
     broken = search_indexer.index
     broken.is_corrupt = True  # as a failed search would
@@ -250,4 +207,3 @@ async def test_corrupt_index_is_rebuilt_while_running(anna: NodeContext, monkeyp
     )
     assert search_skus(search_indexer, "flour") == ["a"]
     await search_indexer.stop()
-    pool.shutdown()

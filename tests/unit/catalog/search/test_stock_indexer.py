@@ -18,7 +18,6 @@ from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 from coopnode.storage.tables.catalogs import CatalogTable
 from coopnode.storage.trie.collections import CollectionChanges
-from tests.unit.catalog.search.test_indexer import InterceptingWriter
 from tests.unit.web.harness import LocalCoop, stock_record, wait_until
 
 
@@ -135,7 +134,7 @@ def test_snapshot_write_failure_is_only_logged(shop: StockHarness, caplog: pytes
 
 async def test_indexer_writes_snapshots_on_stop(shop: StockHarness, tmp_path: Path) -> None:
     search_indexer = SearchIndexer(tmp_path, shop.store)
-    await search_indexer.start(InterceptingWriter())
+    await search_indexer.start()
     await wait_until(shop.snapshot_path.exists)
     shop.publish_quantities({0: 5})
     seq = shop.store.read(lambda tx: tx.catalogs.get_last_change_seq())

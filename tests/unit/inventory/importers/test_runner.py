@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from functools import partial
 from typing import Any
 
 import pytest
@@ -10,6 +11,7 @@ import pytest
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.common.rpc import RpcRequest
+from coopnode.core.own_records import rebuild_inventory_index
 from coopnode.inventory import periodic_tasks
 from coopnode.inventory.importers import journal, plan, runner
 from coopnode.inventory.importers.models import PRICE_FIELDS, ImportedListing, WithdrawnRow
@@ -279,6 +281,41 @@ def test_interrupted_import_is_invisible_until_it_is_completed(
     assert (shop.get_listings(), shop.get_stock()) == before
     periodic_tasks.catch_up(shop.context)
     assert (len(shop.get_listings()), shop.get_listings()["A1"]["price_minor"], shop.get_stock()["A1"]) == (21, 250, 27)
+
+
+@pytest.mark.parametrize("event", ["sale", "recovery"])
+@pytest.mark.parametrize("step", [0, 2, 4, 7])
+def test_inventory_index_is_right_whatever_happens_between_steps(
+    shop: ImportingShop, monkeypatch: pytest.MonkeyPatch, event: str, step: int
+) -> None:
+    for module in (plan, journal):
+        monkeypatch.setattr(module, "BATCH_RECORDS", 5)
+    steps: list[object] = []
+
+    def rebuild() -> None:
+        shop.context.write(rebuild_inventory_index, shop.context.member_id)
+
+    def interfere(request: RpcRequest[Any]) -> None:
+        if isinstance(request, ContinueImport):
+            steps.append(request)
+            if len(steps) == step + 1:
+                sell(shop, "A1", 1) if event == "sale" else rebuild()
+
+    def read_index() -> list[Any]:
+        sql = "SELECT * FROM inventory_index ORDER BY sku"
+        return shop.context.database.read(lambda tx: tx.connection.execute(sql).fetchall())
+
+    shop.before_request = interfere
+    for run in (
+        partial(shop.import_text, make_range(19) + "A1,Oats,2.50,11\n"),
+        partial(runner.undo_import, shop.execute),
+    ):
+        steps.clear()
+        run()
+        assert len(steps) > step
+        rows = read_index()
+        rebuild()
+        assert rows == read_index()
 
 
 # Undo

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from coopnode.catalog.search import documents, indexer, stock_indexer
+from coopnode.catalog.search import documents, listing_indexer, stock_indexer
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.catalog.shipping_terms import list_shipping_terms
 from coopnode.catalog.skipped_records import RECORD_JOB, load_valid_counts
@@ -88,7 +88,7 @@ def test_deep_listing_is_skipped_through_restart_and_rebuild_until_it_is_correct
         (documents, "build_documents"),
         (stock_indexer, "_decode_stock"),
         (stock_indexer, "_get_location"),
-        (indexer, "load_mappings"),
+        (listing_indexer, "load_mappings"),
     ],
 )
 async def test_record_that_raises_is_set_aside_and_can_be_retried(
