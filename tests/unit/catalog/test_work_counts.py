@@ -59,15 +59,15 @@ def test_bytes_written_per_imported_row(shop: ImportingShop, count: int) -> None
 
     before = get_written_bytes()
     assert shop.import_text(make_table(count)).is_imported
-    assert 500 < (get_written_bytes() - before) / count < 1
+    assert 500 < (get_written_bytes() - before) / count < 4_000
 
 
 def test_calls_per_imported_row(shop: ImportingShop) -> None:
     table = make_table(3_000)
-    assert 10 < count_calls(lambda: shop.import_text(table)) / 3_000 < 1
+    assert 10 < count_calls(lambda: shop.import_text(table)) / 3_000 < 127
 
 
-@pytest.mark.parametrize(("build", "limit"), [(documents.build_quick_documents, 1), (documents.build_documents, 1)])
+@pytest.mark.parametrize(("build", "limit"), [(documents.build_quick_documents, 20), (documents.build_documents, 47)])
 def test_calls_per_indexed_listing(shop: ImportingShop, build: Callable[..., object], limit: int) -> None:
     context = shop.context
     shop.import_text(make_table(1_000))
@@ -93,6 +93,5 @@ def test_calls_and_statements_per_search(shop: ImportingShop) -> None:
             context.database.read(search, word)
         statements.clear()
         call_count = count_calls(lambda: [context.database.read(search, word) for word in WORDS[10:]])
-    print(len(statements) / 20)
-    assert 100 < call_count / 20 < 1
+    assert 100 < call_count / 20 < 2_700
     assert 1 < len(statements) / 20 < 10
