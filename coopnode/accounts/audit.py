@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Mapping
-from dataclasses import dataclass
 
 import msgspec
 
@@ -30,8 +29,7 @@ MAX_TARGET_CHARS = 300
 IDENTIFYING_FIELDS = ("action", "order", "sku", "proposal", "username", "role", "can_vote", "is_disabled")
 
 
-@dataclass(frozen=True, slots=True)
-class AuditEvent:
+class AuditEvent(msgspec.Struct, frozen=True):
     """An action to record. `AuditEntry` describes the fields."""
 
     channel: AuditChannel

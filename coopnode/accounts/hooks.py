@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.core.context import NodeContext
 from coopnode.core.hooks import Hook
@@ -11,8 +12,7 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.buyer_users import BuyerUserRow
 
 
-@dataclass(frozen=True, slots=True)
-class BusinessBuyer:
+class BusinessBuyer(Struct, frozen=True):
     """An organization for which a visitor buys, and whose confidential prices they may see."""
 
     account_id: int

@@ -10,8 +10,9 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
 from enum import StrEnum
+
+from msgspec import Struct
 
 from coopnode.catalog.queries import parse_sku
 from coopnode.protocol.catalog.head import StreamId
@@ -35,8 +36,7 @@ class CatalogChangeKind(StrEnum):
     """A new block of the co-op's governance chain was finalized."""
 
 
-@dataclass(frozen=True, slots=True)
-class CatalogChangeEvent:
+class CatalogChangeEvent(Struct, frozen=True):
     """One change in the node's change feed. Events are numbered from 1 each time the node starts."""
 
     number: int

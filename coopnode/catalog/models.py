@@ -46,8 +46,7 @@ class ProductGrouping(StrEnum):
     """No grouping."""
 
 
-@dataclass(frozen=True, slots=True)
-class SearchLocation:
+class SearchLocation(Struct, frozen=True):
     """The center of a location search, in degrees times 10^7."""
 
     lat_e7: int
@@ -137,8 +136,7 @@ class ProductHit(Struct, frozen=True):
     has_variant_in_stock: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class OfferComparison:
+class OfferComparison(Struct, frozen=True):
     """All offers of one product, and the products that may be the same."""
 
     reference: OfferHit
@@ -186,8 +184,7 @@ class SearchResults:
     """The currency in which prices were compared. Empty if no listing has a price."""
 
 
-@dataclass(frozen=True, slots=True)
-class ListingHit:
+class ListingHit(Struct, frozen=True):
     """A matching listing. Scores are comparable only within one result set."""
 
     member_id: bytes

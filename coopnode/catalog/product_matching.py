@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
 from itertools import accumulate
 from math import sqrt
+
+from msgspec import Struct
 
 from coopnode.catalog import product_identity, title_structure
 from coopnode.catalog.product_identity import Fingerprints, ProductMatchKind
@@ -39,8 +40,7 @@ _DETAILS = re.compile(r"[,(]| - ")
 _MAX_BRAND_WORDS = 3
 
 
-@dataclass(frozen=True, slots=True)
-class ProductProfile:
+class ProductProfile(Struct, frozen=True):
     """What a listing says about its product, prepared for comparison. All text is normalized."""
 
     fingerprints: Fingerprints

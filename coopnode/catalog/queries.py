@@ -14,6 +14,8 @@ from functools import cached_property, lru_cache
 from hashlib import sha256
 from typing import Any, NamedTuple, Protocol, TypeVar, cast
 
+from msgspec import Struct
+
 from coopnode.catalog.badges import list_badges
 from coopnode.catalog.categories.classifier import classify_listing
 from coopnode.catalog.categories.mappings import load_mappings
@@ -116,8 +118,7 @@ class StoreVersion(NamedTuple):
         return f"{self.change_seq}.{self.item_seq}.{self.block_slot}.{self.cut_off_since_ms or 0}.{self.visibility_tag}"
 
 
-@dataclass(frozen=True, slots=True)
-class _MemberSummary:
+class _MemberSummary(Struct, frozen=True):
     """A member's public data, without the age of its catalog, which changes with time."""
 
     data: Json

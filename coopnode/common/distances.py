@@ -6,6 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from math import asin, cos, radians, sin, sqrt
 
+from msgspec import Struct
+
 EARTH_RADIUS_M = 6_371_009
 """Mean radius."""
 DETOUR_FACTOR = 1.3
@@ -14,8 +16,7 @@ SPEED_KMH = 30
 """Average driving speed in and between towns."""
 
 
-@dataclass(frozen=True, slots=True)
-class GeoPointE7:
+class GeoPointE7(Struct, frozen=True):
     """Coordinates in degrees times 10^7."""
 
     lat_e7: int

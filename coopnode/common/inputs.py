@@ -62,8 +62,7 @@ class Input:
     """The smallest and the largest whole number."""
 
 
-@dataclass(frozen=True, slots=True)
-class InputField:
+class InputField(Struct, frozen=True):
     """A field of a request."""
 
     name: str

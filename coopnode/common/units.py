@@ -7,9 +7,10 @@ is a unit without a fixed size. A name may denote a multiple of a unit: a German
 from __future__ import annotations
 
 import unicodedata
-from dataclasses import dataclass
 from enum import StrEnum
 from typing import TypeAlias
+
+from msgspec import Struct
 
 from coopnode.common.unicode import normalize_unicode
 
@@ -28,8 +29,7 @@ BaseAmount: TypeAlias = tuple[BaseUnit, int]
 """A base unit and a quantity in millionths of it."""
 
 
-@dataclass(frozen=True, slots=True)
-class MeasurementUnit:
+class MeasurementUnit(Struct, frozen=True):
     """A unit of measure."""
 
     code: str
@@ -48,8 +48,7 @@ class MeasurementUnit:
         return None if self.base_unit is None else (self.base_unit, self.micro * quantity_milli // 1_000)
 
 
-@dataclass(frozen=True, slots=True)
-class UnitAlias:
+class UnitAlias(Struct, frozen=True):
     """The meaning of a unit name as a unit and a multiplier: "tablespoon" is 15 milliliters."""
 
     unit: MeasurementUnit

@@ -7,15 +7,15 @@ protocol/spec/catalog.md.
 from __future__ import annotations
 
 import json
-from dataclasses import dataclass
 from pathlib import Path
+
+from msgspec import Struct
 
 from coopnode.common.data_dir import write_durably
 from coopnode.protocol.catalog.head import StreamVersion
 
 
-@dataclass(frozen=True, slots=True)
-class HighWaterMark:
+class HighWaterMark(Struct, frozen=True):
     """The latest catalog version that this node announced, kept in a file to detect a database restore."""
 
     store_nonce: bytes

@@ -12,8 +12,9 @@ then queues work with `tx.jobs.add`, or reports a bad item and goes on with the 
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
@@ -24,8 +25,7 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.jobs import JobRow
 
 
-@dataclass(frozen=True, slots=True)
-class JobResult:
+class JobResult(Struct, frozen=True):
     """The outcome of running a job. The default is success."""
 
     cause: Message | None = None
@@ -45,8 +45,7 @@ JobHandler = Callable[[Any, JobRow], Awaitable[JobResult | None]]
 """Takes the node runtime and the job. None means success, and an exception means failure. Must be idempotent."""
 
 
-@dataclass(frozen=True, slots=True)
-class JobKind:
+class JobKind(Struct, frozen=True):
     """How the jobs of one kind are run, retried and discarded."""
 
     name: str

@@ -22,6 +22,8 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
 
+from msgspec import Struct
+
 from coopnode.common.i18n import Message
 from coopnode.storage import StorageError, StorageUnavailableError
 
@@ -36,8 +38,7 @@ MAX_CAUSE_LENGTH = 200
 TaskWork = Callable[[], Awaitable[None]]
 
 
-@dataclass(frozen=True, slots=True)
-class StalledTask:
+class StalledTask(Struct, frozen=True):
     """A background task that makes no progress."""
 
     name: str

@@ -16,12 +16,12 @@ import cmath
 import math
 import re
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 from functools import cache, partial
 from importlib import resources
 from io import BytesIO
 
 import pymupdf_fonts
+from msgspec import Struct
 from PIL import Image, ImageColor, ImageDraw, ImageFont
 
 SIZE_PX = 540
@@ -46,8 +46,7 @@ Rgb = tuple[int, ...]
 Transform = Callable[[complex], complex]
 
 
-@dataclass(frozen=True, slots=True)
-class Illustration:
+class Illustration(Struct, frozen=True):
     """A drawing with its colors and label."""
 
     drawing: str

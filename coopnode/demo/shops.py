@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import sys
-from dataclasses import dataclass
 from pathlib import Path
+
+from msgspec import Struct
 
 from coopnode.catalog.places.rpc_schemas import PostalArea
 from coopnode.catalog.schemas import CoordinatesSchema
@@ -19,8 +20,7 @@ from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 REPO_ROOT = Path(__file__).resolve().parents[2]
 
 
-@dataclass(frozen=True, slots=True)
-class DemoShop:
+class DemoShop(Struct, frozen=True):
     """A demo shop. `extra_stock_file` is an optional export from a real shop system."""
 
     dir_name: str

@@ -7,8 +7,10 @@ passes. The summary therefore compares the co-op's state before and after the bl
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
+
+from msgspec import Struct
 
 from coopnode.common.confusables import clean_name
 from coopnode.common.i18n import _
@@ -41,8 +43,7 @@ BallotLoader = Callable[[bytes], list[bytes]]
 """Returns the archived ballots of a poll, encoded."""
 
 
-@dataclass(frozen=True, slots=True)
-class BlockChange:
+class BlockChange(Struct, frozen=True):
     """One change that a block made to the co-op's state, as shown in the minutes."""
 
     kind: str

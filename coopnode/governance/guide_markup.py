@@ -9,11 +9,12 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
 from enum import StrEnum
 from functools import cache
 from itertools import groupby
 from typing import TYPE_CHECKING
+
+from msgspec import Struct
 
 if TYPE_CHECKING:
     from markdown_it import MarkdownIt
@@ -34,16 +35,14 @@ class MarkupKind(StrEnum):
     TEXT = "text"
 
 
-@dataclass(frozen=True, slots=True)
-class MarkupSpan:
+class MarkupSpan(Struct, frozen=True):
     """Text with an optional link. For an image, its alt text and source URL."""
 
     text: str
     url: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class MarkupBlock:
+class MarkupBlock(Struct, frozen=True):
     """A heading, list, image or paragraph."""
 
     kind: MarkupKind

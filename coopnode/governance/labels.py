@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from fractions import Fraction
 from functools import reduce
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.catalog.categories.tree import Category, parse_parameter
 from coopnode.common import i18n
@@ -63,8 +65,7 @@ def make_phrase(text: str, /, **values: str | bytes | int | Callable[[NameResolv
     return build_message
 
 
-@dataclass(frozen=True, slots=True)
-class PhraseRenderer:
+class PhraseRenderer(Struct, frozen=True):
     """Renders translatable messages (`Phrase`), replacing member IDs with current names."""
 
     get_name: NameResolver

@@ -7,9 +7,11 @@ time. See `audit` for verification.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from weakref import WeakKeyDictionary
+
+from msgspec import Struct
 
 from coopnode.common import i18n
 from coopnode.core.context import NodeContext
@@ -38,8 +40,7 @@ MAX_LISTED_VOTERS = 50
 """Public lists of blocks name the voters only up to this number. Single blocks and exports name all."""
 
 
-@dataclass(frozen=True, slots=True)
-class BlockSummary:
+class BlockSummary(Struct, frozen=True):
     """A finalized block and its changes."""
 
     slot: int
@@ -53,8 +54,7 @@ class BlockSummary:
     changes: tuple[BlockChange, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class ChainSummary:
+class ChainSummary(Struct, frozen=True):
     """What the finalized blocks record."""
 
     state: CoopState

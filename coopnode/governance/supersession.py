@@ -12,6 +12,8 @@ from dataclasses import dataclass, field, replace
 from itertools import islice
 from typing import Literal, NamedTuple
 
+from msgspec import Struct
+
 from coopnode.governance.schemas import DecisionState
 from coopnode.protocol.governance import holds, statements
 from coopnode.protocol.governance.effects import TELLERS_OFFICE
@@ -28,8 +30,7 @@ class DecisionSubject(NamedTuple):
     member_id: bytes = b""
 
 
-@dataclass(frozen=True, slots=True)
-class DecisionClaim:
+class DecisionClaim(Struct, frozen=True):
     """A subject on which a decision is in force."""
 
     poll_id: bytes
@@ -38,8 +39,7 @@ class DecisionClaim:
     """Whether the decision granted a seat or membership, or imposed a suspension. These can end without a vote."""
 
 
-@dataclass(frozen=True, slots=True)
-class LaterDecision:
+class LaterDecision(Struct, frozen=True):
     """A decision that replaced all or part of an earlier one."""
 
     poll_id: bytes

@@ -9,7 +9,6 @@ from __future__ import annotations
 import base64
 import hmac
 from contextlib import suppress
-from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
 import msgspec
@@ -23,8 +22,7 @@ RETRY_DELAYS_S = (5, 5 * 60, 30 * 60, *(hours * 3_600 for hours in (2, 5, 10, 14
 """The specification's example schedule: ten attempts within about three days."""
 
 
-@dataclass(frozen=True, slots=True)
-class SignedRequest:
+class SignedRequest(msgspec.Struct, frozen=True):
     """A POST request that is ready to be sent."""
 
     url: str

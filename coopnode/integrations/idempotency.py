@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import hmac
 import re
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.storage import Transaction
@@ -18,8 +19,7 @@ KEY_LIFETIME_MS = 7 * 24 * 3_600_000
 """Long enough for a till that was switched off over a weekend."""
 
 
-@dataclass(frozen=True, slots=True)
-class RequestFingerprint:
+class RequestFingerprint(Struct, frozen=True):
     """Hashes of a key and its request. They are keyed with the token, so the database cannot confirm a guess."""
 
     key_hash: bytes

@@ -16,10 +16,11 @@ import shutil
 import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, BinaryIO
+
+from msgspec import Struct
 
 from coopnode.common import config
 from coopnode.common.data_dir import PREVIOUS_PREFIX, DataDirectory, DirectoryLock, fsync_path
@@ -41,8 +42,7 @@ _MAX_HEADER_BYTES = 4_096
 _CORRUPT_MESSAGE = Message("This backup is corrupt or incomplete. Copy it again or use another backup.")
 
 
-@dataclass(frozen=True, slots=True)
-class BackupInfo:
+class BackupInfo(Struct, frozen=True):
     """Metadata from a backup's plaintext header."""
 
     name: str
@@ -57,8 +57,7 @@ class BackupInfo:
         return f"{datetime.fromtimestamp(self.created_at_ms / 1_000, UTC):%Y-%m-%d %H:%M} UTC"
 
 
-@dataclass(frozen=True, slots=True)
-class RestoreResult:
+class RestoreResult(Struct, frozen=True):
     """The result of a restore."""
 
     info: BackupInfo

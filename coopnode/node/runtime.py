@@ -15,9 +15,10 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
-from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
+
+from msgspec import Struct
 
 from coopnode.accounts import audit
 from coopnode.accounts.actors import Actor
@@ -85,8 +86,7 @@ LOG_TRUNCATION_INTERVAL_MS = 30_000
 """How long deleted data can remain in the database's files, unless a long read such as a backup is under way."""
 
 
-@dataclass(frozen=True, slots=True)
-class _IngestBatch:
+class _IngestBatch(Struct, frozen=True):
     """Signed gossip items from peers, queued for the writer thread."""
 
     items: Sequence[IncomingItem]

@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
 from pathlib import Path
+
+from msgspec import Struct
 
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message
@@ -23,8 +24,7 @@ MAX_BACKUP_S = 6 * 3600.0
 CHECK_INTERVAL_S = 60.0
 
 
-@dataclass(frozen=True, slots=True)
-class StoredBackup:
+class StoredBackup(Struct, frozen=True):
     """A backup of this node in the backup directory."""
 
     path: Path
@@ -32,8 +32,7 @@ class StoredBackup:
     size_bytes: int
 
 
-@dataclass(frozen=True, slots=True)
-class BackupFailure:
+class BackupFailure(Struct, frozen=True):
     """Why the latest backup failed."""
 
     failed_at_ms: int

@@ -19,6 +19,7 @@ from contextlib import closing
 from dataclasses import dataclass
 
 import aiohttp
+from msgspec import Struct
 
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import cancel_tasks, idle
@@ -77,8 +78,7 @@ class DialBackoff:
         self.wait_ms = min(2 * self.wait_ms, MAX_BACKOFF_MS)
 
 
-@dataclass(frozen=True, slots=True)
-class DialAttempt:
+class DialAttempt(Struct, frozen=True):
     """A dial in progress, or the connection that resulted from it."""
 
     address: PeerAddressRow

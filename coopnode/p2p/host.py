@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
+
+from msgspec import Struct
 
 from coopnode.core.host import NodeHost
 from coopnode.protocol.p2p.items import ItemKind
@@ -23,8 +24,7 @@ if TYPE_CHECKING:
 IncomingItem = tuple[ItemKind, bytes]
 
 
-@dataclass(frozen=True, slots=True)
-class StreamSyncResult:
+class StreamSyncResult(Struct, frozen=True):
     """The changes that a finished sync, or a narrower replica scope, made to our copy of a catalog."""
 
     stream: StreamId

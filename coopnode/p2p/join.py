@@ -11,9 +11,10 @@ import asyncio
 import json
 import logging
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
 from typing import TypeVar
 from urllib.parse import unquote
+
+from msgspec import Struct
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
@@ -60,8 +61,7 @@ _BLOCKS_RESPONSE_SHAPE: tuple[tuple[str, validation.FieldValidator], ...] = (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class _BootstrapPeer:
+class _BootstrapPeer(Struct, frozen=True):
     """A node that is known only by its address, as from an invitation."""
 
     client: PeerClient

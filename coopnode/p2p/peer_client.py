@@ -13,7 +13,6 @@ import logging
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import AsyncExitStack
 from contextvars import ContextVar
-from dataclasses import dataclass
 from enum import Enum, auto
 from functools import partial
 from typing import Self
@@ -22,6 +21,7 @@ import aiohttp
 from aiohttp import hdrs
 from aiohttp.client_proto import ResponseHandler
 from aiohttp.tracing import Trace
+from msgspec import Struct
 
 from coopnode.core.context import NodeContext
 from coopnode.core.local_coop_state import get_recorded_identity_id
@@ -76,8 +76,7 @@ class AnyListener(Enum):
     """Anyone. Only for public data that the caller verifies against the co-op ID, from which the roster follows."""
 
 
-@dataclass(frozen=True, slots=True)
-class TunnelTarget:
+class TunnelTarget(Struct, frozen=True):
     """Where to connect, and who must answer there."""
 
     address: PeerAddressRow
@@ -87,8 +86,7 @@ class TunnelTarget:
     """The expected member's ID, if there is one."""
 
 
-@dataclass(frozen=True, slots=True)
-class TunnelResponse:
+class TunnelResponse(Struct, frozen=True):
     """A complete response from another node."""
 
     status: int

@@ -13,7 +13,6 @@ import asyncio
 import logging
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from dataclasses import dataclass
 from functools import partial
 from typing import TypeVar
 
@@ -58,16 +57,14 @@ ListingKey = tuple[bytes, str]
 """(member ID, SKU)"""
 
 
-@dataclass(frozen=True, slots=True)
-class ForwardingTarget:
+class ForwardingTarget(msgspec.Struct, frozen=True):
     """A node to query and its addresses."""
 
     member_id: bytes
     addresses: tuple[PeerAddressRow, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class VerifiedListing:
+class VerifiedListing(msgspec.Struct, frozen=True):
     """A listing and its stock, or their absence, as proved under one head."""
 
     listing: ProvedRecord

@@ -17,6 +17,8 @@ from collections import Counter, OrderedDict
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
+from msgspec import Struct
+
 from coopnode.core.ingest.pipeline import IngestStatus
 from coopnode.core.supervision import idle
 from coopnode.p2p.connection import PeerConnection
@@ -53,8 +55,7 @@ _HEADS_PER_STEP = 125
 """Heads decoded before other tasks get a turn."""
 
 
-@dataclass(frozen=True, slots=True)
-class DelayedItem:
+class DelayedItem(Struct, frozen=True):
     """A validated and stored gossip item that waits for its author's quota before it is relayed and synced."""
 
     item: GossipItem
@@ -63,8 +64,7 @@ class DelayedItem:
     pushed: bool
 
 
-@dataclass(frozen=True, slots=True)
-class ThrottleBacklog:
+class ThrottleBacklog(Struct, frozen=True):
     """How much of one author's gossip is delayed by their quota, for display. `author` is empty for non-members."""
 
     author: bytes

@@ -21,6 +21,8 @@ from dataclasses import dataclass, field
 from itertools import count
 from typing import Any, TypeVar
 
+from msgspec import Struct
+
 from coopnode.core.context import NodeContext
 from coopnode.p2p.query_forwarding import MAX_CONCURRENT_QUERIES, ListingKey, QueryForwarder, VerifiedListing
 from coopnode.protocol.catalog import records
@@ -46,8 +48,7 @@ class LookupRequiredError(BaseException):
         self.keys = keys
 
 
-@dataclass(frozen=True, slots=True)
-class _CacheEntry:
+class _CacheEntry(Struct, frozen=True):
     listing: VerifiedListing
     known_head: bytes | None
     """The seller's latest head when the listing was requested. A newer one invalidates the entry."""

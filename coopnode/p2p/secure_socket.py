@@ -8,10 +8,10 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
 
 import aiohttp
 from aiohttp import web
+from msgspec import Struct
 
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext
@@ -40,8 +40,7 @@ class ChannelError(ConnectionError):
     """The handshake failed or a frame was invalid. Anyone on the path can cause this, so it blames nobody."""
 
 
-@dataclass(frozen=True, slots=True)
-class ConnectionOrigin:
+class ConnectionOrigin(Struct, frozen=True):
     """Where an inbound connection comes from."""
 
     address: str | None = None

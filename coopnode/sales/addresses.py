@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import cache
 from importlib import resources
 from itertools import zip_longest
+
+from msgspec import Struct
 
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message, get_country_name
@@ -22,8 +23,7 @@ FIELD_LABELS = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class AddressRegion:
+class AddressRegion(Struct, frozen=True):
     """A state or province."""
 
     code: str
@@ -33,8 +33,7 @@ class AddressRegion:
     """A regular expression for the start of its postal codes; may be empty."""
 
 
-@dataclass(frozen=True, slots=True)
-class AddressRules:
+class AddressRules(Struct, frozen=True):
     """What a country's postal service expects."""
 
     requires_postcode: bool = True

@@ -7,7 +7,8 @@ A module overrides them. A customer ID is a member's ID or a company's public ke
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.core.context import NodeContext
@@ -21,8 +22,7 @@ from coopnode.sales.orders import loading
 from coopnode.storage import Transaction
 
 
-@dataclass(frozen=True, slots=True)
-class CustomerTerms:
+class CustomerTerms(Struct, frozen=True):
     """The terms of an approved or suspended account."""
 
     is_approved: bool
@@ -38,8 +38,7 @@ class CustomerTerms:
     verified_vat_id: str | None
 
 
-@dataclass(frozen=True, slots=True)
-class PrepaidEntry:
+class PrepaidEntry(Struct, frozen=True):
     """Money that a customer has paid in advance, or that was paid back (negative)."""
 
     at_ms: int

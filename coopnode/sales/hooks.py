@@ -6,8 +6,9 @@ before these hooks run, by an order that has one of its manifest's `order_fields
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
+
+from msgspec import Struct
 
 from coopnode.core.hooks import Hook
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -21,8 +22,7 @@ if TYPE_CHECKING:
     from coopnode.sales.orders.quotes import QuoteDraft
 
 
-@dataclass(frozen=True, slots=True)
-class LocalOrder:
+class LocalOrder(Struct, frozen=True):
     """The local side of an order. When a guest buys from the node's own member, hooks run once for each side."""
 
     mailbox: MessageBox

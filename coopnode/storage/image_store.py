@@ -15,9 +15,10 @@ import threading
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import dataclass
 from hashlib import sha256
 from pathlib import Path
+
+from msgspec import Struct
 
 from coopnode.common.data_dir import mkdir_durably, write_durably
 from coopnode.common.errors import NodeError
@@ -35,8 +36,7 @@ _EVICTION_DIVISOR = 16
 """Eviction runs each time 1/N of the cache limit has been written."""
 
 
-@dataclass(frozen=True, slots=True)
-class ImageFile:
+class ImageFile(Struct, frozen=True):
     """Path, size and last use of a stored image."""
 
     path: Path

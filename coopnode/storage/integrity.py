@@ -9,8 +9,9 @@ from __future__ import annotations
 import sqlite3
 import zlib
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 from typing import Any, NamedTuple
+
+from msgspec import Struct
 
 from coopnode.common.features import Providers
 from coopnode.protocol.catalog import head, trie
@@ -118,8 +119,7 @@ def _find_schema_mismatches(connection: sqlite3.Connection, names: list[str]) ->
     ]
 
 
-@dataclass(frozen=True, slots=True)
-class ModuleSignedTable:
+class ModuleSignedTable(Struct, frozen=True):
     """How to check and repair a module's table of signed objects, which are in its column `data`."""
 
     id_column: str

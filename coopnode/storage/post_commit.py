@@ -8,13 +8,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from msgspec import Struct
+
 from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.p2p.items import GossipItem
 from coopnode.storage.trie.collections import CollectionChanges
 
 
-@dataclass(frozen=True, slots=True)
-class PublishedHead:
+class PublishedHead(Struct, frozen=True):
     """A newly signed catalog version (head) and its changes."""
 
     head: SignedHead

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from functools import cache
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.storage._sqlite_utils import Database
 from coopnode.storage.migrations import build_migrations
@@ -13,8 +14,7 @@ ROWID = "rowid"
 POSTGRES_TYPES = {"INTEGER": "BIGINT", "BLOB": "BYTEA"}
 
 
-@dataclass(frozen=True, slots=True)
-class TableLayout:
+class TableLayout(Struct, frozen=True):
     """The columns and keys of a table."""
 
     columns: tuple[str, ...]

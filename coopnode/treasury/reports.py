@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.core.context import NodeContext
@@ -25,8 +26,7 @@ from coopnode.storage import Transaction
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
 
 
-@dataclass(frozen=True, slots=True)
-class ApprovedSpending:
+class ApprovedSpending(Struct, frozen=True):
     """Spending approved by a vote."""
 
     poll_id: bytes

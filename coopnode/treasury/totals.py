@@ -9,7 +9,9 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
-from dataclasses import astuple, dataclass
+from dataclasses import astuple
+
+from msgspec import Struct
 
 from coopnode.core.context import NodeContext
 from coopnode.core.local_coop_state import CoopMembership
@@ -37,8 +39,7 @@ MAX_ACCOUNT_MINOR = 2**60
 """Limit on the sum of the amounts that one member reports, so that database sums cannot overflow."""
 
 
-@dataclass(frozen=True, slots=True)
-class AccountingPeriod:
+class AccountingPeriod(Struct, frozen=True):
     """An inclusive range of months, such as 202601 to 202612."""
 
     first: int

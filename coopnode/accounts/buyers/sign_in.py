@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import hashlib
 import hmac
-from dataclasses import dataclass, replace
+from dataclasses import replace
+
+from msgspec import Struct
 
 from coopnode.accounts import hooks
 from coopnode.accounts.hooks import BusinessBuyer
@@ -35,8 +37,7 @@ _ID_BYTES = 6
 """IDs are random, so that they are not reused and differ from admin users' IDs in passkey user handles."""
 
 
-@dataclass(frozen=True, slots=True)
-class BuyerSession:
+class BuyerSession(Struct, frozen=True):
     """A valid session with its user, as read for one request."""
 
     token: str

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
 from functools import cache, lru_cache
 from pathlib import Path
+
+from msgspec import Struct
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.protocol.governance.parameters import CATEGORY_PREFIX
@@ -23,8 +24,7 @@ MAX_DEPTH = 4
 _ID_PATTERN = re.compile("[a-z0-9]+")
 
 
-@dataclass(frozen=True, slots=True)
-class Category:
+class Category(Struct, frozen=True):
     """One category of the tree."""
 
     path: CategoryPath

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.catalog.search import tokenizer
 
@@ -24,8 +25,7 @@ _MAX_TOWN_SPAN_E7 = DEGREE_E7 // 3
 """Members farther apart than this are assumed to be in different towns with the same name."""
 
 
-@dataclass(frozen=True, slots=True)
-class FoundPlace:
+class FoundPlace(Struct, frozen=True):
     """A location in degrees times 10^7."""
 
     lat_e7: int

@@ -6,7 +6,8 @@ A cursor refers to no particular index snapshot, so it stays valid while the ind
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.common.errors import InvalidInputError
 
@@ -19,8 +20,7 @@ _PATTERN = re.compile(
 )
 
 
-@dataclass(frozen=True, slots=True)
-class SearchCursor:
+class SearchCursor(Struct, frozen=True):
     """The sort key of the last result on a page, and the parameters that must stay fixed across pages."""
 
     seed: int

@@ -179,9 +179,11 @@ class ListingIndexer:
         self._index.add_listings(stream.member_id, rows, is_new=True, mappings=mappings, on_error=skip, build=build)
 
     def _load_mappings(self, stream: StreamId) -> CategoryMappings:
-        with self._skipped.skip_on_error(stream.member_id, CATEGORY, b""):
+        try:
             return self._database.read(load_mappings, stream.member_id)
-        return NO_MAPPINGS
+        except Exception as error:
+            self._skipped.add(stream.member_id, CATEGORY, b"", error)
+            return NO_MAPPINGS
 
 
 def _scan_listings(tx: Transaction, stream: StreamId, start: str, count: int) -> ScanBatch:

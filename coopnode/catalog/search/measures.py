@@ -7,8 +7,9 @@ value: `1-1/2` becomes `1.5`. Input must be normalized with `tokenizer.fold_text
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
 from functools import lru_cache
+
+from msgspec import Struct
 
 # (canonical unit, size in that unit, names). Gallons, quarts and fluid ounces are the US ones.
 _UNIT_TABLE: tuple[tuple[str, float, str], ...] = (
@@ -62,8 +63,7 @@ _TOKEN = re.compile(rf"(\d+(?:\.\d+)?)({'|'.join({unit: None for unit, *_ in _UN
 _GROUPED_THOUSANDS = re.compile(r"[1-9]\d{0,2}([.,])\d{3}(?:,\d{3})*")
 
 
-@dataclass(frozen=True, slots=True)
-class Measure:
+class Measure(Struct, frozen=True):
     """A number with its unit, converted to the canonical unit of its dimension."""
 
     value: float

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 from itertools import islice
 from typing import NamedTuple
+
+from msgspec import Struct
 
 from coopnode.catalog.search import title_terms, tokenizer
 from coopnode.catalog.search.measures import read_sizes
@@ -36,8 +37,7 @@ class QueryWord(NamedTuple):
     """Whether the listing should say that it is free from this, as in "sugar-free"."""
 
 
-@dataclass(frozen=True, slots=True)
-class ParsedQuery:
+class ParsedQuery(Struct, frozen=True):
     """A parsed search text."""
 
     text: str

@@ -12,6 +12,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields
 from hashlib import blake2b
 
+from msgspec import Struct
+
 from coopnode.catalog.search import tokenizer
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import parameters
@@ -56,8 +58,7 @@ def get_weights(policy: Mapping[str, parameters.PolicyValue]) -> RankingWeights:
 DEFAULT_WEIGHTS = get_weights({})
 
 
-@dataclass(frozen=True, slots=True)
-class ScoreComponent:
+class ScoreComponent(Struct, frozen=True):
     """One component of a result's score, with a human-readable explanation."""
 
     name: str

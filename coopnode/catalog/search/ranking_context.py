@@ -9,14 +9,15 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from msgspec import Struct
+
 from coopnode.catalog.search import ranking
 from coopnode.catalog.search.ranking import RankingWeights
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.moderation import ModerationTarget
 
 
-@dataclass(frozen=True, slots=True)
-class SellerSignals:
+class SellerSignals(Struct, frozen=True):
     """The seller data that ranks and filters one search: distance, catalog age and the seller criteria it meets."""
 
     distance_m: int | None = None

@@ -9,10 +9,11 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from functools import cache
 from itertools import chain
 from pathlib import Path
+
+from msgspec import Struct
 
 from coopnode.catalog.search import tokenizer
 from coopnode.catalog.search.stemming import LANGUAGES, stem_word
@@ -31,8 +32,7 @@ _MIN_UNAMBIGUOUS_LENGTH = 5
 """A known suffix of this length is split off even if the rest of the compound is unknown."""
 
 
-@dataclass(frozen=True, slots=True)
-class ConceptName:
+class ConceptName(Struct, frozen=True):
     """One name of a thesaurus concept, such as "Semmeln" for bread rolls."""
 
     concept: int
@@ -45,8 +45,7 @@ class ConceptName:
     """Whether the name means something else in other languages."""
 
 
-@dataclass(frozen=True, slots=True)
-class ConceptPhrase:
+class ConceptPhrase(Struct, frozen=True):
     """A sequence of words and the thesaurus concepts, such as kinds of product, that it may refer to."""
 
     words: tuple[str, ...]

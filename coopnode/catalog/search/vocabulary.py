@@ -7,13 +7,13 @@ needs no reindex. Expansions are cached for as long as the index snapshot lives.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from enum import Enum
 from functools import cached_property
 from string import ascii_lowercase
 from typing import NamedTuple
 
 import tantivy
+from msgspec import Struct
 from tantivy import Query
 
 from coopnode.catalog.search import engine, facets, title_terms, tokenizer
@@ -82,8 +82,7 @@ class WordMatch(NamedTuple):
     """The matching word, if it is a single one."""
 
 
-@dataclass(frozen=True, slots=True)
-class WordExpansion:
+class WordExpansion(Struct, frozen=True):
     """All ways in which listings match a query word."""
 
     matches: tuple[WordMatch, ...]

@@ -7,8 +7,9 @@ protocol/spec/consensus.md §9.9.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.core.consensus.tally import NEVER_MS
 from coopnode.core.ingest.statement_rules import ValidationContext
@@ -25,8 +26,7 @@ LISTENING_SINCE_KEY = "listening_since_ms"
 """Key in `meta`: when this node last came back from a long absence."""
 
 
-@dataclass(frozen=True, slots=True)
-class MemberHeartbeat:
+class MemberHeartbeat(Struct, frozen=True):
     """A member's latest heartbeat."""
 
     time_ms: int

@@ -13,8 +13,9 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from enum import Enum
+
+from msgspec import Struct
 
 from coopnode.core import local_coop_state as core_membership
 from coopnode.core.ingest import statement_rules
@@ -62,8 +63,7 @@ class IngestStatus(Enum):
     REJECTED = "rejected"
 
 
-@dataclass(frozen=True, slots=True)
-class IngestResult:
+class IngestResult(Struct, frozen=True):
     """The result of validating and storing one gossip item."""
 
     status: IngestStatus
@@ -79,8 +79,7 @@ class IngestResult:
     """Our newer signed version (head) of the same catalog, to send to a peer that had an older one."""
 
 
-@dataclass(frozen=True, slots=True)
-class HeadFunctions:
+class HeadFunctions(Struct, frozen=True):
     """The functions that decode and verify catalog heads (signed catalog versions).
 
     The simulator injects memoized ones, so that thousands of nodes in one process verify each head only once.

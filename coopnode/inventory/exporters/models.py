@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
 from fractions import Fraction
 from urllib.parse import quote
+
+from msgspec import Struct
 
 from coopnode.inventory.importers.models import ImportedListing
 from coopnode.inventory.importers.price_tiers import prices_include_tax
@@ -14,8 +15,7 @@ from coopnode.protocol.decimals import round_half_up
 from coopnode.protocol.orders.totals import get_tax_rate, is_tax_included
 
 
-@dataclass(frozen=True, slots=True)
-class ExportSeller:
+class ExportSeller(Struct, frozen=True):
     """The seller's name, hex member ID and node URL, and the time of the export."""
 
     name: str
@@ -45,8 +45,7 @@ def get_tax_bp(listing: ListingRecord) -> int | str | None:
     return None if "tax_category" in listing else listing.get("tax_bp")
 
 
-@dataclass(frozen=True, slots=True)
-class ExportFormat:
+class ExportFormat(Struct, frozen=True):
     """An export format with its file extension, media type and writer."""
 
     name: str

@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
 from enum import StrEnum
 from itertools import islice
+
+from msgspec import Struct
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
@@ -160,8 +161,7 @@ class MappingReason(StrEnum):
     UNKNOWN = "not recognized"
 
 
-@dataclass(frozen=True, slots=True)
-class ColumnSuggestion:
+class ColumnSuggestion(Struct, frozen=True):
     """A column's original name, its suggested field, the reason and sample values."""
 
     name: str

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.common import units
 
@@ -39,8 +40,7 @@ _DOLLARS = frozenset({"USD", "CAD", "AUD", "NZD", "SGD", "HKD", "MXN"})
 _PRICE_UNIT = re.compile(r"(?:\b(?:per|pro|je|par|au|le|les) |/ ?)(\d{1,6})? ?([a-z]+2?)?")
 
 
-@dataclass(frozen=True, slots=True)
-class PriceColumn:
+class PriceColumn(Struct, frozen=True):
     """What a name such as "Net price per 100 (CHF)" says about the prices below it."""
 
     tax_included: bool | None = None

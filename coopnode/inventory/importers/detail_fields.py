@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.common import money
 from coopnode.common.errors import ParseError
@@ -17,8 +18,7 @@ from coopnode.protocol.decimals import encode_decimal
 _TAX_CATEGORIES = {"exempt": "E", "out-of-scope": "O"}
 
 
-@dataclass(frozen=True, slots=True)
-class DetailField:
+class DetailField(Struct, frozen=True):
     """How one field of the listing record is read from text and written back."""
 
     key: str

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import json
 import re
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.common.text import parse_json
 from coopnode.inventory.importers.tables import UnreadableFileError
@@ -19,8 +20,7 @@ MAX_VALUE_CHARS = 1024 * 1024
 _NON_ASCII = re.compile(r"[^\x00-\x7f]+")
 
 
-@dataclass(frozen=True, slots=True)
-class JsonSource:
+class JsonSource(Struct, frozen=True):
     """A parsed JSON file. `names` are the top-level keys, used to detect the format."""
 
     path: Path

@@ -11,6 +11,8 @@ from dataclasses import dataclass, field
 from datetime import date
 from typing import Any, TypeAlias, TypeVar
 
+from msgspec import Struct
+
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -21,8 +23,7 @@ ALL_FIELDS = frozenset({"*"})
 """As `ImportedListing.complete_fields`: the row is the whole listing."""
 
 
-@dataclass(frozen=True, slots=True)
-class ImportedStockLevel:
+class ImportedStockLevel(Struct, frozen=True):
     """Stock at one location: either a quantity or an availability flag.
 
     Exactly one of `quantity_milli` and `available` is set. An empty location means the default location.
@@ -42,8 +43,7 @@ class ImportedStockLevel:
         return fields
 
 
-@dataclass(frozen=True, slots=True)
-class DatedPrice:
+class DatedPrice(Struct, frozen=True):
     """A price that applies only for a period, such as a sale or next year's list price.
 
     Each bound is a date, a datetime or None (open). Both dates are included in the period. Dates and naive datetimes
@@ -129,8 +129,7 @@ class WithdrawnRow(SkippedRow):
     sku: str = field(kw_only=True)
 
 
-@dataclass(frozen=True, slots=True)
-class UnreadColumn:
+class UnreadColumn(Struct, frozen=True):
     """A column or element of the file that the reader does not use. The import report lists each name once."""
 
     name: str
@@ -166,8 +165,7 @@ class ReadContext:
 RowResult: TypeAlias = ImportedListing | BadRow | SkippedRow
 
 
-@dataclass(frozen=True, slots=True)
-class ImportFormat:
+class ImportFormat(Struct, frozen=True):
     """An inventory file format: how to detect it and how to read it."""
 
     name: str

@@ -8,10 +8,11 @@ written here. Modules add formats as `import_formats` providers.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
 from functools import reduce
 from itertools import chain
 from pathlib import Path
+
+from msgspec import Struct
 
 from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
@@ -39,8 +40,7 @@ FORMATS: dict[str, ImportFormat] = {
 _NATIVE_FORMATS = (native_csv.STOCK_ONLY_FORMAT, native_csv.FORMAT)
 
 
-@dataclass(frozen=True, slots=True)
-class ImportFile:
+class ImportFile(Struct, frozen=True):
     """An opened file: its format, its rows, which are not validated yet, and what its reader does not use."""
 
     format_name: str

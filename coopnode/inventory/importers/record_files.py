@@ -9,6 +9,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from msgspec import Struct
+
 from coopnode.inventory.importers.csv_reader import iter_lines
 from coopnode.inventory.importers.encodings import detect_encoding
 from coopnode.inventory.importers.models import SourceRow
@@ -32,8 +34,7 @@ class LineRecord(SourceRow):
         return self.fields[index].strip() if index < len(self.fields) else ""
 
 
-@dataclass(frozen=True, slots=True)
-class RecordSource:
+class RecordSource(Struct, frozen=True):
     """A file of records. `names` holds its kind: "bnn", "datanorm" or "edifact"."""
 
     path: Path

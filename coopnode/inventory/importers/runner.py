@@ -14,6 +14,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Protocol
 
+from msgspec import Struct
+
 from coopnode import __version__
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
@@ -29,8 +31,7 @@ class RpcExecutor(Protocol):
     def __call__(self, request: RpcRequest[ResultT], /) -> ResultT: ...
 
 
-@dataclass(frozen=True, slots=True)
-class ImportOptions:
+class ImportOptions(Struct, frozen=True):
     """How to import a file."""
 
     currency: str

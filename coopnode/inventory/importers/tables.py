@@ -11,6 +11,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from msgspec import Struct
+
 from coopnode.common.errors import TranslatableError
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers.cell_escaping import unescape_formula
@@ -55,8 +57,7 @@ class RawRow:
     cells: list[str]
 
 
-@dataclass(frozen=True, slots=True)
-class TableHeader:
+class TableHeader(Struct, frozen=True):
     """The header row. `names` are as written; `columns` are the same in lowercase."""
 
     row: int

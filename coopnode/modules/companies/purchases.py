@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
@@ -68,8 +68,7 @@ class PurchaseRequest(Struct, frozen=True):
         return dict(totals)
 
 
-@dataclass(frozen=True, slots=True)
-class CompanyCheckout:
+class CompanyCheckout(Struct, frozen=True):
     """A purchase as the order pages see it: a `BusinessCheckout`."""
 
     row: PurchaseRow

@@ -9,7 +9,6 @@ import zlib
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Annotated
 
@@ -78,8 +77,7 @@ class CompanyOrder(Struct, frozen=True, kw_only=True):
 PurchasedOrder = tuple[PurchaseRow, CompanyOrder]
 
 
-@dataclass(frozen=True, slots=True)
-class SpendSummary:
+class SpendSummary(Struct, frozen=True):
     """Totals in minor units of one currency. Sellers and cost centers are sorted by amount."""
 
     currency: str

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import replace
+
+from msgspec import Struct
 
 from coopnode.common import i18n
 from coopnode.common.email_addresses import parse_email
@@ -32,8 +34,7 @@ ROLE_LABELS = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class CompanyAccess:
+class CompanyAccess(Struct, frozen=True):
     """A user together with the company that they act for."""
 
     company: CompanyRow

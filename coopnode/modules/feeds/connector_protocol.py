@@ -15,6 +15,8 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Any, TypeAlias
 
+from msgspec import Struct
+
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.text import load_json
@@ -90,8 +92,7 @@ class FeedResponse:
             raise FeedSourceError("The shop did not return the expected data. Check its URL.") from error
 
 
-@dataclass(frozen=True, slots=True)
-class FeedDelay:
+class FeedDelay(Struct, frozen=True):
     """Yielded by a connector to make the HTTP client wait before the next request."""
 
     seconds: float

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Container, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 
 import msgpack
@@ -37,8 +36,7 @@ class FileStillChangingError(NodeError):
     """The file changed while it was being read."""
 
 
-@dataclass(frozen=True, slots=True)
-class FetchResult:
+class FetchResult(msgspec.Struct, frozen=True):
     """A feed's data as a local file, ready to import. `report` counts the products dropped while fetching."""
 
     file: Path
@@ -50,8 +48,7 @@ class FetchResult:
     """Details of a shop API sync, or None for files."""
 
 
-@dataclass(frozen=True, slots=True)
-class ShopSyncInfo:
+class ShopSyncInfo(msgspec.Struct, frozen=True):
     """What a sync read from a shop's API."""
 
     remote_ids: Mapping[str, str]

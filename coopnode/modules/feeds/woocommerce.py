@@ -17,6 +17,8 @@ from http import HTTPStatus
 from typing import Any
 from urllib.parse import urlencode
 
+from msgspec import Struct
+
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.inventory.importers.models import RowResult
@@ -298,8 +300,7 @@ def _get_total(response: FeedResponse) -> int:
     return int(response.headers.get("x-wp-total", "0") or 0)
 
 
-@dataclass(frozen=True, slots=True)
-class _ProductParser:
+class _ProductParser(Struct, frozen=True):
     """Parses products as returned by the API."""
 
     row_parser: WooCommerceRowParser

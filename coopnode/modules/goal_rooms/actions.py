@@ -7,8 +7,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message
@@ -41,8 +42,7 @@ MAX_SCENARIO_ROWS = MAX_ROOM_ITEM_FIELDS - 5
 _REASON_REQUIRED = Message("Enter a reason for declining. The other participants will see it.")
 
 
-@dataclass(frozen=True, slots=True)
-class RoomActor:
+class RoomActor(Struct, frozen=True):
     """The participant performing an action, with the room's state and the transaction's outgoing messages."""
 
     mailbox: MessageBox

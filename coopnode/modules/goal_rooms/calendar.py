@@ -9,9 +9,10 @@ from __future__ import annotations
 import hmac
 from base64 import urlsafe_b64encode
 from collections.abc import Iterator
-from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING
+
+from msgspec import Struct
 
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import to_datetime
@@ -42,8 +43,7 @@ CALENDAR_TOKEN_KEY = "calendar_token"  # noqa: S105 (the name of a key, not a se
 _ENCRYPTION_CONTEXT = "link of the member's calendar"
 
 
-@dataclass(frozen=True, slots=True)
-class RoomDueDate:
+class RoomDueDate(Struct, frozen=True):
     """An all-day calendar event in a goal room."""
 
     uid: str

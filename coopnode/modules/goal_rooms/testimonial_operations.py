@@ -6,10 +6,9 @@ catalog or withdraw it.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import NamedTuple
 
-from msgspec import structs
+from msgspec import Struct, structs
 
 from coopnode.catalog import publication_status, testimonials
 from coopnode.catalog.member_names import resolve_current_member
@@ -196,8 +195,7 @@ class _ClosedGoal:
 # Subject
 
 
-@dataclass(frozen=True, slots=True)
-class _ReceivedTestimonial:
+class _ReceivedTestimonial(Struct, frozen=True):
     """A testimonial that a buyer has given to this member."""
 
     testimonial: SignedTestimonial

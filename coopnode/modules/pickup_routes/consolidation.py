@@ -6,11 +6,13 @@ Uses local data only. Items that the buyer picks up are excluded, because there 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from heapq import nsmallest
 from itertools import islice
 from math import ceil
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogReader
@@ -32,8 +34,7 @@ MAX_CANDIDATE_MEMBERS, MAX_CANDIDATE_ROUTES = 100, 8
 """Limits on the members considered (nearest first) and the routes evaluated."""
 
 
-@dataclass(frozen=True, slots=True)
-class ConsolidatedDelivery:
+class ConsolidatedDelivery(Struct, frozen=True):
     """A pickup route that covers several of a cart's sellers."""
 
     route: PickupRoute

@@ -7,8 +7,9 @@ members. See protocol/spec/orders.md.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.common.distances import GeoPointE7, estimate_travel_matrix
 from coopnode.core.context import NodeContext
@@ -27,8 +28,7 @@ PICKUP_ROUTE_KIND = "pickup_route"
 RecordBody = dict[str, Any]
 
 
-@dataclass(frozen=True, slots=True)
-class PickupRouteTerms:
+class PickupRouteTerms(Struct, frozen=True):
     """The terms on which a member offers a pickup route."""
 
     member_id: bytes
@@ -60,8 +60,7 @@ class PickupRouteTerms:
         return max(distances) <= int(record["within_m"])
 
 
-@dataclass(frozen=True, slots=True)
-class PickupStop:
+class PickupStop(Struct, frozen=True):
     """One seller's goods and the cost of shipping them separately."""
 
     member_id: bytes
@@ -70,8 +69,7 @@ class PickupStop:
     standalone_cost_minor: int
 
 
-@dataclass(frozen=True, slots=True)
-class PickupRoute:
+class PickupRoute(Struct, frozen=True):
     """A consolidated delivery of several sellers' goods."""
 
     terms: PickupRouteTerms

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
 from datetime import UTC, datetime
 from decimal import Decimal
+
+from msgspec import Struct
 
 from coopnode.common.xml import escape_attribute, escape_text
 from coopnode.modules.punchout.models import (
@@ -41,8 +42,7 @@ class Xml(str):
     __slots__ = ()
 
 
-@dataclass(frozen=True, slots=True)
-class DocumentStamp:
+class DocumentStamp(Struct, frozen=True):
     """A document's ID and time, which stay the same when it is sent again."""
 
     payload_id: str
@@ -54,8 +54,7 @@ class DocumentStamp:
         return datetime.fromtimestamp(self.at_ms // 1_000, UTC).isoformat()
 
 
-@dataclass(frozen=True, slots=True)
-class LineStatus:
+class LineStatus(Struct, frozen=True):
     """A seller's answer to one line of a purchase order. What is not accepted is rejected."""
 
     item: PunchOutItem

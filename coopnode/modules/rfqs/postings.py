@@ -7,8 +7,9 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
@@ -33,8 +34,7 @@ _MAX_RFQS_PER_MEMBER = 1_000
 """Limits spam."""
 
 
-@dataclass(frozen=True, slots=True)
-class PublishedRfq:
+class PublishedRfq(Struct, frozen=True):
     """A member's published request for quotation (RFQ). It may instead ask for help or offer help."""
 
     member: str

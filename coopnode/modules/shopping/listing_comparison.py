@@ -7,10 +7,10 @@ not be guessed, such as a size, a model number or "gluten-free". Other differenc
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
 from functools import cached_property, lru_cache
 from itertools import combinations, groupby, pairwise
 
+from msgspec import Struct
 from rapidfuzz import fuzz
 
 from coopnode.catalog.search import tokenizer
@@ -53,8 +53,7 @@ _ESSENTIAL_WORDS = frozenset(
 """Words that a listing must state, with or without a negation, because a wrong guess makes the product useless."""
 
 
-@dataclass(frozen=True, slots=True)
-class ListingComparison:
+class ListingComparison(Struct, frozen=True):
     """The differences between a shopping list line and a listing."""
 
     has_conflict: bool

@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
+
+from msgspec import Struct
 
 from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.models import OfferHit, ProductHit, SearchQuery, SearchSort
@@ -46,8 +48,7 @@ _COUNT_OR_MODEL = re.compile(r"(?<!\S)[xX]\d+\b")
 _QUERY_SYNTAX = str.maketrans({":": " ", ",": " "})
 
 
-@dataclass(frozen=True, slots=True)
-class ScoredCandidate:
+class ScoredCandidate(Struct, frozen=True):
     """A search result with its match score."""
 
     product: ProductHit

@@ -6,8 +6,9 @@ in planning modes that minimize money.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import StrEnum
+
+from msgspec import Struct
 
 from coopnode.modules.shopping.planner.plan import PurchasePlan
 from coopnode.modules.shopping.planner.problem import PlanningMode
@@ -29,8 +30,7 @@ class OptimalityStatus(StrEnum):
     """OR-Tools is not installed."""
 
 
-@dataclass(frozen=True, slots=True)
-class OptimalityReport:
+class OptimalityReport(Struct, frozen=True):
     """How close to optimal a shopping plan is."""
 
     mode: PlanningMode

@@ -10,6 +10,8 @@ import re
 from dataclasses import dataclass
 from enum import StrEnum
 
+from msgspec import Struct
+
 from coopnode.catalog import unit_prices
 from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.search import tokenizer
@@ -78,16 +80,14 @@ class RequiredAmount:
     """For converting pieces to weight. 0 if unknown."""
 
 
-@dataclass(frozen=True, slots=True)
-class PackPriceTier:
+class PackPriceTier(Struct, frozen=True):
     """The price per pack from a minimum quantity on."""
 
     min_quantity: int
     price_minor: int
 
 
-@dataclass(frozen=True, slots=True)
-class PackOption:
+class PackOption(Struct, frozen=True):
     """One pack (unit of sale) of a listing, with its size converted to the unit of a shopping list line."""
 
     size: int

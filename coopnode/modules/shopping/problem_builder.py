@@ -12,6 +12,8 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from enum import StrEnum
 
+from msgspec import Struct
+
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.shipping_terms import ShippingTerms
 from coopnode.common import distances
@@ -59,8 +61,7 @@ PER_HOUR_MINOR = 1_000
 """The value of an hour of the buyer's time, in modes that count it."""
 
 
-@dataclass(frozen=True, slots=True)
-class TripOptions:
+class TripOptions(Struct, frozen=True):
     """The buyer's route options, all optional."""
 
     start: SearchLocation | None = None

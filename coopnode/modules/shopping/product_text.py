@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from enum import Enum, auto
 from functools import lru_cache
 from itertools import groupby
+
+from msgspec import Struct
 
 from coopnode.catalog.search import tokenizer
 from coopnode.catalog.search.measures import SIZES_PATTERN, read_sizes
@@ -87,8 +88,7 @@ _MINUS_SIGNS = (" -", " \u2212")
 _CLAUSE_BREAK = re.compile(r",(?!\d)|(?<!\d),|[;:()\[\]|]| [-\u2013\u2014] ")
 
 
-@dataclass(frozen=True, slots=True)
-class ProductWord:
+class ProductWord(Struct, frozen=True):
     """A normalized word, model number or size."""
 
     text: str
@@ -113,8 +113,7 @@ class ProductWord:
         return self.text in _ACCESSORIES or (bool(self.phrase.names) and not self.phrase.is_qualifier)
 
 
-@dataclass(frozen=True, slots=True)
-class ProductText:
+class ProductText(Struct, frozen=True):
     """The words of a product's name, without stop words."""
 
     words: tuple[ProductWord, ...]

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Sequence
-from dataclasses import dataclass
 from datetime import datetime, timedelta
+
+from msgspec import Struct
 
 from coopnode.catalog.shipping_terms import ShippingTerms
 from coopnode.modules.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
@@ -18,8 +19,7 @@ from coopnode.modules.shopping.planner.problem import PlanningMode, PurchaserPro
 from coopnode.modules.shopping.problem_builder import TripProblem, TripSeller
 
 
-@dataclass(frozen=True, slots=True)
-class TripItem:
+class TripItem(Struct, frozen=True):
     """A product to buy on a shopping trip, with its quantity and price."""
 
     match: LineMatch
@@ -40,8 +40,7 @@ class TripItem:
         return None if shown is None or self.offer in shown.offers else shown
 
 
-@dataclass(frozen=True, slots=True)
-class TripVisit:
+class TripVisit(Struct, frozen=True):
     """A pickup stop at a shop."""
 
     seller: TripSeller
@@ -55,8 +54,7 @@ class TripVisit:
     items: tuple[TripItem, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class TripDelivery:
+class TripDelivery(Struct, frozen=True):
     """An order to be shipped by one shop."""
 
     seller: TripSeller
@@ -65,8 +63,7 @@ class TripDelivery:
     items: tuple[TripItem, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class UnfulfilledItem:
+class UnfulfilledItem(Struct, frozen=True):
     """A shopping list item that the plan does not buy in full."""
 
     match: LineMatch
@@ -75,8 +72,7 @@ class UnfulfilledItem:
     """Whether part of it is bought."""
 
 
-@dataclass(frozen=True, slots=True)
-class ShoppingTrip:
+class ShoppingTrip(Struct, frozen=True):
     """A complete plan of pickups and deliveries."""
 
     mode: PlanningMode

@@ -8,7 +8,8 @@ members (MAX_FOUNDERS) does not apply.
 from __future__ import annotations
 
 import hashlib
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.core.ingest import pipeline as ingest_pipeline
 from coopnode.core.local_coop_state import CoopMembership
@@ -29,8 +30,7 @@ START_TIME_MS = 1_800_000_000_000
 MAX_CACHE_ENTRIES = 20_000
 
 
-@dataclass(frozen=True, slots=True)
-class SimulatedMember:
+class SimulatedMember(Struct, frozen=True):
     """A member and its key. *number* is its index in the simulation."""
 
     number: int

@@ -14,6 +14,8 @@ from random import Random
 from struct import pack
 from typing import Protocol
 
+from msgspec import Struct
+
 from coopnode.modules.simulator import channels
 from coopnode.modules.simulator.scheduler import MS, SECOND, EventScheduler
 from coopnode.protocol.p2p.messages import MESSAGE_TYPES, GraftMessage, HaveMessage, PruneMessage, PushMessage
@@ -88,8 +90,7 @@ class ConnectionEndpoint:
         self.incarnation, self.remote = self.host.incarnation, self
 
 
-@dataclass(frozen=True, slots=True)
-class _DialAttempt:
+class _DialAttempt(Struct, frozen=True):
     dialer: NetworkHost
     incarnation: int
     number: int

@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import gc
 from collections.abc import Callable, Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode import __version__
 from coopnode.modules.simulator.cluster import SimulatedCluster
@@ -30,8 +32,7 @@ from coopnode.modules.simulator.scheduler import EventScheduler
 SimulationResult = dict[str, Any]
 
 
-@dataclass(frozen=True, slots=True)
-class SimulationScenario:
+class SimulationScenario(Struct, frozen=True):
     """A scenario and its default parameters."""
 
     description: str

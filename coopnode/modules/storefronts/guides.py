@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
 from itertools import groupby
 from urllib.parse import unquote
+
+from msgspec import Struct
 
 from coopnode.common.schemas import Json
 from coopnode.governance import guide_markup
@@ -19,8 +20,7 @@ _PRODUCT_LINK = re.compile(r"(?<=\]\()https?://[^\s()]+?(/listing/[0-9a-f]{40}/[
 """That address as the target of a link. Its path alone keeps the reader in the storefront, and so the commission."""
 
 
-@dataclass(frozen=True, slots=True)
-class SectionGuide:
+class SectionGuide(Struct, frozen=True):
     """A section as it is shown."""
 
     parts: Sequence[MarkupBlock | StorefrontItemView[Json]]

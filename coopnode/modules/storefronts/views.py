@@ -7,9 +7,10 @@ seller's catalog each time, so a listing disappears once its seller revokes the 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from functools import cache
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import CatalogReader
@@ -41,8 +42,7 @@ DEFAULT_POSITION = 10**6 + 1
 """Sorts sections without a position last."""
 
 
-@dataclass(frozen=True, slots=True)
-class StorefrontSection:
+class StorefrontSection(Struct, frozen=True):
     """A titled group of listings in a storefront, as its owner published it."""
 
     key: str

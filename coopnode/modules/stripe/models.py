@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import Enum, auto
+
+from msgspec import Struct
 
 
 class SessionState(Enum):
@@ -17,8 +18,7 @@ class SessionState(Enum):
     """It has expired, or its payment has failed."""
 
 
-@dataclass(frozen=True, slots=True)
-class CheckoutSession:
+class CheckoutSession(Struct, frozen=True):
     """A hosted Checkout page. Its ID is the `payment_id` of the payment made on it."""
 
     session_id: str
@@ -30,8 +30,7 @@ class CheckoutSession:
     payment_intent_id: str
 
 
-@dataclass(frozen=True, slots=True)
-class StripeRefund:
+class StripeRefund(Struct, frozen=True):
     """A refund, which is pending until it has succeeded or failed. One that has succeeded can still fail."""
 
     refund_id: str
@@ -44,8 +43,7 @@ class StripeRefund:
     """Stripe's reason code if it has failed."""
 
 
-@dataclass(frozen=True, slots=True)
-class StripeDispute:
+class StripeDispute(Struct, frozen=True):
     """A buyer's complaint to their bank about a payment."""
 
     dispute_id: str

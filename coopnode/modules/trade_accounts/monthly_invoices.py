@@ -12,6 +12,8 @@ from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
+from msgspec import Struct
+
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
@@ -45,8 +47,7 @@ class InvoiceRun:
     problems: list[Message] = field(default_factory=list)
 
 
-@dataclass(frozen=True, slots=True)
-class _Part:
+class _Part(Struct, frozen=True):
     thread_id: bytes
     order: OrderState
     draft: InvoiceDraft

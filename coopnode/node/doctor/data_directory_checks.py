@@ -9,7 +9,8 @@ import os
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.catalog.search.index import CorruptIndexError, SearchIndex
 from coopnode.common import config
@@ -61,8 +62,7 @@ TABLE_LABELS = {
 REPAIR_ADVICE = "Stop the node and run `coopnode doctor --repair`."
 
 
-@dataclass(frozen=True, slots=True)
-class DoctorReport:
+class DoctorReport(Struct, frozen=True):
     """The check results, plus data needed by the network checks and by repair."""
 
     results: tuple[CheckResult, ...]

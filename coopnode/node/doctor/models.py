@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import Enum
+
+from msgspec import Struct
 
 from coopnode.node.connectivity.models import LIMITED_STATES, ConnectivityFinding
 from coopnode.node.liveness.models import LivenessFinding
@@ -18,8 +19,7 @@ class CheckStatus(Enum):
     ERROR = "error"
 
 
-@dataclass(frozen=True, slots=True)
-class CheckResult:
+class CheckResult(Struct, frozen=True):
     """The result of one check, with a message for the operator."""
 
     component: str

@@ -10,11 +10,12 @@ import json
 import socket
 import ssl
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from statistics import median
 from urllib.parse import urlsplit
+
+from msgspec import Struct
 
 from coopnode.common.config import HTTPS_AUTO, NodeConfig
 from coopnode.common.environment import Environment
@@ -37,8 +38,7 @@ MAX_CLOCK_SKEW_MS = 2 * 60 * 1000
 """The tolerated difference from peers' clocks."""
 
 
-@dataclass(frozen=True, slots=True)
-class ProbeResult:
+class ProbeResult(Struct, frozen=True):
     """A node's response to a status probe."""
 
     member: str

@@ -12,8 +12,9 @@ import os
 import shutil
 from collections.abc import Iterator
 from contextlib import closing
-from dataclasses import dataclass
 from pathlib import Path
+
+from msgspec import Struct
 
 from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
@@ -41,8 +42,7 @@ REDELIVER_ALL_SINCE_MS = 100_000
 """Requesting redelivery since this time covers all messages."""
 
 
-@dataclass(frozen=True, slots=True)
-class RepairResult:
+class RepairResult(Struct, frozen=True):
     """The outcome of a repair."""
 
     messages: tuple[str, ...]

@@ -7,7 +7,6 @@ one. A certificate shares one file with its key, so a crash cannot leave a misma
 from __future__ import annotations
 
 import ssl
-from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import quote, urlsplit
 
@@ -17,8 +16,7 @@ from coopnode.common.data_dir import DataDirectory, fsync_path, mkdir_durably, w
 from coopnode.common.i18n import Message
 
 
-@dataclass(frozen=True, slots=True)
-class ServerCertificate:
+class ServerCertificate(msgspec.Struct, frozen=True):
     """A certificate and its key, ready to be served."""
 
     ssl_context: ssl.SSLContext
@@ -32,8 +30,7 @@ class ServerCertificate:
         return self.expires_at_ms - (self.expires_at_ms - self.issued_at_ms) // 3
 
 
-@dataclass(frozen=True, slots=True)
-class RetryState:
+class RetryState(msgspec.Struct, frozen=True):
     """The consecutive failures to obtain a certificate for `host`."""
 
     host: str

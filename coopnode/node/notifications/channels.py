@@ -16,6 +16,7 @@ from email.message import EmailMessage
 from email.policy import Policy
 from email.utils import formataddr, formatdate
 
+from msgspec import Struct
 from yarl import URL
 
 from coopnode.common import i18n
@@ -41,8 +42,7 @@ PERMANENT_SMTP_CODES = range(500, 600)
 """SMTP reply codes for permanent failures (RFC 5321, 4.2.1)."""
 
 
-@dataclass(frozen=True, slots=True)
-class GuestRecipient:
+class GuestRecipient(Struct, frozen=True):
     """A guest who may be sent an email. Only `guest_email` creates one."""
 
     address: str
@@ -53,8 +53,7 @@ class GuestRecipient:
     sender: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class EmailAttachment:
+class EmailAttachment(Struct, frozen=True):
     """A plain text file."""
 
     name: str
@@ -195,8 +194,7 @@ class _UnsubscribeHeader(str):
         return f"{self.name}: {self}{policy.linesep}"
 
 
-@dataclass(frozen=True, slots=True)
-class SmtpServer:
+class SmtpServer(Struct, frozen=True):
     """Address of an SMTP server."""
 
     host: str

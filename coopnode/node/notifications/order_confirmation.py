@@ -9,7 +9,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n, units
@@ -38,8 +39,7 @@ _UNACCEPTED_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.O
 _RULE = "-" * 40
 
 
-@dataclass(frozen=True, slots=True)
-class OrderEmail:
+class OrderEmail(Struct, frozen=True):
     """The contents of an email to a guest, without the link to the order."""
 
     subject: str

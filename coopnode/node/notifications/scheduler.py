@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
 from functools import partial
+
+from msgspec import Struct
 
 from coopnode.common import i18n
 from coopnode.common.config import HTTPS_AUTO
@@ -40,8 +41,7 @@ SENT_META_KEYS = {DeliveryChannel.WEBHOOK: "sent_webhook_reminders", DeliveryCha
 VOTES_POLL_INTERVAL_S, SECURITY_POLL_INTERVAL_S, CERTIFICATE_POLL_INTERVAL_S = 60.0, 5.0, 5.0
 
 
-@dataclass(frozen=True, slots=True)
-class NotificationSource:
+class NotificationSource(Struct, frozen=True):
     """A source of notifications, with its polling interval."""
 
     name: str

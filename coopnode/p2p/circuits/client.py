@@ -13,6 +13,8 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from weakref import WeakSet
 
+from msgspec import Struct
+
 from coopnode.core.supervision import cancel_tasks, contain_errors, idle
 from coopnode.p2p.address_policy import (
     AddressKind,
@@ -60,8 +62,7 @@ ANNOUNCEMENTS_PER_MINUTE, ANNOUNCEMENT_BURST = 1, 8
 """Each change of relays costs a contact statement, and a relay must not be able to use up this node's quota."""
 
 
-@dataclass(frozen=True, slots=True)
-class RelayClientStatus:
+class RelayClientStatus(Struct, frozen=True):
     """Whether and how this node is reached through circuit relays."""
 
     is_needed: bool

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Generic, TypeVar
+
+from msgspec import Struct
 
 from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import Transaction
@@ -16,8 +17,7 @@ MAX_DAILY_COUNTS = 10_000
 _MONTH_KEY, _BYTES_KEY = "circuit_relay_month", "circuit_relay_bytes"
 
 
-@dataclass(frozen=True, slots=True)
-class MonthlyTraffic:
+class MonthlyTraffic(Struct, frozen=True):
     """The bytes forwarded in one calendar month (UTC). *month* is written as a number, such as 202612."""
 
     month: int = 0

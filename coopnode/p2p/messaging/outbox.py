@@ -7,7 +7,9 @@ or loss.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
+
+from msgspec import Struct
 
 from coopnode.core.context import NodeContext
 from coopnode.core.isolation import set_aside
@@ -33,16 +35,14 @@ MAX_RECEIPT_ATTEMPTS = 12
 MAX_ENVELOPES_PER_PASS = 4 * MAX_BATCH_PACKETS
 
 
-@dataclass(frozen=True, slots=True)
-class OutgoingEnvelope:
+class OutgoingEnvelope(Struct, frozen=True):
     """An outbox entry and its encrypted message or receipt, ready to send."""
 
     entry: OutboxEntry
     data: bytes
 
 
-@dataclass(frozen=True, slots=True)
-class DeliveryBatch:
+class DeliveryBatch(Struct, frozen=True):
     """The encrypted messages due for one member, with the addresses of that member and of their relay nodes."""
 
     member_id: bytes

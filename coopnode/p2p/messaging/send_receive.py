@@ -16,6 +16,8 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any
 
+from msgspec import Struct
+
 from coopnode.common.errors import NodeError
 from coopnode.common.features import Manifest, get_index
 from coopnode.core.context import NodeContext
@@ -45,8 +47,7 @@ INBOX_JOB = "inbox"
 OUTBOX_JOB, THREAD_JOB = "outbox", "thread"
 
 
-@dataclass(frozen=True, slots=True)
-class MessageThread:
+class MessageThread(Struct, frozen=True):
     """The locally stored messages of one conversation, such as an order."""
 
     by_author: Mapping[bytes, tuple[DirectMessage, ...]]

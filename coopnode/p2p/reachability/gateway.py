@@ -7,10 +7,11 @@ import socket
 import struct
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass
 from ipaddress import IPv4Address, ip_address
 from pathlib import Path
 from typing import Protocol, TypeVar
+
+from msgspec import Struct
 
 from coopnode.common.i18n import Message
 from coopnode.p2p.address_policy import IpAddress
@@ -38,16 +39,14 @@ class UnsupportedProtocolError(Exception):
     """The router does not answer in this protocol."""
 
 
-@dataclass(frozen=True, slots=True)
-class GatewayRoute:
+class GatewayRoute(Struct, frozen=True):
     """The IPv4 route from this machine to the Internet."""
 
     gateway: IPv4Address
     local_address: IPv4Address
 
 
-@dataclass(frozen=True, slots=True)
-class PortMapping:
+class PortMapping(Struct, frozen=True):
     """A TCP port that the router claims to forward to this node. Only a dial-back shows whether it does."""
 
     protocol: MappingProtocol

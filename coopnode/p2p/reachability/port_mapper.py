@@ -6,7 +6,8 @@ import asyncio
 import logging
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.common.environment import Environment
 from coopnode.common.i18n import Message
@@ -35,8 +36,7 @@ MAX_REFUSAL_RETRY_S = 300.0
 REMOVE_TIMEOUT_S = 3.0
 
 
-@dataclass(frozen=True, slots=True)
-class _Lease:
+class _Lease(Struct, frozen=True):
     """A mapping, the client that holds it and the monotonic time at which half of it has passed."""
 
     route: GatewayRoute

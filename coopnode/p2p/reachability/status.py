@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import StrEnum
+
+from msgspec import Struct
 
 from coopnode.common.i18n import Message
 
@@ -16,8 +17,7 @@ class MappingProtocol(StrEnum):
     UPNP = "UPnP"
 
 
-@dataclass(frozen=True, slots=True)
-class ReachabilityStatus:
+class ReachabilityStatus(Struct, frozen=True):
     """A snapshot of whether other members can connect to this node without a relay."""
 
     is_reachable: bool | None

@@ -8,6 +8,8 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass, field
 
+from msgspec import Struct
+
 from coopnode.core.publisher import PublisherPhase
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.gossip_service import GossipService
@@ -18,8 +20,7 @@ from coopnode.p2p.sync.scheduler import SyncScheduler
 from coopnode.protocol.catalog.head import SignedHead
 
 
-@dataclass(frozen=True, slots=True)
-class SyncStatus:
+class SyncStatus(Struct, frozen=True):
     """Progress of an on-demand sync. *missing_heads* are catalog versions neither stored nor being fetched."""
 
     peers_contacted: int

@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections import deque
 from dataclasses import dataclass, field
 
+from msgspec import Struct
+
 from coopnode.protocol.catalog.head import StreamId
 
 WINDOW_MS = 10_000
@@ -36,8 +38,7 @@ class TransferRate:
         return (self._total - start_total) * 1000 / (now_ms - start_ms)
 
 
-@dataclass(frozen=True, slots=True)
-class StreamSyncProgress:
+class StreamSyncProgress(Struct, frozen=True):
     """Sync progress of one catalog. *records* is its total; *missing* is how many are not stored yet."""
 
     stream: StreamId

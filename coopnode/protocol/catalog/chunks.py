@@ -10,9 +10,9 @@ from __future__ import annotations
 import hashlib
 import zlib
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 
 import msgpack
+from msgspec import Struct
 
 from coopnode.protocol.catalog.records import check_collection
 from coopnode.protocol.encoding import check_value_count, deflate, encode, inflate, unpack
@@ -32,8 +32,7 @@ _FLUSH_MARKER = b"\0\0\xff\xff"  # Written by zlib at the end of each flush.
 _OVERHEAD_BYTES = 8  # Maximum MessagePack overhead per key-value pair.
 
 
-@dataclass(frozen=True, slots=True)
-class RecordChunk:
+class RecordChunk(Struct, frozen=True):
     """The records of one Merkle subtree, ordered by key hash, with their digests (trie entries)."""
 
     keys: list[bytes]
@@ -139,8 +138,7 @@ CatalogDelta = Mapping[str, Mapping[bytes, bytes | None]]
 """Changes to a catalog: collection -> key -> new value, or None for a deletion."""
 
 
-@dataclass(frozen=True, slots=True)
-class DeltaSummary:
+class DeltaSummary(Struct, frozen=True):
     """Hash, operation count and size of a catalog delta, as signed by the catalog's author."""
 
     root: bytes

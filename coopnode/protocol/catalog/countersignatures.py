@@ -10,8 +10,9 @@ from __future__ import annotations
 import hashlib
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import records
@@ -49,8 +50,7 @@ RawRecord = tuple[str, bytes, bytes]
 """(collection, key, value)."""
 
 
-@dataclass(frozen=True, slots=True)
-class WitnessList:
+class WitnessList(Struct, frozen=True):
     """One part of a member's list of the records that an elected officer had published when leaving office."""
 
     office: str

@@ -7,9 +7,10 @@ prices cannot become negative. See protocol/spec/catalog.md.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
 from coopnode.protocol.decimals import ExactNumber, Quantity, decode_decimal
@@ -29,8 +30,7 @@ DiscountRule = Mapping[str, Any]
 """A decoded discount record."""
 
 
-@dataclass(frozen=True, slots=True)
-class DiscountBuyer:
+class DiscountBuyer(Struct, frozen=True):
     """The attributes of a buyer that discount rules depend on."""
 
     member_id: bytes
@@ -40,8 +40,7 @@ class DiscountBuyer:
     """Store-wide discount that the buyer grants the seller."""
 
 
-@dataclass(frozen=True, slots=True)
-class DiscountedPrice:
+class DiscountedPrice(Struct, frozen=True):
     """Unit price for a specific buyer."""
 
     unit_price_minor: ExactNumber

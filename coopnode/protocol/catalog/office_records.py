@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import discounts, records
@@ -58,8 +59,7 @@ _SCHEMAS = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class OfficeRecord:
+class OfficeRecord(Struct, frozen=True):
     """One version of a guide, brand or other shared document, published by an elected officer."""
 
     collection: str

@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from msgspec import Struct
+
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import head, proof
 from coopnode.protocol.catalog.head import SignedHead
@@ -55,8 +57,7 @@ class ProvedRecord:
         proof.verify_record_proof(self.proof, self.head, self.collection, self.key).check(self.key, self.value)
 
 
-@dataclass(frozen=True, slots=True)
-class ProvedRecordBundle:
+class ProvedRecordBundle(Struct, frozen=True):
     """Catalog records with Merkle proofs, in the sender's order. `total` is its unverified count of matches."""
 
     total: int

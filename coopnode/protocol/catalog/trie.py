@@ -15,7 +15,8 @@ from __future__ import annotations
 import hashlib
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import InternalError
@@ -29,8 +30,7 @@ HEX = "0123456789abcdef"
 _sha256 = hashlib.sha256
 
 
-@dataclass(frozen=True, slots=True)
-class SubtreeSummary:
+class SubtreeSummary(Struct, frozen=True):
     """A subtree's record count, total size of keys and values, and hash."""
 
     count: int

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.protocol.goal_rooms.entry import RoomEntry
 
 
-@dataclass(frozen=True, slots=True)
-class CausalOrder:
+class CausalOrder(Struct, frozen=True):
     """The log entries of one goal room in causal order, with ancestry queries."""
 
     order: tuple[RoomEntry, ...]

@@ -7,9 +7,10 @@ fields are all kept. See protocol/spec/goal-rooms.md.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import records
@@ -186,8 +187,7 @@ _FIELDS: dict[ChangeKind, tuple[dict[str, validation.FieldValidator], dict[str, 
 # Items
 
 
-@dataclass(frozen=True, slots=True)
-class RoomItemSchema:
+class RoomItemSchema(Struct, frozen=True):
     """The fields allowed for one kind of room item, such as a task."""
 
     required: Mapping[str, validation.FieldValidator]

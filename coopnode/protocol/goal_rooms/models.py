@@ -10,6 +10,8 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from msgspec import Struct
+
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.goal_rooms.changes import DELETED_FIELD, ROW_PREFIX, GoalResult, RoomHistoryAccess, RoomRole
 from coopnode.protocol.goal_rooms.entry import RoomEntry
@@ -113,8 +115,7 @@ class GoalProposal:
         return replace(self, agreed=dict(self.agreed), declined=dict(self.declined))
 
 
-@dataclass(frozen=True, slots=True)
-class GoalOutcome:
+class GoalOutcome(Struct, frozen=True):
     """The outcome that the buyer recorded when closing a goal."""
 
     result: GoalResult
@@ -124,8 +125,7 @@ class GoalOutcome:
     terms: Mapping[str, Any] | None
 
 
-@dataclass(frozen=True, slots=True)
-class RoomChatMessage:
+class RoomChatMessage(Struct, frozen=True):
     """A chat message in a room."""
 
     text: str
@@ -134,8 +134,7 @@ class RoomChatMessage:
     entry_id: bytes
 
 
-@dataclass(frozen=True, slots=True)
-class RoomHistoryRecord:
+class RoomHistoryRecord(Struct, frozen=True):
     """One change in the room's history. If *reason* is set, the change was rejected."""
 
     entry: RoomEntry

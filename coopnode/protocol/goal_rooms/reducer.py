@@ -7,8 +7,10 @@ its rejection reason. See protocol/spec/goal-rooms.md.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import changes, entry
@@ -45,8 +47,7 @@ from coopnode.protocol.limits import (
 from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id
 
 
-@dataclass(frozen=True, slots=True)
-class _ReducerStep:
+class _ReducerStep(Struct, frozen=True):
     """The context for applying one log entry to a goal room: the entry and the room's state so far."""
 
     room: GoalRoom

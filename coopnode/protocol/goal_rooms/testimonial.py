@@ -7,8 +7,9 @@ subject's will. See protocol/spec/goal-rooms.md.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.crypto import signing
@@ -55,8 +56,7 @@ PROOF_FIELDS: tuple[tuple[str, validation.FieldValidator], ...] = (
 """Top-level fields of a testimonial proof. Their number distinguishes it from the other proof formats."""
 
 
-@dataclass(frozen=True, slots=True)
-class SignedTestimonial:
+class SignedTestimonial(Struct, frozen=True):
     """A decoded testimonial. `verify_testimonial` checks the signature."""
 
     signed: SignedObject

@@ -12,8 +12,9 @@ from __future__ import annotations
 import hashlib
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.protocol.errors import InternalError
 from coopnode.protocol.governance.statements import SignedStatement
@@ -22,8 +23,7 @@ from coopnode.protocol.limits import BALLOT_LIST_PART_IDS, MAX_EARLIER_BALLOTS
 ID_BYTES = 32
 
 
-@dataclass(frozen=True, slots=True)
-class BallotRef:
+class BallotRef(Struct, frozen=True):
     """The ballot metadata needed to select which ballots count."""
 
     ballot_id: bytes
@@ -34,8 +34,7 @@ class BallotRef:
     """IDs of the voter's previous ballots."""
 
 
-@dataclass(frozen=True, slots=True)
-class BallotList:
+class BallotList(Struct, frozen=True):
     """The list of a poll's ballots that one teller received before the poll closed."""
 
     list_hash: bytes
@@ -44,8 +43,7 @@ class BallotList:
     """Sorted and unique."""
 
 
-@dataclass(frozen=True, slots=True)
-class BallotSelection:
+class BallotSelection(Struct, frozen=True):
     """The ballots selected for a count."""
 
     counted: tuple[BallotRef, ...]

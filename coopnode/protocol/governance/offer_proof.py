@@ -8,7 +8,8 @@ protocol/spec/consensus.md.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import head as catalog_head
@@ -32,8 +33,7 @@ OFFER_PROOF_FIELDS: tuple[tuple[str, validation.FieldValidator], ...] = (
 """Top-level fields of an offer proof. A state proof has more, which tells the two formats apart."""
 
 
-@dataclass(frozen=True, slots=True)
-class VerifiedOffer:
+class VerifiedOffer(Struct, frozen=True):
     """A listing proved to be signed by its seller. Show its age: a newer version may exist."""
 
     state: VerifiedState

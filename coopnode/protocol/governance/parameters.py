@@ -7,7 +7,8 @@ have no effect in software. See protocol/spec/consensus.md.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.protocol.catalog import quota
 from coopnode.protocol.durations import DAY_MS, SECOND_MS
@@ -25,8 +26,7 @@ SECRECY_PREFIX = "secret_"
 PolicyValue = int | str
 
 
-@dataclass(frozen=True, slots=True)
-class PolicyParameter:
+class PolicyParameter(Struct, frozen=True):
     """Definition of one policy parameter."""
 
     default: PolicyValue

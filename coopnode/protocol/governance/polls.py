@@ -13,6 +13,8 @@ from enum import StrEnum
 from functools import cached_property
 from typing import Any, NamedTuple
 
+from msgspec import Struct
+
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import tally
@@ -209,8 +211,7 @@ class PollState:
         ]
 
 
-@dataclass(frozen=True, slots=True)
-class PollTally:
+class PollTally(Struct, frozen=True):
     """A provisional or official count with its quorum."""
 
     count: CountResult

@@ -15,6 +15,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+from msgspec import Struct
+
 from coopnode.protocol.errors import InternalError
 from coopnode.protocol.limits import MAX_PROPOSALS_PER_SLOT, MAX_SLOT_TIMEOUT_MS, MAX_SLOTS_AHEAD, SLOT_TIMEOUT_MS
 
@@ -59,8 +61,7 @@ class VoteKind(StrEnum):
     FINAL = "final"
 
 
-@dataclass(frozen=True, slots=True)
-class ConsensusVote:
+class ConsensusVote(Struct, frozen=True):
     """A teller's vote in one consensus round (slot). Votes to skip the round have no block ID."""
 
     teller: bytes
@@ -69,8 +70,7 @@ class ConsensusVote:
     block_id: bytes | None
 
 
-@dataclass(frozen=True, slots=True)
-class BlockProposal:
+class BlockProposal(Struct, frozen=True):
     """Consensus metadata of a block that was validated against its parent's state."""
 
     block_id: bytes
@@ -82,8 +82,7 @@ class BlockProposal:
     """Whether the block changes the teller set."""
 
 
-@dataclass(frozen=True, slots=True)
-class FinalizedChain:
+class FinalizedChain(Struct, frozen=True):
     """Newly finalized blocks. Append `block_ids` in order; the last one is from consensus round `slot`.
 
     If the tellers changed, `trailing_ids` are empty blocks made only to finalize that change. Discard them; the new

@@ -13,6 +13,8 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import Any
 
+from msgspec import Struct
+
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import proof, trie
 from coopnode.protocol.crypto import identity as crypto_identity
@@ -91,8 +93,7 @@ class StateProofStep:
     """With `parent_state`: the old tellers' blocks after the previous step, up to the one that the calls name."""
 
 
-@dataclass(frozen=True, slots=True)
-class VerifiedState:
+class VerifiedState(Struct, frozen=True):
     """The parts of the co-op state that a verified state proof establishes, as of one finalized block."""
 
     coop_id: bytes

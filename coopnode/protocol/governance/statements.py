@@ -12,6 +12,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from msgspec import Struct
+
 from coopnode.protocol import validation
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, MemberIdentity
@@ -102,8 +104,7 @@ SLOT_BY_ID = "id"
 """Used as a key field, makes a statement's own ID its key (slot), so that no later statement replaces it."""
 
 
-@dataclass(frozen=True, slots=True)
-class StatementSchema:
+class StatementSchema(Struct, frozen=True):
     """The fields of one kind of signed statement. `slot_fields` identify its subject; the newest per subject wins."""
 
     required: Mapping[str, validation.FieldValidator]

@@ -8,8 +8,9 @@ proves delivery; a relay's acknowledgment does not. See protocol/spec/messaging.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.crypto import encryption, keys, signing
@@ -62,8 +63,7 @@ RECEIVED, STORED = "received", "stored"
 """Delivery statuses: received by the recipient (with a receipt) or stored by a relay. Others are rejection reasons."""
 
 
-@dataclass(frozen=True, slots=True)
-class MessagePacket:
+class MessagePacket(Struct, frozen=True):
     """A decoded envelope, receipt or fetch request. Check its signature with `verify_packet`."""
 
     signed: SignedObject

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
 from fractions import Fraction
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import discounts, records
@@ -33,8 +34,7 @@ _KEY = validation.text(1, MAX_KEY_BYTES)
 _TEXT = validation.text(1, MAX_TEXT_BYTES, multiline=True)
 
 
-@dataclass(frozen=True, slots=True)
-class StorefrontOperator:
+class StorefrontOperator(Struct, frozen=True):
     """The member who runs a storefront, with the attributes that decide which sellers' licenses cover them."""
 
     member_id: bytes

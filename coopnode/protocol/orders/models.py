@@ -12,6 +12,8 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, cast
 
+from msgspec import Struct
+
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
@@ -97,8 +99,7 @@ class InvoicedItem:
     """The line's PRICE_FIELDS."""
 
 
-@dataclass(frozen=True, slots=True)
-class OrderAmendment:
+class OrderAmendment(Struct, frozen=True):
     """An `amend` event that waits for the buyer's consent."""
 
     message_id: bytes
@@ -137,8 +138,7 @@ class OrderInvoice:
         return self.total.total_minor if collective is None else int(collective["total_minor"])
 
 
-@dataclass(frozen=True, slots=True)
-class OrderPayment:
+class OrderPayment(Struct, frozen=True):
     """Money that the seller has received or paid back."""
 
     amount_minor: int
@@ -148,8 +148,7 @@ class OrderPayment:
     """The provider's or bank's ID of the transaction; "" if it was entered by hand."""
 
 
-@dataclass(frozen=True, slots=True)
-class OrderEvent:
+class OrderEvent(Struct, frozen=True):
     """One event in an order's history: a message from the buyer or seller, and whether it was rejected."""
 
     message: DirectMessage

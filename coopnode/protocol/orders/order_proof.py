@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.encoding import decode, encode
@@ -36,8 +37,7 @@ FIELDS: tuple[tuple[str, validation.FieldValidator], ...] = (
 """Top-level fields of an order proof. Their number distinguishes it from the other proof formats."""
 
 
-@dataclass(frozen=True, slots=True)
-class OrderProof:
+class OrderProof(Struct, frozen=True):
     """An order as signed by both parties. It does not prove that no later message exists."""
 
     state_proof: VerifiedState

@@ -16,6 +16,8 @@ from fractions import Fraction
 from itertools import count
 from typing import Literal
 
+from msgspec import Struct
+
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.decimals import ExactNumber, Quantity, decode_decimal, round_half_up, round_to_places
@@ -122,8 +124,7 @@ class PricedLine:
         return self.tax.to_net(price_minor) if self.tax_included else Fraction(price_minor)
 
 
-@dataclass(frozen=True, slots=True)
-class TaxedShare:
+class TaxedShare(Struct, frozen=True):
     """The part of a shipping fee (BG-21) or allowance (BG-20) that falls under one tax rate. Never negative."""
 
     reason: str
@@ -134,8 +135,7 @@ class TaxedShare:
     net_minor: int
 
 
-@dataclass(frozen=True, slots=True)
-class TaxSubtotal:
+class TaxSubtotal(Struct, frozen=True):
     """The taxable amount and the tax for one tax category and rate (BG-23)."""
 
     tax: TaxRate

@@ -6,8 +6,9 @@ has no effect and stays in the history with its rejection reason. See protocol/s
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import Enum, StrEnum
+
+from msgspec import Struct
 
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.orders.events import OrderEventKind
@@ -46,8 +47,7 @@ class StatusRule(Enum):
     FROM_QUANTITIES = "from_quantities"
 
 
-@dataclass(frozen=True, slots=True)
-class OrderTransition:
+class OrderTransition(Struct, frozen=True):
     """One rule of the order state machine: who may send an event in which statuses, and the resulting status."""
 
     allowed: frozenset[OrderStatus]

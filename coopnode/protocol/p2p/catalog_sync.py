@@ -10,7 +10,8 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import chunks, trie
@@ -52,8 +53,7 @@ SummaryLookup = Callable[[str, str], SubtreeSummary]
 """Returns the local summary of the subtree at (collection, prefix)."""
 
 
-@dataclass(frozen=True, slots=True)
-class SubtreeReplacement:
+class SubtreeReplacement(Struct, frozen=True):
     """A change to the local copy of a catalog: replace the records under trie `prefix` with `chunk`.
 
     `chunk` is None if the subtree is empty. `packed` holds the chunk's bytes as received.

@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import ClassVar
 
+from msgspec import Struct
+
 from coopnode.protocol import validation
 from coopnode.protocol.limits import DIAL_BACK_QUORUM, MAX_ENDPOINT_BYTES
 from coopnode.protocol.p2p.message_fields import U32
@@ -67,8 +69,7 @@ def compute_dial_back_proof(secret: bytes, handshake_hash: bytes, *, is_dialer: 
     return hashlib.sha256(PROOF_LABEL + secret + handshake_hash + (b"dialer" if is_dialer else b"listener")).digest()
 
 
-@dataclass(frozen=True, slots=True)
-class DialBackVerdict:
+class DialBackVerdict(Struct, frozen=True):
     """What the outcomes from several members say about a URL."""
 
     is_reachable: bool | None

@@ -7,7 +7,8 @@ prevents eclipse attacks. See protocol/spec/gossip.md.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.protocol.limits import (
     FULL_MESH_MEMBERS,
@@ -23,8 +24,7 @@ Shuffle = Callable[[Sequence[bytes]], list[bytes]]
 """Returns its input in random order."""
 
 
-@dataclass(frozen=True, slots=True)
-class OverlayConnection:
+class OverlayConnection(Struct, frozen=True):
     """The attributes of a connection that peer selection depends on."""
 
     is_outbound: bool

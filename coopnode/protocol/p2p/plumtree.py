@@ -15,6 +15,8 @@ from collections.abc import Hashable
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
+from msgspec import Struct
+
 from coopnode.protocol.limits import (
     DUPLICATE_PENALTY,
     FAST_GRAFT_TIMEOUT_MS,
@@ -62,8 +64,7 @@ class _DeferredItem(Generic[ConnectionT]):
     graft_target: ConnectionT | None
 
 
-@dataclass(frozen=True, slots=True)
-class LinkStats:
+class LinkStats(Struct, frozen=True):
     """Usefulness of a connection: it relayed `items_relayed` of the `items_seen` new gossip items since `since_ms`."""
 
     since_ms: int

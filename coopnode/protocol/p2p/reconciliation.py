@@ -11,8 +11,9 @@ import hashlib
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import (
@@ -34,8 +35,7 @@ _END = b"\xff" * (RECON_KEY_BYTES + 1)
 RangeRow = list[Any]
 
 
-@dataclass(frozen=True, slots=True)
-class SetDifference:
+class SetDifference(Struct, frozen=True):
     """IDs held only by the peer and IDs held only by us."""
 
     remote_only: list[bytes]

@@ -22,6 +22,8 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
+from msgspec import Struct
+
 from coopnode.protocol import validation
 from coopnode.protocol.crypto import identity as crypto_identity
 from coopnode.protocol.crypto import signing
@@ -117,31 +119,27 @@ ALLOWED_MESSAGES: dict[SessionState, tuple[type[WireMessage], ...]] = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class SessionOpened:
+class SessionOpened(Struct, frozen=True):
     """The peer proved that it holds the key of `identity`. The caller must check membership."""
 
     identity: MemberIdentity
     instance: bytes
 
 
-@dataclass(frozen=True, slots=True)
-class MessageReceived:
+class MessageReceived(Struct, frozen=True):
     """A message for the caller to handle, such as a status, push or request."""
 
     message: WireMessage
 
 
-@dataclass(frozen=True, slots=True)
-class ResponseReceived:
+class ResponseReceived(Struct, frozen=True):
     """The response to a request sent with `send_request`."""
 
     request: PeerRequest
     response: PeerResponse
 
 
-@dataclass(frozen=True, slots=True)
-class RequestFailed:
+class RequestFailed(Struct, frozen=True):
     """A request timed out, the session closed or the peer is busy.
 
     For a busy peer, `retry_ms` is the time to wait before asking it again; otherwise it is 0.
@@ -151,13 +149,11 @@ class RequestFailed:
     retry_ms: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class PeerUnresponsive:
+class PeerUnresponsive(Struct, frozen=True):
     """A ping is overdue. Any message from the peer clears this condition."""
 
 
-@dataclass(frozen=True, slots=True)
-class SessionClosed:
+class SessionClosed(Struct, frozen=True):
     """The session has ended. `reason` is None unless we closed it because of an error."""
 
     reason: RejectionReason | None
@@ -179,8 +175,7 @@ class LocalPeer:
     """Returns the ID of a member's latest key change recorded by consensus, which overrides conflicting ones."""
 
 
-@dataclass(frozen=True, slots=True)
-class SessionBackend:
+class SessionBackend(Struct, frozen=True):
     """The decoding and signature functions used by a session.
 
     The simulator substitutes memoized versions to run thousands of sessions in one process.

@@ -9,7 +9,8 @@ members-only data; it then sends the same kind of proof under another domain.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.crypto import identity, keys, signing
@@ -30,8 +31,7 @@ _PROOF_ROW: tuple[tuple[str, validation.FieldValidator], ...] = (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class ListenerProof:
+class ListenerProof(Struct, frozen=True):
     """A listener's claim to be a member's node. Check it with `verify_listener_proof`."""
 
     member_id: bytes

@@ -13,6 +13,8 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any
 
+from msgspec import Struct
+
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
@@ -80,8 +82,7 @@ _OTHER_FIELDS: dict[str, dict[str, validation.FieldValidator]] = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class JournalReversal:
+class JournalReversal(Struct, frozen=True):
     """A treasurer's statement that an entry is void."""
 
     entry_id: bytes
@@ -122,8 +123,7 @@ class JournalEntry:
         return self.amount_minor if self.kind in INCOME_KINDS else -self.amount_minor
 
 
-@dataclass(frozen=True, slots=True)
-class TreasuryJournal:
+class TreasuryJournal(Struct, frozen=True):
     """What the treasurers have recorded."""
 
     entries: tuple[JournalEntry, ...]

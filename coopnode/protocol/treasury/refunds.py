@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.protocol.treasury.sales import BP_SCALE
 from coopnode.protocol.treasury.sales_reports import NO_ENTRY, NO_SALES, AccountEntry, AccountKey
@@ -18,8 +19,7 @@ _SELLER_HALVES = {"sales": 2, "trade": 1, "purchases": 0}
 """By `refund_basis`, how many halves of a fee count for the seller. The rest counts for the buyer."""
 
 
-@dataclass(frozen=True, slots=True)
-class Patronage:
+class Patronage(Struct, frozen=True):
     """The fees paid for one year in one currency, by the member on whose sales or own purchases they were charged."""
 
     on_sales: Mapping[bytes, int]

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from itertools import accumulate
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.encoding import encode
@@ -43,8 +44,7 @@ ROUNDING_ALLOWANCE_MINOR = 2
 """The part of a group buy share's price that may be due to rounding alone and incurs no fee."""
 
 
-@dataclass(frozen=True, slots=True)
-class _Checkpoint:
+class _Checkpoint(Struct, frozen=True):
     """An order's state at a moment at which a sale can arise."""
 
     order: OrderState

@@ -13,6 +13,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import astuple, dataclass, field, replace
 from typing import Any
 
+from msgspec import Struct
+
 from coopnode.protocol import validation
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -211,8 +213,7 @@ def _sum_sales(items: Sequence[RecognizedSale]) -> SalesTotal:
 # Reconciliation
 
 
-@dataclass(frozen=True, slots=True)
-class AccountDiscrepancy:
+class AccountDiscrepancy(Struct, frozen=True):
     """A mismatch between the seller's and the buyer's report of one month's sales between them."""
 
     month: int
@@ -253,8 +254,7 @@ MonthlyTotalsRow = tuple[int, bytes, str, MemberTotals]
 """(month, member ID, currency, totals)"""
 
 
-@dataclass(frozen=True, slots=True)
-class AccountReconciliation:
+class AccountReconciliation(Struct, frozen=True):
     """The result of cross-checking all members' sales reports: totals, discrepancies and fees."""
 
     totals: Mapping[tuple[bytes, str], MemberTotals]

@@ -10,6 +10,8 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
+from msgspec import Struct
+
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.treasury.journal import FEE_KINDS, MAX_MONTH, PASS_THROUGH_KINDS, JournalEntry, JournalEntryKind
@@ -28,8 +30,7 @@ SETTLEMENT_KINDS = FEE_KINDS | PASS_THROUGH_KINDS
 """Kinds of journal entry that pay off a monthly billing statement."""
 
 
-@dataclass(frozen=True, slots=True)
-class StatementLine:
+class StatementLine(Struct, frozen=True):
     """One member's monthly sales to another that the co-op bills, limited to the amount that both report."""
 
     month: int
@@ -39,8 +40,7 @@ class StatementLine:
     billed: BilledAmounts
 
 
-@dataclass(frozen=True, slots=True)
-class StatementDiscrepancy:
+class StatementDiscrepancy(Struct, frozen=True):
     """A seller's and a buyer's differing reports of a month's sales. Only the agreed part is billed."""
 
     month: int

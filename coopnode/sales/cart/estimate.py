@@ -48,8 +48,7 @@ from coopnode.storage import Transaction
 RecordBody = Mapping[str, Any]
 
 
-@dataclass(frozen=True, slots=True)
-class EstimateLine:
+class EstimateLine(msgspec.Struct, frozen=True):
     """One cart item and its availability."""
 
     item: CartItem
@@ -105,8 +104,7 @@ class SellerEstimate:
         return self.compute_total(self.method_index)
 
 
-@dataclass(frozen=True, slots=True)
-class ConsolidatedCart:
+class ConsolidatedCart(msgspec.Struct, frozen=True):
     """One delivery for several sellers' goods, and the cart's estimates if the buyer chooses it."""
 
     delivery: ConsolidatedDeliverySchema

@@ -15,6 +15,8 @@ from decimal import Decimal
 from itertools import islice
 from typing import Any, TypeVar
 
+from msgspec import Struct
+
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.text import parse_json
 from coopnode.protocol.catalog import records
@@ -45,8 +47,7 @@ class CartItem:
         return self.seller, self.sku
 
 
-@dataclass(frozen=True, slots=True)
-class StorefrontReferral:
+class StorefrontReferral(Struct, frozen=True):
     """The storefront through which a buyer found a product."""
 
     member_id: bytes

@@ -13,6 +13,8 @@ from dataclasses import dataclass, field
 from itertools import islice
 from pathlib import Path
 
+from msgspec import Struct
+
 from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.models import ProductCode
 from coopnode.catalog.queries import CatalogReader
@@ -51,8 +53,7 @@ ListingKey = tuple[bytes, str]
 """(seller, SKU)"""
 
 
-@dataclass(frozen=True, slots=True)
-class QuickOrderLine:
+class QuickOrderLine(Struct, frozen=True):
     """One line as the buyer wrote it."""
 
     number: int
@@ -67,8 +68,7 @@ class QuickOrderLine:
         return ("\t" if ";" in "".join(cells) else "; ").join(cells)
 
 
-@dataclass(frozen=True, slots=True)
-class AmbiguousLine:
+class AmbiguousLine(Struct, frozen=True):
     """A line for which the buyer must choose an offer."""
 
     line: QuickOrderLine

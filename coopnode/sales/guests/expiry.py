@@ -6,8 +6,9 @@ recorded and shown as a refund due.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from datetime import UTC, date
+
+from msgspec import Struct
 
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.durations import DAY_MS
@@ -24,8 +25,7 @@ from coopnode.sales.shipping import delivery_days, schedules
 from coopnode.storage import Transaction
 
 
-@dataclass(frozen=True, slots=True)
-class OrderExpiry:
+class OrderExpiry(Struct, frozen=True):
     """When an order expires, and the message that tells both sides why."""
 
     at_ms: int

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
 from decimal import Decimal
+
+from msgspec import Struct
 
 from coopnode.common import i18n, units
 from coopnode.common.i18n import _, format_day
@@ -26,8 +27,7 @@ from coopnode.sales.invoices.models import (
 LabeledText = tuple[str, str]
 
 
-@dataclass(frozen=True, slots=True)
-class ItemRow:
+class ItemRow(Struct, frozen=True):
     """A row of the table of items."""
 
     title: str
@@ -37,8 +37,7 @@ class ItemRow:
     note: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class TotalRow:
+class TotalRow(Struct, frozen=True):
     """A row below the table of items."""
 
     label: str
@@ -46,8 +45,7 @@ class TotalRow:
     is_emphasized: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class PaymentBlock:
+class PaymentBlock(Struct, frozen=True):
     """How and when to pay an invoice."""
 
     heading: str
@@ -55,8 +53,7 @@ class PaymentBlock:
     terms: str
 
 
-@dataclass(frozen=True, slots=True)
-class DocumentLayout:
+class DocumentLayout(Struct, frozen=True):
     """The texts of a document, from top to bottom. Each party is a list of lines that starts with the name."""
 
     title: str

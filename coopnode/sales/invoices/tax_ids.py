@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from dataclasses import dataclass
 
+from msgspec import Struct
 from stdnum import ean, vatin
 from stdnum.eu import vat as eu_vat
 from stdnum.exceptions import InvalidChecksum, ValidationError
@@ -19,8 +19,7 @@ from coopnode.protocol.orders.totals import TaxCategory
 from coopnode.sales import addresses
 
 
-@dataclass(frozen=True, slots=True)
-class ExemptionReason:
+class ExemptionReason(Struct, frozen=True):
     """A VATEX code with its standard wording."""
 
     code: str

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from math import ceil
 from urllib.parse import urlsplit
+
+from msgspec import Struct
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.features import Providers
@@ -18,8 +19,7 @@ from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.storage import Transaction
 
 
-@dataclass(frozen=True, slots=True)
-class PrivacyFact:
+class PrivacyFact(Struct, frozen=True):
     """One kind of processing: what is stored or passed on, by whom, and for how long."""
 
     topic: Message

@@ -13,6 +13,8 @@ from dataclasses import dataclass
 from datetime import UTC, date, datetime
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
+from msgspec import Struct
+
 from coopnode.common.money import format_amount, to_decimal
 from coopnode.common.unicode import normalize_unicode
 from coopnode.sales.invoices.bank_details import is_creditor_reference, is_sepa
@@ -26,8 +28,7 @@ _TRANSLITERATIONS = str.maketrans(
 )
 
 
-@dataclass(frozen=True, slots=True)
-class PaymentParty:
+class PaymentParty(Struct, frozen=True):
     """The holder of a bank account."""
 
     name: str

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
@@ -18,8 +19,7 @@ RETURN_PATH = "/order/return"
 """Where buyers come back from the provider's page."""
 
 
-@dataclass(frozen=True, slots=True)
-class PaymentProvider:
+class PaymentProvider(Struct, frozen=True):
     """The seller's account with a provider. These functions only queue work, and never use the network."""
 
     save_credentials: Callable[[MessageBox, str, str], None]

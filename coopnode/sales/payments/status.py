@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
 from typing import Literal, TypeVar
+
+from msgspec import Struct
 
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import get_party_member_id
@@ -21,8 +22,7 @@ PREPAID_CREDIT = "prepaid_credit"
 OPEN_STATUSES: tuple[PaymentStatusName, ...] = ("unpaid", "partly_paid")
 
 
-@dataclass(frozen=True, slots=True)
-class PaymentLink:
+class PaymentLink(Struct, frozen=True):
     """A page of the seller's payment provider that was created for one order."""
 
     payment_id: str

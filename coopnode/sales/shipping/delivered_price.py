@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
 from math import ceil
+
+from msgspec import Struct
 
 from coopnode.catalog.listing_views import ListingView, to_priced_record
 from coopnode.catalog.shipping_terms import ShippingTerms
@@ -15,8 +16,7 @@ from coopnode.protocol.orders.totals import compute_total, list_quoted_lines
 from coopnode.sales.orders import quotes
 
 
-@dataclass(frozen=True, slots=True)
-class DeliveredPrice:
+class DeliveredPrice(Struct, frozen=True):
     """What one unit of a listing, or its minimum quantity, costs with tax, deposit and shipping."""
 
     quantity: ExactNumber

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import astuple, dataclass
 
+from msgspec import Struct
+
 from coopnode.storage.table import Table
 
 
@@ -23,8 +25,7 @@ class AuditRow:
     """Assigned when the row is stored."""
 
 
-@dataclass(frozen=True, slots=True)
-class AuditFilter:
+class AuditFilter(Struct, frozen=True):
     """Selects audit log entries. Empty fields match everything."""
 
     actor: str = ""

@@ -12,8 +12,9 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
 from itertools import islice
+
+from msgspec import Struct
 
 from coopnode.protocol.catalog import records, trie
 from coopnode.protocol.catalog.chunks import CatalogDelta
@@ -36,8 +37,7 @@ MAX_DELTA_COUNT = 4_096
 """Maximum number of catalog versions for which deltas are retained."""
 
 
-@dataclass(frozen=True, slots=True)
-class CollectionRow:
+class CollectionRow(Struct, frozen=True):
     """One record type (collection) of a catalog: row ID, hash, record count, size, and whether it is stored locally."""
 
     collection_id: int
@@ -50,8 +50,7 @@ class CollectionRow:
         return self.summary if self.is_local else EMPTY_SUMMARY
 
 
-@dataclass(frozen=True, slots=True)
-class StreamState:
+class StreamState(Struct, frozen=True):
     """The local copy of a catalog. `head` is its signed version, or None before the first sync completes."""
 
     stream_id: int

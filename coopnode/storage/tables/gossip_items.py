@@ -9,7 +9,8 @@ from __future__ import annotations
 import hashlib
 import sqlite3
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.protocol.governance.statements import SignedStatement, decode_statement
 from coopnode.protocol.p2p.items import ItemKind
@@ -19,8 +20,7 @@ MAX_SEQ = 2**63 - 1
 """The largest integer that the database can store. Peers may claim larger values."""
 
 
-@dataclass(frozen=True, slots=True)
-class StoredItem:
+class StoredItem(Struct, frozen=True):
     """A stored gossip item."""
 
     seq: int

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from functools import lru_cache
 from hashlib import sha256
 from itertools import chain
@@ -64,8 +63,7 @@ _SAVE_STOCK = (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class InventoryFilter:
+class InventoryFilter(msgspec.Struct, frozen=True):
     """Criteria for listing products. Empty values match everything."""
 
     text: str = ""

@@ -8,7 +8,6 @@ from __future__ import annotations
 import sqlite3
 from collections import defaultdict
 from collections.abc import Sequence
-from dataclasses import dataclass
 from enum import StrEnum
 
 import msgspec
@@ -31,8 +30,7 @@ class DeliveryChannel(StrEnum):
 _MAX_JOBS_PER_ORDER = 10_000
 
 
-@dataclass(frozen=True, slots=True)
-class NotificationRow:
+class NotificationRow(msgspec.Struct, frozen=True):
     """A notification to a buyer or seller of an order event that the other one caused."""
 
     notification_id: int

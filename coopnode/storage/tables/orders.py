@@ -12,6 +12,8 @@ from dataclasses import astuple, dataclass, fields, replace
 from operator import attrgetter
 from typing import Any
 
+from msgspec import Struct
+
 from coopnode.storage.table import Table
 from coopnode.storage.text_search import SEARCH_CONDITION, to_search_pattern
 
@@ -73,8 +75,7 @@ _ASSIGNMENTS = ", ".join(f"{column} = excluded.{column}" for column in (*_ORDER_
 """All but the primary key."""
 
 
-@dataclass(frozen=True, slots=True)
-class OrderFilter:
+class OrderFilter(Struct, frozen=True):
     """Criteria for listing orders."""
 
     side: str
@@ -92,8 +93,7 @@ class OrderFilter:
     created_before_ms: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class ReservationRow:
+class ReservationRow(Struct, frozen=True):
     """Stock reserved for an order."""
 
     sku: str
@@ -122,8 +122,7 @@ class PriceLimitRow:
     """Name or kind of the payment method; empty for the seller's first."""
 
 
-@dataclass(frozen=True, slots=True)
-class DeferredOrder:
+class DeferredOrder(Struct, frozen=True):
     """An order whose messages could not be processed when they arrived."""
 
     thread_id: bytes

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from msgspec import Struct
 
 from coopnode.protocol.p2p.circuits import get_direct_url, is_circuit_url
 from coopnode.storage.table import Table
@@ -14,8 +14,7 @@ def get_invitation_source(url: str) -> str:
     return "invitation relay" if is_circuit_url(url) else "invitation"
 
 
-@dataclass(frozen=True, slots=True)
-class PeerAddressRow:
+class PeerAddressRow(Struct, frozen=True):
     """A URL at which a member's node may be reachable. Only the handshake proves its identity."""
 
     url: str

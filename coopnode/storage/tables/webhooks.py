@@ -36,8 +36,7 @@ class WebhookEndpointRow:
     """Until when deliveries are also signed with the previous secret."""
 
 
-@dataclass(frozen=True, slots=True)
-class WebhookEvent:
+class WebhookEvent(msgspec.Struct, frozen=True):
     """Something that happened."""
 
     event_id: str

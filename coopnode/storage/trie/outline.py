@@ -7,14 +7,14 @@ reads and writes the rows.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.protocol.catalog import trie
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY, SubtreeSummary
 
 
-@dataclass(frozen=True, slots=True)
-class ChunkRow:
+class ChunkRow(Struct, frozen=True):
     """The ID and summary (hash, record count, size) of one chunk."""
 
     chunk_id: int

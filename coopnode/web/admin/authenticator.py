@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import hmac
-from dataclasses import dataclass
 
 from aiohttp import web
+from msgspec import Struct
 
 from coopnode.accounts import passkeys, passwords, totp, users
 from coopnode.accounts.audit import AuditEvent
@@ -25,8 +25,7 @@ MAX_CONCURRENT_HASHES = 2
 _DEVICE_ID_BYTES = 16
 
 
-@dataclass(frozen=True, slots=True)
-class Authentication:
+class Authentication(Struct, frozen=True):
     """A user who has proved their identity."""
 
     user: UserRow

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
 
 from aiohttp import web
+from msgspec import Struct
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import regions
@@ -45,8 +45,7 @@ _COMMENTED = flash("commented", "Published to all members.")
 _RECONVENE_CALLED = flash("reconvene_called", "You have called to reconvene. Keep your node running.")
 
 
-@dataclass(frozen=True, slots=True)
-class BallotForm:
+class BallotForm(Struct, frozen=True):
     """The data that the ballot form shows for this member and one proposal."""
 
     status: rpc_schemas.BallotStatus

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
 
 from aiohttp import web
+from msgspec import Struct
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.config import SETTINGS
@@ -29,8 +29,7 @@ from coopnode.web.middleware.redirects import see_other
 HIDDEN_KEY = "setup_checklist_hidden"
 
 
-@dataclass(frozen=True, slots=True)
-class NodeNotices:
+class NodeNotices(Struct, frozen=True):
     """What the owner has to know about settings, backups and background tasks."""
 
     needs_restart: list[Message]

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
 from functools import wraps
 from typing import Any
 
@@ -75,8 +74,7 @@ def operation_route(
     return admin.form_route(path, create_handler(admin, request_type, to, done, parse), request_type)
 
 
-@dataclass(frozen=True, slots=True)
-class AdminPage:
+class AdminPage(Struct, frozen=True):
     """A page with forms. Their paths are given as a *suffix* to the page's."""
 
     admin: AdminAuth

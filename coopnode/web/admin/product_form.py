@@ -12,6 +12,8 @@ from dataclasses import dataclass, field, replace
 from itertools import count, product, takewhile
 from typing import Any
 
+from msgspec import Struct
+
 from coopnode.catalog.variants import MAX_OPTIONS, get_value_sort_key, split_title
 from coopnode.common import money, regions
 from coopnode.common.errors import InvalidInputError
@@ -76,8 +78,7 @@ class VariantRow:
     is_removed: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class ProductImage:
+class ProductImage(Struct, frozen=True):
     """An image's hash in hex or its URL, and its alternative text."""
 
     source: str

@@ -11,6 +11,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
+from msgspec import Struct
+
 from coopnode.catalog.categories import tree
 from coopnode.catalog.search import tokenizer
 from coopnode.common import regions
@@ -33,8 +35,7 @@ Choices = tuple[tuple[str, str], ...]
 QUESTION_KIND = "question"
 
 
-@dataclass(frozen=True, slots=True)
-class ProposalField:
+class ProposalField(Struct, frozen=True):
     """One field of a proposal form."""
 
     name: str
@@ -47,8 +48,7 @@ class ProposalField:
     is_required: bool = True
 
 
-@dataclass(frozen=True, slots=True)
-class ProposalQuestion:
+class ProposalQuestion(Struct, frozen=True):
     """The part of a new proposal that depends on its kind: effect, options, voting method and number of winners."""
 
     effect: rpc_schemas.ProposalEffect
@@ -57,8 +57,7 @@ class ProposalQuestion:
     seats: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class ProposalForm:
+class ProposalForm(Struct, frozen=True):
     """The form for one kind of proposal."""
 
     key: str

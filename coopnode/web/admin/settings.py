@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator
-from dataclasses import dataclass
 from urllib.parse import urlsplit
 
 from aiohttp import hdrs, web
+from msgspec import Struct
 
 from coopnode.common.config import HTTPS_AUTO, SETTINGS, NodeConfig, update_setting
 from coopnode.common.errors import InvalidInputError
@@ -35,8 +35,7 @@ _SETTINGS_SAVED = flash("settings_saved", "Settings saved.")
 _BACKUP_CREATED = flash("backup_created", "Backup created.")
 
 
-@dataclass(frozen=True, slots=True)
-class SettingsPage:
+class SettingsPage(Struct, frozen=True):
     """One page of settings. Its template is `admin/settings/NAME.html`."""
 
     admin: AdminAuth

@@ -9,7 +9,9 @@ from __future__ import annotations
 
 import hashlib
 import hmac
-from dataclasses import dataclass, replace
+from dataclasses import replace
+
+from msgspec import Struct
 
 from coopnode.accounts import users
 from coopnode.common.environment import Environment
@@ -38,8 +40,7 @@ LAST_SEEN_INTERVAL_MS = 10 * MINUTE_MS
 TOKEN_BYTES, SESSION_ID_BYTES = 32, 16
 
 
-@dataclass(frozen=True, slots=True)
-class UserSession:
+class UserSession(Struct, frozen=True):
     """A valid session with its user, as read for one request."""
 
     session: SessionRow

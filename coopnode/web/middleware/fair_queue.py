@@ -13,6 +13,7 @@ from dataclasses import dataclass
 
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
+from msgspec import Struct
 
 from coopnode.common.errors import NodeError
 from coopnode.node.runtime import NodeRuntime
@@ -50,8 +51,7 @@ The forwarded limit applies to partial replicas.
 """
 
 
-@dataclass(frozen=True, slots=True)
-class SearchClient:
+class SearchClient(Struct, frozen=True):
     """Adapts an HTTP client to the interface that the limiter for concurrent searches expects.
 
     The interface's backpressure members, `is_full` and `drain`, do nothing here.

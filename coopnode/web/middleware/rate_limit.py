@@ -8,11 +8,11 @@ proxies, and never inside a tunnel. Each tunnel that arrives through a circuit r
 from __future__ import annotations
 
 from collections import OrderedDict
-from dataclasses import dataclass
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address
 
 from aiohttp import web
+from msgspec import Struct
 
 from coopnode.protocol.catalog.quota import TokenBucket
 from coopnode.protocol.durations import MINUTE_MS
@@ -33,8 +33,7 @@ MAX_FAST_REJECTIONS = 10
 REJECTION_DELAY_S = 1.0
 
 
-@dataclass(frozen=True, slots=True)
-class RateLimitStatus:
+class RateLimitStatus(Struct, frozen=True):
     """A client's remaining request quota."""
 
     per_minute: int

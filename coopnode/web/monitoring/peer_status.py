@@ -6,7 +6,8 @@ The snapshot is taken on the event loop, which owns that state. Names are resolv
 from __future__ import annotations
 
 import hashlib
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
@@ -20,8 +21,7 @@ from coopnode.p2p.sync.progress import StreamSyncProgress, estimate_remaining_s
 from coopnode.protocol.catalog.head import SignedHead
 
 
-@dataclass(frozen=True, slots=True)
-class PeerStatusSnapshot:
+class PeerStatusSnapshot(Struct, frozen=True):
     """Throttled and banned peers at one point in time."""
 
     throttled: list[ThrottleBacklog]

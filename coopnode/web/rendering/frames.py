@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
 
 from aiohttp import web
+from msgspec import Struct
 
 from coopnode.core.context import NodeContext
 from coopnode.sales.cart.models import StorefrontReferral, parse_referral
@@ -20,8 +20,7 @@ _LOCAL_LINK = re.compile(r'(\s(?:href|action|formaction)=")(/(?!/)[^"]*)')
 """All text from users is escaped, so this matches only the markup of our own templates."""
 
 
-@dataclass(frozen=True, slots=True)
-class PageFrame:
+class PageFrame(Struct, frozen=True):
     """The shop around a page."""
 
     referral: StorefrontReferral

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from itertools import count
+
+from msgspec import Struct
 
 from coopnode.catalog.places.geocoding import DEGREE_E7
 
@@ -27,8 +28,7 @@ _GOLDEN_ANGLE = math.pi * (3 - math.sqrt(5))
 _SCALE_STEPS_M = [step * 10**power for power in range(8) for step in (1, 2, 5)]
 
 
-@dataclass(frozen=True, slots=True)
-class MapMarker:
+class MapMarker(Struct, frozen=True):
     """A named location that links to `path`. An empty path marks a location of the visitor."""
 
     name: str
@@ -37,8 +37,7 @@ class MapMarker:
     lon_e7: int
 
 
-@dataclass(frozen=True, slots=True)
-class PlacedMarker:
+class PlacedMarker(Struct, frozen=True):
     """A marker on a map. It is drawn at `x`, `y`, which differs from `anchor` if another marker is in the way."""
 
     name: str
@@ -50,8 +49,7 @@ class PlacedMarker:
     anchor: tuple[int, int]
 
 
-@dataclass(frozen=True, slots=True)
-class PlacedTile:
+class PlacedTile(Struct, frozen=True):
     """A tile with the position of its top left corner."""
 
     path: str
@@ -59,8 +57,7 @@ class PlacedTile:
     y: int
 
 
-@dataclass(frozen=True, slots=True)
-class MapLayout:
+class MapLayout(Struct, frozen=True):
     """A map of `WIDTH` by `HEIGHT` pixels."""
 
     markers: tuple[PlacedMarker, ...]

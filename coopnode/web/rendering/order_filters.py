@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
 from typing import Any
 
 from markupsafe import Markup
+from msgspec import Struct
 
 from coopnode.common import i18n, units
 from coopnode.common.money import format_number
@@ -29,8 +29,7 @@ STYLE_ACTION, STYLE_SUCCESS, STYLE_NEUTRAL, STYLE_WARNING = "open", "good", "", 
 """CSS classes of the status badge."""
 
 
-@dataclass(frozen=True, slots=True)
-class BuyerOrderStatus:
+class BuyerOrderStatus(Struct, frozen=True):
     """An order's status as shown to the buyer."""
 
     name: str
@@ -38,8 +37,7 @@ class BuyerOrderStatus:
     text: str
 
 
-@dataclass(frozen=True, slots=True)
-class OrderMilestone:
+class OrderMilestone(Struct, frozen=True):
     """A step in an order's timeline."""
 
     label: str

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Mapping, MutableMapping, Sequence
-from dataclasses import dataclass
 from functools import cache, partial
 from importlib import resources
 from typing import Any
@@ -16,6 +15,7 @@ from urllib.parse import quote, urlsplit
 import jinja2
 from aiohttp import web
 from markupsafe import Markup
+from msgspec import Struct
 
 import coopnode
 from coopnode.accounts import audit, users
@@ -60,8 +60,7 @@ CART_PATH = "/cart"
 ContextBuilder = Callable[[Transaction, CatalogReader], Json]
 
 
-@dataclass(frozen=True, slots=True)
-class PageVisitor:
+class PageVisitor(Struct, frozen=True):
     """The parts of a request that affect how a page is rendered."""
 
     path: str = "/"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from msgspec import Struct
 
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.places import gazetteer, geocoding
@@ -20,8 +20,7 @@ MAX_TEXT_LENGTH = 100
 _UNAVAILABLE = Message("The place search is unavailable right now. Try again in a minute, or use your location.")
 
 
-@dataclass(frozen=True, slots=True)
-class LocationLookup:
+class LocationLookup(Struct, frozen=True):
     """The result of looking up a buyer's location. Both fields are None if nothing was entered."""
 
     place: FoundPlace | None = None

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from msgspec import Struct
 
 from coopnode.catalog.categories.tree import Category, CategoryTree, parse_category_id
 from coopnode.catalog.models import SearchResults
 from coopnode.common import i18n
 
 
-@dataclass(frozen=True, slots=True)
-class CategoryLink:
+class CategoryLink(Struct, frozen=True):
     """A category as pages show it."""
 
     id: str

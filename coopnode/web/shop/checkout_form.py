@@ -35,8 +35,7 @@ _MISSING_FIELD_ERRORS = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class ContractPartner:
+class ContractPartner(msgspec.Struct, frozen=True):
     """A seller as the checkout names them."""
 
     name: str

@@ -7,9 +7,10 @@ JavaScript and can be bookmarked.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from functools import lru_cache
 from urllib.parse import quote_plus, urlencode
+
+from msgspec import Struct
 
 from coopnode.catalog.badges import format_criterion
 from coopnode.catalog.categories.tree import CategoryTree, parse_category_id
@@ -33,8 +34,7 @@ _DEPENDENT_PARAMS = {"near": ("near", "within")}
 """Parameters that are removed together."""
 
 
-@dataclass(frozen=True, slots=True)
-class FilterLink:
+class FilterLink(Struct, frozen=True):
     """A filter or sort link with its label and number of results."""
 
     text: str
@@ -43,8 +43,7 @@ class FilterLink:
     is_selected: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class FilterGroup:
+class FilterGroup(Struct, frozen=True):
     """The links that filter search results by one facet, such as category or brand."""
 
     name: str

@@ -116,7 +116,7 @@ def random_value(kind: Any, rng: random.Random) -> Any:
     if isinstance(kind, type) and issubclass(kind, Enum):
         return rng.choice(list(kind))
     hints = typing.get_type_hints(kind)
-    names = [item.name for item in fields(kind)] if is_dataclass(kind) else list(kind._fields)
+    names = [item.name for item in fields(kind)] if is_dataclass(kind) else list(hints)
     values = {name: random_value(hints[name], rng) for name in names}
     if kind is inventory.InventoryFilter:
         values["stock"] = rng.choice(["", *inventory.STOCK_CONDITIONS])

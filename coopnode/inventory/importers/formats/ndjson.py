@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from base64 import b64decode
 from collections.abc import Iterator
-from dataclasses import dataclass
 from pathlib import Path
 from typing import cast
+
+from msgspec import Struct
 
 from coopnode.common.i18n import Message
 from coopnode.common.text import parse_json
@@ -28,8 +29,7 @@ MAX_LINE_CHARS = 200_000
 """The maximum line length: several times the size of the largest valid listing."""
 
 
-@dataclass(frozen=True, slots=True)
-class NdjsonSource:
+class NdjsonSource(Struct, frozen=True):
     """A file with one JSON object per line."""
 
     path: Path

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
 
 from aiohttp import web
+from msgspec import Struct
 
 from coopnode.accounts.buyers.sign_in import BuyerSession
 from coopnode.catalog.queries import CatalogReader
@@ -24,8 +24,7 @@ from coopnode.web.shop.account.session import BuyerAuth
 CompanyAction = Callable[[Transaction, CompanyAccess, Form], object]
 
 
-@dataclass(frozen=True, slots=True)
-class CompanyPage:
+class CompanyPage(Struct, frozen=True):
     """A page for a company's users who have any of *roles*."""
 
     auth: BuyerAuth

@@ -12,6 +12,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from decimal import Decimal
 
+from msgspec import Struct
+
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers import fields
@@ -36,8 +38,7 @@ _PRICE_UNITS = {"": "1", "0": "1", "1": "10", "2": "100", "3": "1000"}
 """Version 4 has codes where version 5 has the quantity."""
 
 
-@dataclass(frozen=True, slots=True)
-class _Layout:
+class _Layout(Struct, frozen=True):
     """Where one version has the fields of an article ("A") record, and the texts of "T" and "D" records."""
 
     names: tuple[int, int]
@@ -54,8 +55,7 @@ _LAYOUTS = {"04": _Layout((4, 5), 8, 6, 7, 9, 12, (6, 9), (6, 10)), "050": _Layo
 _V5_MPN, _V5_GTIN, _V4_COPPER_SURCHARGE, _V4_GTIN = 16, 18, 6, 9
 
 
-@dataclass(frozen=True, slots=True)
-class _Price:
+class _Price(Struct, frozen=True):
     line: int
     kind: str
     hundredths: str

@@ -6,10 +6,11 @@ Both formats have the same data model (EN 16931), so they differ mainly in the n
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
 from decimal import Decimal
 from fractions import Fraction
 from xml.etree.ElementTree import Element
+
+from msgspec import Struct
 
 from coopnode.common.errors import ParseError
 from coopnode.common.money import parse_number
@@ -20,8 +21,7 @@ from coopnode.inventory.importers.xml_reader import find_all_texts, find_text
 from coopnode.protocol.catalog.listings import ListingRecord
 
 
-@dataclass(frozen=True, slots=True)
-class ItemPaths:
+class ItemPaths(Struct, frozen=True):
     """The XML paths of a product's fields in one invoice format (UBL or CII), relative to the product's element."""
 
     sku: str

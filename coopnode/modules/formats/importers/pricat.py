@@ -11,6 +11,8 @@ from dataclasses import dataclass, field, replace
 from datetime import date
 from decimal import Decimal
 
+from msgspec import Struct
+
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number
@@ -46,8 +48,7 @@ _DEFAULT_UNA = "UNA:+.? '"
 _DELETED, _MIN_ORDER_QUANTITY = "2", "53"
 
 
-@dataclass(frozen=True, slots=True)
-class _Segment:
+class _Segment(Struct, frozen=True):
     number: int
     tag: str
     elements: list[list[str]]

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.catalog import publication_status
 from coopnode.catalog.listing_views import ListingView
@@ -33,8 +34,7 @@ MAX_BRAND_KEY_BYTES = 40
 _URL_SCHEMES = ("https://", "http://")
 
 
-@dataclass(frozen=True, slots=True)
-class CoopBrand:
+class CoopBrand(Struct, frozen=True):
     """The current state of a co-op brand."""
 
     key: str
@@ -59,8 +59,7 @@ class CoopBrand:
         return get_image_name(self.logo_url) if self.logo_url else ""
 
 
-@dataclass(frozen=True, slots=True)
-class ListingBrand:
+class ListingBrand(Struct, frozen=True):
     """The co-op brand that a listing names."""
 
     brand: CoopBrand

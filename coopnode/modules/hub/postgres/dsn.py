@@ -9,10 +9,11 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
 from getpass import getuser
 from pathlib import Path
 from urllib.parse import quote, unquote
+
+from msgspec import Struct
 
 ENVIRONMENT_VARIABLES = {
     "host": "PGHOST",
@@ -45,8 +46,7 @@ class InvalidDsnError(ValueError):
     """The connection URI is malformed. The message never quotes it."""
 
 
-@dataclass(frozen=True, slots=True)
-class PostgresDsn:
+class PostgresDsn(Struct, frozen=True):
     """Parsed connection parameters."""
 
     hosts: tuple[tuple[str, int], ...]

@@ -9,7 +9,8 @@ from __future__ import annotations
 import csv
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.common import units
 from coopnode.modules.shopping.parser.lexicon import COLUMN_HEADERS
@@ -24,8 +25,7 @@ _PHRASE_COLUMNS = ("amount", "unit", "item", "code")
 """The columns that are joined, in this order, into a phrase such as "2 kg flour". Others become notes."""
 
 
-@dataclass(frozen=True, slots=True)
-class ShoppingListEntry:
+class ShoppingListEntry(Struct, frozen=True):
     """The text of one shopping list item, before it is parsed."""
 
     raw: str

@@ -8,10 +8,12 @@ comparable.
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from importlib.util import find_spec
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any
+
+from msgspec import Struct
 
 from coopnode.modules.shopping.planner.item_sourcing import PurchaseLot
 from coopnode.modules.shopping.planner.objective_weights import PlanningObjective, build_objective, compute_price_minor
@@ -87,8 +89,7 @@ def solve_exactly(
     )
 
 
-@dataclass(frozen=True, slots=True)
-class _OfferVariables:
+class _OfferVariables(Struct, frozen=True):
     """The decision variables for one offer, split by price tier."""
 
     seller: int

@@ -8,10 +8,11 @@ Annealing restarts in rounds of doubling length, so the search need not know in 
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from math import log
 from random import Random
 from typing import NamedTuple
+
+from msgspec import Struct
 
 from coopnode.modules.shopping.planner.budget_relaxation import BudgetRelaxation, find_budget_relaxations
 from coopnode.modules.shopping.planner.item_sourcing import DemandSourcing, compute_shortfalls
@@ -41,8 +42,7 @@ PROMISING_RATIO = 1.01
 """Tours of solutions within this ratio of the best cost are improved thoroughly."""
 
 
-@dataclass(frozen=True, slots=True)
-class SearchSolution:
+class SearchSolution(Struct, frozen=True):
     """A choice of sellers, route and purchases found by the local search."""
 
     cost: int

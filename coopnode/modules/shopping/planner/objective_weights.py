@@ -10,6 +10,8 @@ from dataclasses import dataclass
 from functools import reduce
 from math import gcd
 
+from msgspec import Struct
+
 from coopnode.common.distances import UNREACHABLE
 from coopnode.modules.shopping.planner.problem import DeliveryRate, PlanningMode, PurchaserProblem, SupplyOffer
 
@@ -24,8 +26,7 @@ STOP_PRIORITY_MINOR = 1_000_000
 """Extra cost per stop when the number of stops has priority."""
 
 
-@dataclass(frozen=True, slots=True)
-class PlannerSeller:
+class PlannerSeller(Struct, frozen=True):
     """A shop as a source of goods by pickup, delivery or either."""
 
     shop: int

@@ -9,6 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from msgspec import Struct
+
 from coopnode.modules.shopping.planner.problem import PlanningMode
 
 
@@ -25,8 +27,7 @@ class ShortfallReason(StrEnum):
     """Buying it would cost more than the penalty for leaving it out."""
 
 
-@dataclass(frozen=True, slots=True)
-class PlannedStop:
+class PlannedStop(Struct, frozen=True):
     """A visit to a shop. Times are seconds after departure."""
 
     shop: int
@@ -36,8 +37,7 @@ class PlannedStop:
     leave_s: int
 
 
-@dataclass(frozen=True, slots=True)
-class PlannedPurchase:
+class PlannedPurchase(Struct, frozen=True):
     """A quantity of packs from one offer."""
 
     offer: int
@@ -47,8 +47,7 @@ class PlannedPurchase:
     delivered: bool
 
 
-@dataclass(frozen=True, slots=True)
-class PlannedDelivery:
+class PlannedDelivery(Struct, frozen=True):
     """An order shipped by one shop."""
 
     shop: int
@@ -58,8 +57,7 @@ class PlannedDelivery:
     fee_minor: int
 
 
-@dataclass(frozen=True, slots=True)
-class DemandShortfall:
+class DemandShortfall(Struct, frozen=True):
     """The part of a list item's required amount that the plan does not buy."""
 
     demand: int

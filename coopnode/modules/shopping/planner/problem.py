@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from itertools import pairwise
 
+from msgspec import Struct
+
 from coopnode.common.distances import TravelMatrix
 
 
@@ -44,8 +46,7 @@ class ItemDemand:
     """Whether substitute offers may be used."""
 
 
-@dataclass(frozen=True, slots=True)
-class SupplyPriceTier:
+class SupplyPriceTier(Struct, frozen=True):
     """The price per pack from a minimum quantity on."""
 
     min_quantity: int
@@ -72,8 +73,7 @@ class SupplyOffer:
     """Loss of value per pack compared with the requested product. Part of the objective but never paid."""
 
 
-@dataclass(frozen=True, slots=True)
-class DeliveryRate:
+class DeliveryRate(Struct, frozen=True):
     """The fee and thresholds of one shipping method."""
 
     fee_minor: int
@@ -99,8 +99,7 @@ class PlannerShop:
     deliveries: tuple[DeliveryRate, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class TravelCosts:
+class TravelCosts(Struct, frozen=True):
     """The buyer's cost of distance, time and stops, in minor units."""
 
     per_km_minor: int = 0
@@ -109,8 +108,7 @@ class TravelCosts:
     per_stop_minor: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class PlanLimits:
+class PlanLimits(Struct, frozen=True):
     """Constraints on a shopping plan, such as a budget. None means no limit."""
 
     max_stops: int | None = None

@@ -5,13 +5,13 @@ Times are local to the shop. Daylight saving transitions are ignored.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import StrEnum
 from math import ceil
 from typing import Any
 
 import opening_hours
+from msgspec import Struct
 from opening_hours import OpeningHours, State
 
 _ERRORS: dict[str, Any] = vars(opening_hours)  # The library's type stubs omit its exceptions.
@@ -30,8 +30,7 @@ class OpeningHoursCaveat(StrEnum):
     """The shop's state is unknown for part of the trip, and is treated as closed then."""
 
 
-@dataclass(frozen=True, slots=True)
-class OpeningWindows:
+class OpeningWindows(Struct, frozen=True):
     """A shop's opening hours during one trip."""
 
     windows_s: tuple[tuple[int, int], ...] | None

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from msgspec import Struct
 
 from coopnode.storage.module_table import ModuleTable
 
 
-@dataclass(frozen=True, slots=True)
-class ReorderRuleRow:
+class ReorderRuleRow(Struct, frozen=True):
     """The reorder rule for one listing."""
 
     sku: str

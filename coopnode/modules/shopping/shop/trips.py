@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping
-from dataclasses import dataclass
 from urllib.parse import urlencode
 
 from aiohttp import web
+from msgspec import Struct
 
 from coopnode.catalog import opening_hours
 from coopnode.catalog.models import SearchLocation, SearchQuery
@@ -51,8 +51,7 @@ FIELDS = (
 _MAX_LIMITS = {"max_stops": 50, "max_km": 1_000, "max_minutes": 1_440, "budget": 1_000_000}
 
 
-@dataclass(frozen=True, slots=True)
-class TripForm:
+class TripForm(Struct, frozen=True):
     """The unvalidated values submitted in the form for planning a shopping trip."""
 
     fields: Mapping[str, str]
@@ -101,8 +100,7 @@ class TripForm:
         return int(text)
 
 
-@dataclass(frozen=True, slots=True)
-class _PlannedTrips:
+class _PlannedTrips(Struct, frozen=True):
     shopping_list: ShoppingList
     start: LocationLookup
     options: TripOptions

@@ -10,12 +10,13 @@ import io
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
 from datetime import UTC, date, datetime
 from fractions import Fraction
 from itertools import islice
 from pathlib import Path
 from typing import TypeVar
+
+from msgspec import Struct
 
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
@@ -66,8 +67,7 @@ _CURRENCY_MARK = re.compile("[^0-9.,' \u00a0\u202f+()-]")
 T = TypeVar("T")
 
 
-@dataclass(frozen=True, slots=True)
-class ParsedPriceList:
+class ParsedPriceList(Struct, frozen=True):
     """The contents of a price list file."""
 
     lines: list[PriceLine]

@@ -6,8 +6,9 @@ A list's lines are stored once, however many customers it has.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from typing import Any, NamedTuple
+
+from msgspec import Struct
 
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.protocol.orders.price_lists import MAX_LINES_PER_SKU, MAX_PRICE_LINES
@@ -16,8 +17,7 @@ from coopnode.storage.module_table import ModuleTable
 _LINE_COLUMNS = ", ".join(PriceLine._fields)
 
 
-@dataclass(frozen=True, slots=True)
-class PriceListRow:
+class PriceListRow(Struct, frozen=True):
     """A price list without its lines."""
 
     list_id: int

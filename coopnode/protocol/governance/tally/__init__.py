@@ -11,6 +11,8 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
+from msgspec import Struct
+
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance.tally import majority, median, ranked, scores, support
 from coopnode.protocol.governance.tally.shared_types import (
@@ -27,8 +29,7 @@ __all__ = ["ABSTAIN", "METHODS", "BallotChoice", "CountResult", "CountRound", "P
 __all__ += ["check_choice", "check_question", "count"]
 
 
-@dataclass(frozen=True, slots=True)
-class VotingMethod:
+class VotingMethod(Struct, frozen=True):
     """Validation and counting functions of one voting method."""
 
     has_options: bool

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from typing import Literal
+
+from msgspec import Struct
 
 from coopnode.protocol.governance.tally import scores, support
 from coopnode.protocol.governance.tally.shared_types import (
@@ -27,8 +28,7 @@ TieBreakRule = Literal[
 """`unknown` is one of the rules for equal scores, which only the ballots can tell apart."""
 
 
-@dataclass(frozen=True, slots=True)
-class CountTie:
+class CountTie(Struct, frozen=True):
     """A tie that a count had to break."""
 
     stage: TieStage

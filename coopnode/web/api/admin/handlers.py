@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
 from decimal import Decimal
 from functools import partial
 from pathlib import Path
@@ -58,8 +57,7 @@ _LISTING_FIELDS = frozenset(schemas.ListingFields.__struct_fields__)
 _MAX_QUANTITY = MAX_QUANTITY_MILLI // 1_000
 
 
-@dataclass(frozen=True, slots=True)
-class ApiCall:
+class ApiCall(msgspec.Struct, frozen=True):
     """One request, within its transaction."""
 
     tx: Transaction

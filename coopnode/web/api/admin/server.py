@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
@@ -43,8 +42,7 @@ from coopnode.web.services.container import WebServices
 LAST_USED_INTERVAL_MS = 60_000
 
 
-@dataclass(frozen=True, slots=True)
-class _ParsedRequest:
+class _ParsedRequest(msgspec.Struct, frozen=True):
     endpoint: AdminEndpoint[Any]
     secret: str
     address: str

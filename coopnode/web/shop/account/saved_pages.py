@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 
 import msgspec
 from aiohttp import web
@@ -27,8 +26,7 @@ ADDRESSES_PATH = f"{ACCOUNT_PATH}/addresses"
 _MAX_ID = 10**9
 
 
-@dataclass(frozen=True, slots=True)
-class AddressBook:
+class AddressBook(msgspec.Struct, frozen=True):
     """The addresses that a page edits."""
 
     account_id: int

@@ -112,7 +112,7 @@ def test_invalid_methods_are_refused_with_a_reason(shop: OrderEnvironment) -> No
         ("transfer", {}, "Enter the IBAN"),
         ("transfer", {"iban": IBAN[:-1] + "1"}, "check digits"),
         ("pickup", {"iban": IBAN}, "applies only to"),
-        ("invoice", {"due_days": 366}, "due_days"),
+        ("invoice", {"due_days": 366}, "0 to 365 days"),
         ("invoice", {"currency": "euro"}, "currency"),
         ("link", {"url": "javascript:alert(1)"}, "https://"),
         ("link", {"url": "https://paypal.me@evil.example/"}, "https://"),
