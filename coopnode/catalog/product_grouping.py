@@ -116,7 +116,7 @@ def _list_candidate_pairs(listings: Mapping[int, ListingRecord]) -> set[tuple[in
         text = f"{listing['title']} {listing.get('mpn', '')}"
         keys: set[object] = (
             {digits for word in text.split() if _POSSIBLE_MODEL.search(word) for digits in _CODE_DIGITS.findall(word)}
-            if _POSSIBLE_MODEL.search(text)
+            if _CODE_DIGITS.search(text) and _POSSIBLE_MODEL.search(text)
             else set()
         )
         if len(kinds) > 1:  # otherwise equal fingerprints already have one product ID

@@ -53,6 +53,7 @@ T = TypeVar("T")
 MAX_VARIANTS = 250
 """Further variants of a product are left out of its option picker."""
 _MAX_REMOTE_OFFERS = 1_000
+_MAX_RECENT_SEARCHES = 256
 MAX_CODE_MATCHES = 50
 _MAX_CANDIDATES = 30
 """Results of each search for equal and similar products that are compared."""
@@ -71,6 +72,7 @@ class SearchService:
         self._indexer = indexer
         self._context = context
         self._seller_signals = SellerSignalsCache()
+        self._recent: tuple[object, dict[SearchQuery, SearchResults]] = None, {}
 
     def search(self, tx: Transaction, query: SearchQuery, *, merge_equivalent: bool = True) -> SearchResults:
         """Return one page of products. With *merge_equivalent*, offers without a GTIN join the product that has one.
@@ -87,9 +89,7 @@ class SearchService:
             members = {member_id.hex() for member_id in self._context.require_membership().roster.current}
             results = _filter_facet(replace(remote, products=products), "seller", lambda value: value in members)
             return _drop_unknown_categories(results, get_category_tree(self._context))
-        results = self._indexer.index.search_products(query, self._build_ranking_context(tx, query))
-        if results.facets:
-            results = _drop_unknown_categories(results, get_category_tree(self._context))
+        results = self._search_index(tx, query)
         tx.catalogs.prefetch_listings((product.offer.member_id, product.offer.sku) for product in results.products)
         return (
             product_grouping.merge_products(results, query.grouping, partial(_get_identity, tx))
@@ -215,6 +215,24 @@ class SearchService:
                 return self.count_by_category(tx, get_category_tree(self._context))
             case _:
                 assert_never(search)
+
+    def _search_index(self, tx: Transaction, query: SearchQuery) -> SearchResults:
+        """Search the local index, or reuse a result of which no input has changed, as after most sales."""
+        index, context, recent = self._indexer.index, self._build_ranking_context(tx, query), {}
+        if query.near is None and query.excluded_seller is None:  # A buyer's location must not be kept.
+            # The seed stands for the latest block, and so for weights and categories.
+            exclusions = context.hidden, context.hidden_listings
+            inputs = index, index.snapshot_id, self._indexer.stock.revision, context.seed, context.sellers, exclusions
+            cached = self._recent
+            if cached[0] != inputs or len(cached[1]) >= _MAX_RECENT_SEARCHES:
+                cached = self._recent = inputs, {}
+            recent = cached[1]
+        if (results := recent.get(query)) is None:
+            results = index.search_products(query, context)
+            if results.facets:
+                results = _drop_unknown_categories(results, get_category_tree(self._context))
+            recent[query] = results
+        return results
 
     def _forward(self, tx: Transaction, search: ForwardedSearch[T]) -> T | None:
         """Return another node's answer, or None if the local index must be used."""

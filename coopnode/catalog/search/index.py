@@ -79,7 +79,8 @@ class SearchIndex:
         """
         self._directory, self._format_file = path / "tantivy", path / "format"
         self._writable = writable
-        self._loaded_meta = b""
+        self.snapshot_id = b""
+        """Changes after searches have begun to see another commit or merge."""
         self.is_dirty = False
         """Whether listings have been added or removed since the last commit."""
         self.is_corrupt = False
@@ -197,9 +198,9 @@ class SearchIndex:
     def refresh(self) -> None:
         """Reload the searcher to pick up merged segments and release the old files."""
         meta = (self._directory / "meta.json").read_bytes()
-        if meta != self._loaded_meta:  # A new vocabulary has to expand every word again.
+        if meta != self.snapshot_id:  # A new vocabulary has to expand every word again.
             self._index.reload()
-            self._vocabulary, self._loaded_meta = Vocabulary(self._index.searcher()), meta
+            self._vocabulary, self.snapshot_id = Vocabulary(self._index.searcher()), meta
 
     def close(self) -> None:
         """Release the directory, discarding uncommitted changes."""

@@ -66,6 +66,8 @@ class StockBitmap:
 
         The bits can collide, by chance or on purpose, and one member must not be able to clear another's stock.
         """
+        self.revision = 0
+        """Grows after a listing has come into stock or sold out. Most changes of quantity do neither."""
 
     def __len__(self) -> int:
         return sum(
@@ -86,11 +88,15 @@ class StockBitmap:
         An invalid record means out of stock.
         """
         split_records = ((key.partition(b"\0"), value) for key, value in records)
-        self.get_member_stock(member_id).update(
+        stock_set = self.get_member_stock(member_id)
+        changes = [
             (hash_listing(member_id, sku), _is_available(value))
             for (sku, separator, location), value in split_records
             if separator and not location
-        )
+        ]
+        if any(stock_set.contains(listing_hash) != in_stock for listing_hash, in_stock in changes):
+            stock_set.update(changes)
+            self.revision += 1
 
     def remove(self, member_id: bytes, keys: Iterable[bytes]) -> None:
         """Mark the listings of deleted stock records as out of stock."""
@@ -105,6 +111,7 @@ class StockBitmap:
         """Replace the set of a member's in-stock listings."""
         seller_bits = _get_seller_bits(member_id)
         self._stock_sets[seller_bits] = {**self._stock_sets.get(seller_bits, {}), member_id: stock_set}
+        self.revision += 1
         return stock_set
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterator
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -132,3 +133,16 @@ def test_seller_score_components() -> None:
     assert ranking.explain_seller_score(ranking.DEFAULT_WEIGHTS, age_ms=10**9, distance_m=90, within_m=90) == ()
     custom_weights = ranking.get_weights({"rank_criterion": 15})
     assert ranking.explain_seller_score(custom_weights, criteria_count=2)[0].score == 3_000
+
+
+def test_result_is_reused_until_a_change_affects_it(anna: NodeContext, search_indexer: SearchIndexer) -> None:
+    service, totals = SearchService(search_indexer, anna), []
+    with patch.object(search_indexer.index, "search_products", wraps=search_indexer.index.search_products) as search:
+        for row in (stock("a", 2), stock("a", 1), stock("b", 4), listing("a", "Wheat bran")):
+            (published,) = publish(anna, row).published
+            search_indexer._apply_change(published.head.stream, published.changed, published.change_seq)
+            search_indexer._advance()
+            totals.append(
+                (anna.database.read(service.search, SearchQuery("flour", in_stock=True)).total, search.call_count)
+            )
+    assert totals == [(1, 1), (1, 1), (2, 2), (1, 3)]
