@@ -55,6 +55,7 @@ def benchmark_replication(count: int) -> Iterator[BenchmarkResult]:
     )
     yield BenchmarkResult("  time until verified and durable", replicated["stored_seconds"], "s", None, "", params)
     yield BenchmarkResult("  time until searchable", replicated["seconds"], "s", None, "", params)
+    yield BenchmarkResult("  time until fully ranked", replicated["ranked_seconds"], "s", None, "", params)
     yield BenchmarkResult("  on the wire", replicated["wire_bytes"] / count, "bytes/listing", None, "", params)
     yield BenchmarkResult("  on disk", replicated["disk_bytes"] / count, "bytes/listing", None, "", params)
     yield BenchmarkResult("  receiver peak memory", replicated["memory_mb"], "MB", None, "", params)

@@ -92,9 +92,11 @@ async def run_author(context: NodeContext, count: int, seed: int) -> None:
         await node.execute(FinishImport())
         durable_s = time.perf_counter() - started
         await wait_until_indexed(node)
+        searchable_s = time.perf_counter() - started
+        await wait_until_ranked(node)
         report_to_parent(
             published_seconds=durable_s,
-            searchable_seconds=time.perf_counter() - started,
+            searchable_seconds=searchable_s,
             cpu_seconds=time.process_time() - cpu,
             listing_bytes=size / count,
             memory_mb=get_peak_memory_mb(),
@@ -124,10 +126,13 @@ async def run_follower(context: NodeContext, count: int) -> None:
         seconds = time.perf_counter() - started
         connections = node.gossiper.get_connections().values()
         searchable_count = node.indexer.search("", 1, 0).total
+        cpu_seconds = time.process_time() - cpu
+        await wait_until_ranked(node)
         report_to_parent(
             seconds=seconds,
+            ranked_seconds=time.perf_counter() - started,
             stored_seconds=stored_s,
-            cpu_seconds=time.process_time() - cpu,
+            cpu_seconds=cpu_seconds,
             wire_bytes=sum(connection.bytes_in for connection in connections),
             searchable_count=searchable_count,
             memory_mb=get_peak_memory_mb(),
@@ -142,6 +147,12 @@ async def wait_until_indexed(node: NodeRuntime) -> None:
     """Wait until the index has caught up with the database."""
     while node.indexer.searchable_seq < await node.read(_get_last_change):
         await asyncio.sleep(0.01)
+
+
+async def wait_until_ranked(node: NodeRuntime) -> None:
+    """Wait until no listing has only a quick document."""
+    while node.indexer.index.unranked_count:
+        await asyncio.sleep(0.05)
 
 
 def _get_last_change(tx: Transaction) -> int:
