@@ -413,10 +413,9 @@ class CatalogPublisher:
         """
         current_epoch = tx.meta.get_int("own_epoch")
         drafts: dict[int, _StreamDraft] = {}
-        fits_in_delta = tx.pending_edits.count() <= MAX_DELTA_OPS
         if staged := commit_staged_edits(tx, self.stream):
             drafts[STREAM_PUBLIC] = _StreamDraft(tx.catalogs.get_or_create_stream(self.stream), changed=dict(staged))
-            fits_in_delta = False
+        fits_in_delta = not staged and tx.pending_edits.count() <= MAX_DELTA_OPS
         for collection, changes in tx.pending_edits.iter_batches(staged):
             number = records.get_stream_number(collection)
             if number not in drafts:
@@ -427,7 +426,7 @@ class CatalogPublisher:
                 draft.changed.setdefault(name, CollectionChanges()).merge(change)
             if fits_in_delta:
                 draft.ops.setdefault(collection, {}).update(changes)
-        tx.pending_edits.clear()
+        tx.pending_edits.clear(is_bulk=bool(staged))
         for own_head in self.get_own_heads(tx):  # a new epoch starts in every stream
             if own_head.stream.number not in drafts and own_head.version.epoch < current_epoch:
                 drafts[own_head.stream.number] = _StreamDraft(tx.catalogs.get_or_create_stream(own_head.stream))

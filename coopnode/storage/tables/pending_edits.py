@@ -11,7 +11,7 @@ from bisect import bisect_left
 from collections.abc import Container, Iterable, Iterator
 from itertools import islice
 
-from coopnode.protocol.catalog.records import LISTING
+from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.storage.meta import MetaTable
 from coopnode.storage.table import Table
 from coopnode.storage.tables.inventory import InventoryTable
@@ -34,7 +34,7 @@ class PendingEditTable(Table):
 
     def begin_draft(self) -> None:
         """Start collecting the catalog records of a new import, discarding any left by an interrupted one."""
-        self._execute("DELETE FROM draft_edits")
+        self._truncate("draft_edits")
 
     def add_to_draft(self, rows: Iterable[PendingEditRow]) -> None:
         """Append catalog records to those collected by the running import."""
@@ -120,7 +120,7 @@ class PendingEditTable(Table):
         Batches end at Merkle subtree boundaries, so each storage chunk is written once and memory use stays constant.
         Of the *staged* collections, only the late edits are yielded.
         """
-        for (collection,) in self._execute("SELECT DISTINCT collection FROM pending_edits ORDER BY 1").fetchall():
+        for collection in self._list_collections():
             after = b""
             while True:
                 rows = self._execute(
@@ -140,9 +140,33 @@ class PendingEditTable(Table):
         for table in ("pending_edits", "draft_edits"):
             yield from self._execute(f"SELECT /* many */ collection, key, value FROM {table}")
 
-    def clear(self) -> None:
-        """Delete all pending catalog edits after they have been published."""
-        self._execute("DELETE FROM pending_edits")
+    def clear(self, *, is_bulk: bool = False) -> None:
+        """Delete all pending catalog edits after they have been published. *is_bulk* says that they hold an import."""
+        if not is_bulk:
+            self._execute("DELETE FROM pending_edits")
+            return
+        for collection in set(self._list_collections()) - {LISTING, STOCK}:  # These may hold personal data.
+            self._execute("DELETE FROM pending_edits WHERE collection = ?", (collection,))
+        self._truncate("pending_edits")
+
+    def _truncate(self, table: str) -> None:
+        """Empty a table of listings and stock without overwriting its pages, which would double what it has written."""
+        if not self._exists(f"SELECT 1 FROM {table} LIMIT 1", ()):
+            return
+        self._execute("PRAGMA secure_delete = FAST")
+        try:
+            self._execute(f"DELETE FROM {table}")
+        finally:
+            self._execute("PRAGMA secure_delete = ON")
+
+    def _list_collections(self) -> list[str]:
+        # Jumps from one value to the next in the index, where DISTINCT would read every edit.
+        sql = (
+            "WITH RECURSIVE names (name) AS (SELECT min(collection) FROM pending_edits UNION ALL"
+            " SELECT (SELECT min(collection) FROM pending_edits WHERE collection > name) FROM names"
+            " WHERE name IS NOT NULL) SELECT name FROM names WHERE name IS NOT NULL"
+        )
+        return self._list(str, sql)
 
 
 def _find_subtree_boundary(hashes: list[bytes]) -> int:

@@ -50,7 +50,7 @@ def stage_next_edits(tx: Transaction, stream: StreamId) -> int:
             return 0
         tx.catalogs.discard_staged(state)
     record_count = 0
-    while staging.remaining and record_count < STEP_RECORDS:
+    while staging.remaining and 2 * record_count < STEP_RECORDS:
         collection, prefix = staging.remaining.pop()
         edits = tx.pending_edits.list_range(collection, *get_hash_range(prefix))
         record_count += tx.catalogs.stage_edits(state, collection, prefix, edits)

@@ -7,7 +7,7 @@ one. The writer holds an advisory lock for as long as it is connected.
 from __future__ import annotations
 
 import threading
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any
 
@@ -270,13 +270,15 @@ class PostgresConnection:
         self._synchronous_commit = False
 
 
-_EMULATED_STATEMENTS = {
+_EMULATED_STATEMENTS: dict[str, Callable[[PostgresConnection], Any]] = {
     "BEGIN": PostgresConnection._begin_read,
     "BEGIN IMMEDIATE": PostgresConnection._begin_write,
     "COMMIT": PostgresConnection._commit,
     "ROLLBACK": PostgresConnection._rollback,
     "PRAGMA synchronous = FULL": PostgresConnection._enable_synchronous_commit,
     "PRAGMA synchronous = NORMAL": PostgresConnection._disable_synchronous_commit,
+    "PRAGMA secure_delete = FAST": lambda _: None,
+    "PRAGMA secure_delete = ON": lambda _: None,
     "PRAGMA query_only = ON": PostgresConnection._set_query_only,
     "PRAGMA query_only": PostgresConnection._get_query_only,
 }
