@@ -10,7 +10,6 @@ from __future__ import annotations
 import errno
 import sqlite3
 import threading
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -57,7 +56,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 BUSY_TIMEOUT_S = 10
-MAX_PAUSE_MS = 20
+MAX_PAUSE_S = 0.02
 WRITER_CACHE_KB = 16_000
 READER_CACHE_KB = 4_000
 """Page cache per reader thread. Small, because readers mostly read each chunk once and the OS caches those."""
@@ -181,6 +180,7 @@ class Database:
         self._write_lock = threading.Lock()
         self._local = threading.local()
         self._busy_threads: set[int] = set()
+        self._idle = threading.Condition()
         self._chunk_cache = ChunkCache()
         self.version = 0
         """Incremented after each commit that changed any rows."""
@@ -245,7 +245,7 @@ class Database:
                 raise storage_error from error
             raise
         finally:
-            self._busy_threads.discard(threading.get_ident())
+            self._mark_idle()
             self._writer.take_post_commit()  # nothing may carry over to the next transaction
         if connection.total_changes != changes_before:
             self.version, self.write_error = self.version + 1, ""
@@ -288,21 +288,24 @@ class Database:
         except sqlite3.Error as error:
             raise translate_error(error, self.path) from error
         finally:
-            self._busy_threads.discard(threading.get_ident())
+            self._mark_idle()
             tx.catalogs.clear_prefetched()
             if tx.connection.in_transaction:
                 tx.connection.execute("ROLLBACK")
 
     def pause_for_other_threads(self) -> None:
-        """Sleep for up to `MAX_PAUSE_MS` while other threads run transactions. Bulk work calls this between batches.
+        """Wait up to `MAX_PAUSE_S` while other threads run transactions. Bulk work calls this between batches.
 
         Every SQL statement releases the GIL, and then waits 5 ms to get it back from a thread that only computes.
         """
-        self._busy_threads.discard(threading.get_ident())
-        for _ in range(MAX_PAUSE_MS):
-            if not self._busy_threads:
-                return
-            time.sleep(0.001)
+        self._mark_idle()
+        with self._idle:
+            self._idle.wait_for(lambda: not self._busy_threads, MAX_PAUSE_S)
+
+    def _mark_idle(self) -> None:
+        with self._idle:
+            self._busy_threads.discard(threading.get_ident())
+            self._idle.notify_all()
 
     def _get_data_version(self, reader: sqlite3.Connection) -> int | None:
         """Return a number that is the same for a connection's snapshots only if they are equal, or None if unknown."""

@@ -10,7 +10,6 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
-import time
 from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -20,7 +19,7 @@ from typing import Any, TypeVar
 
 from coopnode.catalog.models import ListingHits
 from coopnode.catalog.search.index import CorruptIndexError, SearchIndex
-from coopnode.catalog.search.listing_indexer import ListingIndexer
+from coopnode.catalog.search.listing_indexer import ListingIndexer, get_time_s
 from coopnode.catalog.search.ranking_context import RankingContext
 from coopnode.catalog.search.stock_indexer import StockIndexer, WorkSteps, get_chunk_records, run_steps
 from coopnode.core.supervision import TaskSupervisor, idle, report_failure, report_progress
@@ -148,7 +147,7 @@ class SearchIndexer:
         await self._run_steps(self._load_steps())
         while not self._is_broken:
             self._wakeup.clear()
-            delay_s = await self._execute(self._run_job, self._advance) - time.monotonic()
+            delay_s = await self._execute(self._run_job, self._advance) - get_time_s()
             await self._save_stock_snapshots()
             if delay_s == math.inf:
                 await self._wait_for_changes()
@@ -228,7 +227,7 @@ class SearchIndexer:
 
     def _advance(self) -> float:
         """Commit or run a step of a sweep. Return when more work is due on the monotonic clock, or infinity."""
-        if self._commit_due_s <= time.monotonic():
+        if self._commit_due_s <= get_time_s():
             self._commit()
         elif self._listings.advance(self._commit):
             self._request_commit(0 if self._listings.due_s else FINISHED_COMMIT_DELAY_S)
@@ -237,7 +236,7 @@ class SearchIndexer:
         return min(self._commit_due_s, self._listings.due_s)
 
     def _request_commit(self, delay_s: float = 0) -> None:
-        self._commit_due_s = min(self._commit_due_s, max(time.monotonic() + delay_s, self._resume_commits_s))
+        self._commit_due_s = min(self._commit_due_s, max(get_time_s() + delay_s, self._resume_commits_s))
 
     def _apply_change(self, stream: StreamId, changed: Mapping[str, CollectionChanges], seq: int) -> bool:
         """Apply a change, and return whether there is work for `_advance`."""
@@ -291,7 +290,7 @@ class SearchIndexer:
         if self.index.is_dirty or self._get_complete_seq() > self.index.checkpoint:
             self.index.commit(self._get_complete_seq())
             self._commit_count += 1
-        self._commit_due_s, self._resume_commits_s = math.inf, time.monotonic() + COMMIT_DELAY_S if self._jobs else 0
+        self._commit_due_s, self._resume_commits_s = math.inf, get_time_s() + COMMIT_DELAY_S if self._jobs else 0
         self._listings.on_commit()
         self._skipped.update_counts(self.index.count_listings, self.index.checkpoint)
         self._report_progress()

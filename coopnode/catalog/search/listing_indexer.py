@@ -11,7 +11,6 @@ these. The quick documents themselves record that this remains to be done.
 from __future__ import annotations
 
 import math
-import time
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
@@ -24,6 +23,7 @@ from coopnode.catalog.search.analysis_process import AnalysisProcess
 from coopnode.catalog.search.index import DocumentBuilder, SearchIndex
 from coopnode.catalog.search.stock_indexer import WorkSteps
 from coopnode.catalog.skipped_records import SkippedRecords
+from coopnode.common.environment import Environment
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import CATEGORY, LISTING
 from coopnode.protocol.limits import STREAM_PUBLIC
@@ -37,6 +37,11 @@ MIN_BULK_LISTINGS = 5_000
 """Analyzing fewer listings takes too little time to be worth quick documents or a child process."""
 MAX_REMAP_TIME_SHARE = 0.1
 """Maximum share of time spent reindexing one catalog for new category mappings, which cost its seller one record."""
+
+
+def get_time_s() -> float:
+    """Return the monotonic time by which indexing is paced."""
+    return Environment().monotonic_ms() / 1_000
 
 
 @dataclass(slots=True)
@@ -131,13 +136,13 @@ class ListingIndexer:
         for stream, sweep in list(self._waiting.items()):
             running = self._running.get(stream)
             # Only ranking gives way. Any other sweep must end even if its catalog keeps changing.
-            if sweep.due_s <= time.monotonic() and (running is None or running[0].complete_seq == math.inf):
+            if sweep.due_s <= get_time_s() and (running is None or running[0].complete_seq == math.inf):
                 self._running[stream] = sweep, self._sweep_steps(stream, self._waiting.pop(stream))
                 if running is not None:
                     self._uncommitted.add(stream)
 
     def _sweep_steps(self, stream: StreamId, sweep: _Sweep) -> WorkSteps:
-        index, member_id, started_s = self._index, stream.member_id, time.monotonic()
+        index, member_id, started_s = self._index, stream.member_id, get_time_s()
         unranked_count = self._database.read(_count_listings, stream)
         if unranked_count >= MIN_BULK_LISTINGS:
             unranked_count -= index.count_listings(member_id) - index.count_unranked().get(member_id, 0)
@@ -166,7 +171,7 @@ class ListingIndexer:
                 if start is not None:
                     yield
         if sweep.is_remap:
-            self._remap_due_s[stream] = started_s + (time.monotonic() - started_s) / MAX_REMAP_TIME_SHARE
+            self._remap_due_s[stream] = started_s + (get_time_s() - started_s) / MAX_REMAP_TIME_SHARE
 
     def _add(
         self,

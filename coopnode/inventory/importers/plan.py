@@ -9,12 +9,10 @@ from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator
 from datetime import tzinfo
 from functools import cache, cached_property
-from io import BytesIO
 from itertools import chain, groupby, islice
 from operator import itemgetter
 from typing import TypeVar
 
-import msgpack
 import msgspec
 
 from coopnode.catalog.models import SearchLocation
@@ -100,16 +98,16 @@ class ImportPlanner:
         """
         for products in self.iter_products():
             yield ChangeBatch(products=[change for change in products if self._record_product(*change)])
-        levels = defaultdict[int, bytearray](bytearray)  # Packed, a million take 25 MB.
+        levels = defaultdict[int, bytearray](bytearray)  # Packed, a million take 30 MB.
         for rows in _batched(_iter_draft(self._tx, STOCK)):
             stock = self._plan_stock(rows)
             for key, before, after in stock:
                 if key.endswith(b"\0") and (old := to_level(before)) != (new := to_level(after)):
-                    levels[get_part(key[:-1])] += msgspec.msgpack.encode((key[:-1], old, new))
+                    levels[get_part(key[:-1])] += msgspec.json.encode((key[:-1], old, new)) + b"\n"
             yield ChangeBatch(stock=stock)
         if self._is_complete or self._has_titles:
             yield from self._plan_missing()
-        parts = (msgpack.Unpacker(BytesIO(levels.pop(part))) for part in sorted(levels))
+        parts = (msgspec.json.Decoder(tuple[bytes, int, int]).decode_lines(levels.pop(part)) for part in sorted(levels))
         yield from (ChangeBatch(levels=batch) for batch in _batched(chain.from_iterable(parts)))
 
     @property
