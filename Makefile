@@ -179,7 +179,7 @@ faults-orders: venv ## place orders under crashes, message loss and restores (ST
 	$(BIN)/python -m tests.faults.orders --steps $(STEPS) $(ARGS)
 
 .PHONY: bench
-bench: venv ## run the benchmarks; results go to build/bench/
+bench: venv ## run the main benchmarks; results go to build/bench/
 	@mkdir -p build/bench
 	$(BIN)/python -m benchmarks $(ARGS)
 

@@ -112,5 +112,6 @@ nav:
       - development/design-system.md
       - development/integrations.md
       - development/benchmarks.md
+      - development/evaluations.md
       - development/decisions.md
       - development/dependencies.md

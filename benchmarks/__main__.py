@@ -38,6 +38,9 @@ from benchmarks.transport import UNENCRYPTED_REVISION, benchmark_transport
 from benchmarks.treasury import benchmark_treasury
 from benchmarks.trip_planning import benchmark_trip_planning
 
+SUMMARY_SUITES = ("replication", "import", "orders", "startup")
+"""Run by default. Their main rows make up docs/development/benchmarks.md."""
+
 
 def benchmark_replication(count: int) -> Iterator[BenchmarkResult]:
     """Measure publishing and cold replication of *count* generated listings."""
@@ -51,11 +54,18 @@ def benchmark_replication(count: int) -> Iterator[BenchmarkResult]:
     baseline = microbenchmarks.measure_bare_replication_rate(count)
     baseline_label = "bare SQLite rows + bare tantivy, one process"
     yield BenchmarkResult(
-        "cold replication", count / replicated["seconds"], "listings/s", baseline, baseline_label, params
+        "cold replication, searchable", count / replicated["seconds"], "listings/s", baseline, baseline_label, params
+    )
+    yield BenchmarkResult(
+        "cold replication, fully ranked",
+        count / replicated["ranked_seconds"],
+        "listings/s",
+        baseline,
+        baseline_label,
+        params,
     )
     yield BenchmarkResult("  time until verified and durable", replicated["stored_seconds"], "s", None, "", params)
     yield BenchmarkResult("  time until searchable", replicated["seconds"], "s", None, "", params)
-    yield BenchmarkResult("  time until fully ranked", replicated["ranked_seconds"], "s", None, "", params)
     yield BenchmarkResult("  on the wire", replicated["wire_bytes"] / count, "bytes/listing", None, "", params)
     yield BenchmarkResult("  on disk", replicated["disk_bytes"] / count, "bytes/listing", None, "", params)
     yield BenchmarkResult("  receiver peak memory", replicated["memory_mb"], "MB", None, "", params)
@@ -126,7 +136,7 @@ def build_suites(
         "import": lambda: benchmark_csv_import(count),
         "reconnect": lambda: benchmark_reconnect(heads),
         "propagation": benchmark_propagation,
-        "orders": benchmark_orders,
+        "orders": lambda: benchmark_orders(600, 1_000),
         "search-page": benchmark_search_page,
         "contract-prices": lambda: benchmark_contract_prices(count),
         "admin": lambda: benchmark_admin_pages(count),
@@ -164,7 +174,7 @@ def build_suites(
 def main() -> None:
     """Run the selected suites, print a table and write JSON results."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", action="append", help="name of a benchmark to run; can be repeated")
+    parser.add_argument("--only", action="append", help="name of a benchmark to run in detail; can be repeated")
     parser.add_argument("--listings", type=int, default=100_000)
     parser.add_argument(
         "--large",
@@ -191,14 +201,14 @@ def main() -> None:
         parser.error(f"unknown benchmark: {', '.join(sorted(unknown))}; available: {', '.join(suites)}")
     all_results: list[BenchmarkResult] = []
     for name, run in suites.items():
-        if arguments.only and name not in arguments.only:
+        if name not in (arguments.only or SUMMARY_SUITES):
             continue
         print(f"running {name} ...", file=sys.stderr, flush=True)
         results: list[BenchmarkResult] = []
         for result in run():
             results.append(result)
             save_json(results, arguments.out / f"{name}.json")  # Save as we go; some suites take an hour.
-        all_results.extend(results)
+        all_results += [row for row in results if arguments.only or (row.baseline and not row.name.startswith(" "))]
     print(f"Python {platform.python_version()}, {platform.machine()}")
     print(format_table(all_results))
 

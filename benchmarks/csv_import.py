@@ -24,7 +24,7 @@ from typing import Any
 
 from benchmarks.meilisearch import run_meilisearch
 from benchmarks.results import BenchmarkResult
-from benchmarks.worker import get_peak_memory_mb, serve_while, wait_until_indexed
+from benchmarks.worker import get_peak_memory_mb, serve_while, wait_until_indexed, wait_until_ranked
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.context import open_context
@@ -43,6 +43,7 @@ class ImportRun:
 
     output: dict[str, Any]
     seconds: float
+    ranked_seconds: float
     cpu_seconds: float
     command_memory_mb: float
     node_memory_mb: float
@@ -62,10 +63,11 @@ def benchmark_csv_import(count: int) -> Iterator[BenchmarkResult]:
     waits_ms = sorted(wait_s * 1_000 for wait_s in first.sale_waits_s)
     for name, value, unit, baseline, baseline_name in (
         ("CSV to searchable", count / first.seconds, "rows/s", rival_rates[0], "rows/s of Meilisearch"),
-        ("  by CPU time", count / first.cpu_seconds, "rows/s", rival_rates[1], "rows/s of Meilisearch"),
+        ("CSV to fully ranked", count / first.ranked_seconds, "rows/s", rival_rates[0], "rows/s of Meilisearch"),
+        ("  searchable, by CPU time", count / first.cpu_seconds, "rows/s", rival_rates[1], "rows/s of Meilisearch"),
         ("  command's peak memory", first.command_memory_mb, "MB", small.command_memory_mb, "MB for a tenth"),
         ("  node's peak memory", first.node_memory_mb, "MB", small.node_memory_mb, "MB for a tenth"),
-        ("  longest wait of a sale", waits_ms[-1], "ms", waits_ms[len(waits_ms) // 2], "ms median"),
+        ("longest wait of a sale meanwhile", waits_ms[-1], "ms", waits_ms[len(waits_ms) // 2], "ms median"),
         ("  1 % changed, by CPU time", count / changed.cpu_seconds, "rows/s", bare_rate, "rows/s of csv and SQLite"),
         ("    records published", changed.output["published_records"], "records", count / 100, "changed"),
         ("  unchanged file", count / same.seconds, "rows/s", count / same.cpu_seconds, "rows/s by CPU time"),
@@ -109,7 +111,10 @@ async def _measure_import(node: NodeRuntime, directory: Path, *, with_sales: boo
         await asyncio.wait([task], timeout=_SALE_INTERVAL_S)
     output, cpu_seconds, memory_mb, seconds = await task
     cpu_seconds += time.process_time() - cpu_started
-    return ImportRun(output, seconds, cpu_seconds, memory_mb, get_peak_memory_mb(), waits_s)
+    await wait_until_ranked(node)
+    return ImportRun(
+        output, seconds, time.perf_counter() - started, cpu_seconds, memory_mb, get_peak_memory_mb(), waits_s
+    )
 
 
 def _run_command(directory: Path, *args: str) -> tuple[dict[str, Any], float, float]:

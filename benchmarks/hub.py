@@ -14,7 +14,7 @@ from pathlib import Path
 
 from benchmarks.coop_builder import ENV, create_charter, create_data_dir
 from benchmarks.listing_generator import ListingGenerator
-from benchmarks.worker import get_peak_memory_mb, report_to_parent, serve_while, wait_until_indexed
+from benchmarks.worker import get_peak_memory_mb, report_to_parent, serve_while, wait_until_indexed, wait_until_ranked
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.core import keystore
@@ -104,6 +104,7 @@ def serve(context: NodeContext, lock: DirectoryLock) -> None:
         while node.indexer.searchable_seq < 0:
             await asyncio.sleep(0.05)
         await wait_until_indexed(node)
+        await wait_until_ranked(node)
         report_to_parent(url=node.url, memory_mb=get_peak_memory_mb())
         await asyncio.to_thread(sys.stdin.read)
         raise asyncio.CancelledError

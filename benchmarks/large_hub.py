@@ -30,7 +30,7 @@ from benchmarks.microbenchmarks import measure_bare_replication_rate, time_bare_
 from benchmarks.propagation import quantile
 from benchmarks.results import BenchmarkResult
 from benchmarks.search import build_query_mixes
-from benchmarks.worker import get_peak_memory_mb, report_to_parent, serve_while, wait_until_indexed
+from benchmarks.worker import get_peak_memory_mb, report_to_parent, serve_while, wait_until_indexed, wait_until_ranked
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
@@ -246,6 +246,7 @@ async def _run_hub(node: NodeRuntime) -> None:
     while node.indexer.searchable_seq < 0:
         await asyncio.sleep(0.05)
     await wait_until_indexed(node)
+    await wait_until_ranked(node)
     context = node.context
     await asyncio.to_thread(_wait_for_workers, context.config.workers, node.url)
     ready_s = time.monotonic()
