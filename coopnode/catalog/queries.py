@@ -26,7 +26,8 @@ from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.catalog.skipped_records import load_valid_counts
 from coopnode.catalog.unit_prices import format_listing_price
 from coopnode.catalog.visibility import load_visibility
-from coopnode.common.errors import NotFoundError
+from coopnode.common.errors import NodeError, NotFoundError
+from coopnode.common.i18n import Message
 from coopnode.common.money import format_milli
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
@@ -429,6 +430,14 @@ class CatalogReader:
             **self.get_cut_off_fields(),
             **({"unranked": self.unranked_count} if self.unranked_count else {}),
         }
+
+    def require_ranked(self) -> None:
+        """Raise NodeError (503) if a product may be missing only because its listings are not grouped yet."""
+        if self.unranked_count:
+            message = Message(
+                "Many new products are being added. Their order and the filters will be complete shortly."
+            )
+            raise NodeError(message, status=503, code="search_index")
 
     def get_cut_off_fields(self) -> Json:
         """Return the API field that says since when other sellers' data is not updated, if the node is cut off."""

@@ -7,6 +7,7 @@ an empty line if a listing is invalid. The child exits when its input ends.
 from __future__ import annotations
 
 import logging
+import signal
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -66,6 +67,7 @@ class AnalysisProcess:
 
 
 def _serve() -> None:
+    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Exit quietly if the node was killed.
     for line in sys.stdin.buffer:
         answer = ""
         with suppress(Exception):  # The node repeats the batch to find the listing and report the reason.

@@ -106,7 +106,8 @@ class SearchIndex:
         """Return `unranked_count` by member ID, without zeros."""
         if not self.unranked_count:
             return {}
-        counts = facets.count_values(self._vocabulary.searcher, engine.match_term(TERMS, QUICK_TERM), [SELLER])
+        query = engine.match_term(TERMS, QUICK_TERM)
+        counts = self._run_guarded(lambda words: facets.count_values(words.searcher, query, [SELLER]))
         return {bytes.fromhex(seller): count for seller, count in counts[SELLER].items()}
 
     def add_listings(
@@ -147,7 +148,8 @@ class SearchIndex:
 
     def count_listings(self, member_id: bytes) -> int:
         """Return the number of a member's listings at the last commit."""
-        return engine.count_matches(self._vocabulary.searcher, engine.match_term(SELLER, member_id.hex()))
+        query = engine.match_term(SELLER, member_id.hex())
+        return self._run_guarded(lambda words: engine.count_matches(words.searcher, query))
 
     def remove_listings(self, member_id: bytes, keys: Iterable[bytes]) -> None:
         """Remove listings of a member. Unknown keys are ignored."""
@@ -160,10 +162,16 @@ class SearchIndex:
         """Keep only the full documents of *rows* in a part of a member's catalog, and return what is then missing.
 
         The part has the keys whose hex SHA-256 is at least *start* and below *end*. Its changes must be committed.
+        Raises CorruptIndexError.
         """
-        searcher, limit = self._vocabulary.searcher, 2 * len(rows) + 1
         positions = engine.match_range(POSITION, _to_position(start), None if end is None else _to_position(end) - 1)
         part = engine.combine([engine.match_term(SELLER, member_id.hex()), positions])
+        return self._run_guarded(lambda _: self._retain(member_id, part, rows, mappings))
+
+    def _retain(
+        self, member_id: bytes, part: Query, rows: Mapping[bytes, bytes], mappings: CategoryMappings
+    ) -> RangeDifference:
+        searcher, limit = self._vocabulary.searcher, 2 * len(rows) + 1
         addresses = [address for _, address in searcher.search(part, limit, count=False).hits]
         if len(addresses) == limit:  # Most are gone, perhaps millions.
             self._delete(part)
@@ -200,7 +208,7 @@ class SearchIndex:
         meta = (self._directory / "meta.json").read_bytes()
         if meta != self.snapshot_id:  # A new vocabulary has to expand every word again.
             self._index.reload()
-            self._vocabulary, self.snapshot_id = Vocabulary(self._index.searcher()), meta
+            self._vocabulary, self.snapshot_id = self._run_guarded(lambda _: Vocabulary(self._index.searcher())), meta
 
     def close(self) -> None:
         """Release the directory, discarding uncommitted changes."""

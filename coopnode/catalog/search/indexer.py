@@ -33,6 +33,8 @@ log = logging.getLogger(__name__)
 
 COMMIT_DELAY_S = 0.05
 """How long changes are batched while they keep coming. A single change is committed at once, in about 20 ms."""
+MAX_QUEUED_CHANGES = 4
+"""With more changes waiting, the larger ones are left to sweeps."""
 RETRY_DELAY_S = 5.0
 """Delay before retrying after an index failure, which is usually a full disk."""
 FINISHED_COMMIT_DELAY_S = 0.2
@@ -115,7 +117,6 @@ class SearchIndexer:
     async def retry_record(self, member_id: bytes, collection: str, key: bytes) -> None:
         """Index the current version of a skipped record. If that fails, it is set aside again."""
         await self._execute(self._run_job, self._retry_record, StreamId(member_id, STREAM_PUBLIC), collection, key)
-
         self._wakeup.set()
 
     @property
@@ -243,7 +244,7 @@ class SearchIndexer:
         if stream.number == STREAM_PUBLIC:
             self._stock_indexer.apply_change(stream, changed.get(STOCK), profile_changed=PROFILE in changed, seq=seq)
             listings, complete_seq = changed.get(LISTING, CollectionChanges()), min(self._seq, seq - 1)
-            self._listings.apply_change(stream, listings, complete_seq)
+            self._listings.apply_change(stream, listings, complete_seq, is_behind=len(self._jobs) > MAX_QUEUED_CHANGES)
             if listings.put or listings.removed:
                 self._request_commit()
             if changed.get(CATEGORY, CollectionChanges()) != CollectionChanges():

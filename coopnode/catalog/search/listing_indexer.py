@@ -14,6 +14,7 @@ import math
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
+from hashlib import sha256
 from itertools import chain
 
 from coopnode.catalog.categories.classifier import NO_MAPPINGS, CategoryMappings
@@ -35,6 +36,7 @@ STEP_LISTINGS = 500
 """Listings that a sweep reads in one step. Single changes wait for the step."""
 MIN_BULK_LISTINGS = 5_000
 """Analyzing fewer listings takes too little time to be worth quick documents or a child process."""
+MAX_URGENT_LISTINGS = 20
 MAX_REMAP_TIME_SHARE = 0.1
 """Maximum share of time spent reindexing one catalog for new category mappings, which cost its seller one record."""
 
@@ -54,7 +56,6 @@ class _Sweep:
     prefixes: set[str] = field(default_factory=set)
     """The key hash prefixes to compare; "" is the whole catalog."""
     is_remap: bool = False
-    is_quick: bool = False
 
 
 class ListingIndexer:
@@ -79,15 +80,23 @@ class ListingIndexer:
         sweeps = chain(self._waiting.values(), (sweep for sweep, _ in self._running.values()))
         return int(min([seq, *(sweep.complete_seq for sweep in sweeps)]))
 
-    def apply_change(self, stream: StreamId, changes: CollectionChanges, complete_seq: int) -> None:
-        """Index changes to a public catalog's listings, or request a sweep for them."""
+    def apply_change(
+        self, stream: StreamId, changes: CollectionChanges, complete_seq: int, *, is_behind: bool = False
+    ) -> None:
+        """Index changes to a public catalog's listings, or request a sweep for them.
+
+        While the caller *is_behind*, larger changes wait for their catalog's turn, so that a flood delays only itself.
+        """
         chunk_ids = [*changes.new_chunks, *changes.replaced_chunks]
         if changes.is_reset or changes.rewritten or len(changes.put) + len(changes.removed) >= MIN_BULK_LISTINGS:
             self.request_sweep(stream, complete_seq)
             return
         if chunk_ids:
             self.request_sweep(stream, complete_seq, self._database.read(_locate_chunks, stream, chunk_ids))
-        if changes.put or changes.removed:
+        if is_behind and len(changes.put) > MAX_URGENT_LISTINGS:
+            keys = chain(changes.put, changes.removed)
+            self.request_sweep(stream, complete_seq, {sha256(key).hexdigest()[:3] for key in keys})
+        elif changes.put or changes.removed:
             self._uncommitted.add(stream)
             self._index.remove_listings(stream.member_id, [*changes.removed, *changes.put])
             self._add(stream, changes.put.items(), self._load_mappings(stream))
@@ -105,10 +114,7 @@ class ListingIndexer:
     def advance(self, commit: Callable[[], None]) -> bool:
         """Run one step of one sweep, taking catalogs in turn. Return whether that has completed the sweep."""
         self._start_due_sweeps()
-        # Ranking waits while other listings cannot be found at all.
-        is_urgent = bool(self._index.unranked_count) and any(sweep.is_quick for sweep, _ in self._running.values())
-        ready = (key for key, (sweep, _) in self._running.items() if not is_urgent or sweep.complete_seq < math.inf)
-        if (stream := next(ready, None)) is None:
+        if (stream := next(iter(self._running), None)) is None:
             return False
         if stream in self._uncommitted:
             commit()
@@ -146,8 +152,8 @@ class ListingIndexer:
         unranked_count = self._database.read(_count_listings, stream)
         if unranked_count >= MIN_BULK_LISTINGS:
             unranked_count -= index.count_listings(member_id) - index.count_unranked().get(member_id, 0)
-        sweep.is_quick = unranked_count >= MIN_BULK_LISTINGS and sweep.complete_seq < math.inf
-        analyzed_count = 0 if sweep.is_quick else unranked_count
+        is_quick = unranked_count >= MIN_BULK_LISTINGS and sweep.complete_seq < math.inf
+        analyzed_count = 0 if is_quick else unranked_count
 
         def build_full(rows: Sequence[tuple[bytes, bytes]]) -> list[str]:
             self._database.pause_for_other_threads()
@@ -165,7 +171,7 @@ class ListingIndexer:
                 mappings = self._load_mappings(stream)
                 new, changed = index.retain_listings(member_id, start, end, rows, mappings)
                 start, analyzed_count = end, analyzed_count + len(changed)
-                self._add(stream, new, mappings, build_quick if sweep.is_quick else build_full)
+                self._add(stream, new, mappings, build_quick if is_quick else build_full)
                 self._add(stream, changed, mappings, build_full)
                 del rows, new, changed  # Thousands of sweeps may be waiting for their turn.
                 if start is not None:

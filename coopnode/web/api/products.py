@@ -196,6 +196,7 @@ def _format_comparison(
     offers = () if comparison is None else comparison.offers
     rows = {offer: row for offer in offers if (row := _format_offer(catalog, offer)) is not None}
     if comparison is None or not rows:
+        catalog.require_ranked()
         raise NotFoundError("This product is not currently available from any seller.")
     reference = comparison.reference if comparison.reference in rows else next(iter(rows))
     listing = rows[reference]["listing"]

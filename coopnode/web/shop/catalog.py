@@ -131,6 +131,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
                 if product_id is not None
                 else None
             )
+            if comparison is None:
+                catalog.require_ranked()
             listings = [] if comparison is None else _load_listings(catalog, comparison.offers)
             if comparison is None or not listings:
                 raise NotFoundError("This product is no longer available.")

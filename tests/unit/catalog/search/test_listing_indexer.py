@@ -13,9 +13,9 @@ from unittest.mock import patch
 import pytest
 
 from coopnode.catalog.models import SearchQuery, SearchResults
-from coopnode.catalog.search import documents, listing_indexer
+from coopnode.catalog.search import documents, indexer, listing_indexer
 from coopnode.catalog.search.analysis_process import AnalysisProcess
-from coopnode.catalog.search.index import SearchIndex
+from coopnode.catalog.search.index import CorruptIndexError, SearchIndex
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.catalog.search.ranking_context import RankingContext
 from coopnode.catalog.search.stock_indexer import run_steps
@@ -153,7 +153,8 @@ def test_index_converges_after_random_changes_and_crashes(node: SteppedIndexer, 
             for _ in range(5):
                 numbers = rng.sample(range(2_500), rng.choice((1, 30, 950, 1_500, 2_490)))
                 titles |= (changes := dict.fromkeys(numbers, rng.choice((*WORDS, None))))
-                node.publish(ANNA, changes)
+                with patch.object(indexer, "MAX_QUEUED_CHANGES", rng.choice((-1, 4))):
+                    node.publish(ANNA, changes)
                 for _ in range(rng.randrange(14)):
                     node.indexer._advance()
                 if rng.random() < 0.25:
@@ -162,6 +163,30 @@ def test_index_converges_after_random_changes_and_crashes(node: SteppedIndexer, 
             node.run()
             assert [node.search(word).total for word in WORDS] == [list(titles.values()).count(word) for word in WORDS]
             assert not node.indexer.index.unranked_count
+
+
+def test_flooding_seller_does_not_hold_up_anothers_ranking(node: SteppedIndexer) -> None:
+    node.run(node.publish(ANNA, TITLES))
+    for word in WORDS * 3:
+        node.publish(BERT, dict.fromkeys(TITLES, word))
+        for _ in range(3):
+            node.indexer._advance()
+    node.indexer._commit()
+    assert ANNA.member_id not in node.indexer.index.count_unranked()
+
+
+def test_damage_that_a_sweep_finds_leads_to_a_rebuild(node: SteppedIndexer) -> None:
+    node.publish(ANNA, TITLES)
+    node.run()
+    with max(node.path.glob("tantivy/*.store"), key=lambda path: path.stat().st_size).open("r+b") as file:
+        file.write(b"\xff" * 1_000)
+    node.publish(ANNA, dict.fromkeys(TITLES, "Saw"))
+    with pytest.raises(CorruptIndexError):
+        node.run()
+    node.crash()
+    node.start()
+    node.run()
+    assert node.search("saw").total == 1_200
 
 
 def test_child_process_is_replaced_by_the_node_if_it_dies() -> None:
