@@ -154,7 +154,9 @@ class MessageDeliveryService:
                 self._deliveries[batch.member_id] = asyncio.create_task(
                     self._deliver_batch(batch), name="message delivery"
                 )
-        self._next_due_ms = await self._host.read(lambda tx: tx.messages.get_next_due_ms())
+        next_due_ms = await self._host.read(lambda tx: tx.messages.get_next_due_ms())
+        if not self._wake.is_set():  # otherwise a message may have been queued after that snapshot
+            self._next_due_ms = next_due_ms
 
     async def _deliver_batch(self, batch: DeliveryBatch) -> None:
         """Deliver a batch of messages to the recipient or, failing that, to the recipient's relay nodes."""
