@@ -30,8 +30,6 @@ from coopnode.inventory.rpc_schemas import (
     ProductVariants,
     RemoveListing,
     SaveProduct,
-    SetStock,
-    StockChanged,
 )
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
@@ -41,25 +39,6 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 from coopnode.storage.tables.inventory import CATEGORY_SEPARATOR, SORT_ORDERS, STOCK_CONDITIONS, InventoryFilter
-
-
-def set_stock(tx: Transaction, context: NodeContext, request: SetStock) -> StockChanged:
-    """Set a product's stock quantity or availability."""
-    sku = request.sku
-    if _find_listing(tx, context, _parse_listing_key(sku)) is None:
-        raise NotFoundError(
-            "Product '{sku}' is not in your inventory. Run `coopnode stock list` to see your products, or add "
-            "it with `coopnode stock import` or `coopnode stock add`.",
-            sku=sku,
-        )
-    stock: Json = {"updated_at_ms": context.env.now_ms()}
-    if request.available is None:
-        stock["quantity_milli"] = request.quantity_milli
-    else:
-        stock["available"] = request.available
-    own_records.publish_records(tx, context, [(STOCK, records.make_stock_key(sku), stock)])
-    publication = get_publication_status(tx, context)
-    return StockChanged(publication, sku, request.quantity_milli, request.available)
 
 
 def add_listing(tx: Transaction, context: NodeContext, request: AddListing) -> ListingChanged:
@@ -217,7 +196,6 @@ def _build_item(tx: Transaction, context: NodeContext, key: bytes, listing: List
 
 
 OPERATIONS = (
-    mutation(SetStock, set_stock),
     mutation(AddListing, add_listing),
     mutation(RemoveListing, remove_listing),
     query(GetInventoryItem, get_inventory_item),

@@ -1,19 +1,33 @@
-"""Changes the stock of several products at once, absolutely or relatively."""
+"""Changes the stock of one or several products, absolutely or relatively."""
 
 from __future__ import annotations
 
 from coopnode.catalog.publication_status import get_publication_status
-from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.money import format_milli
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation
 from coopnode.inventory.operations import require_listing
-from coopnode.inventory.rpc_schemas import ChangeStock, StockBatchChanged, StockChange
+from coopnode.inventory.rpc_schemas import ChangeStock, SetStock, StockBatchChanged, StockChange, StockChanged
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
 from coopnode.storage import Transaction
+
+
+def set_stock(tx: Transaction, context: NodeContext, request: SetStock) -> StockChanged:
+    """Set a product's stock quantity or availability."""
+    change = StockChange(request.sku, request.quantity_milli, request.available)
+    try:
+        result = change_stock(tx, context, ChangeStock([change]))
+    except NotFoundError as error:
+        raise NotFoundError(
+            "Product '{sku}' is not in your inventory. Run `coopnode stock list` to see your products, or add "
+            "it with `coopnode stock import` or `coopnode stock add`.",
+            sku=request.sku,
+        ) from error
+    return StockChanged(result.publication, request.sku, request.quantity_milli, request.available)
 
 
 def change_stock(tx: Transaction, context: NodeContext, request: ChangeStock) -> StockBatchChanged:
@@ -53,4 +67,4 @@ def _apply_change(level: Json, change: StockChange, *, stop_at_zero: bool) -> Js
     return {"quantity_milli": max(0, quantity_milli)}
 
 
-OPERATIONS = (mutation(ChangeStock, change_stock),)
+OPERATIONS = (mutation(SetStock, set_stock), mutation(ChangeStock, change_stock))

@@ -143,9 +143,11 @@ async def test_changes_are_audited_once_under_the_tokens_name(market: OrderEnvir
         for _ in range(2):
             await shop.json("POST /stock", sale, Idempotency_Key="a", X_Forwarded_For="203.0.113.9")
             await shop.call(f"POST /orders/{order}/reject", {"reason": "Sorry, Clara"})
+        await shop.json("PUT /stock/salt", {"quantity": 3})
         await shop.json("GET /orders")
         entries = (await shop.server.node.execute(ListAuditEntries(channel="api"))).entries
     assert [(entry.actor, entry.action, entry.target, entry.address) for entry in entries] == [
+        ("till", "stock.set", "sku=salt", "127.0.0.1"),
         ("till", "order.submit_action", f"action=reject order={order}", "127.0.0.1"),
         ("till", "stock.change", "sku=flour,salt", "203.0.113.9"),
     ]

@@ -33,6 +33,7 @@ from coopnode.inventory.rpc_schemas import (
     InventoryItem,
     ListInventory,
     RemoveListing,
+    SetStock,
     StockChange,
 )
 from coopnode.node import registry
@@ -142,7 +143,7 @@ def _to_stock_level(item: InventoryItem) -> StockLevel:
 
 
 def _set_stock(call: ApiCall, body: schemas.StockInput) -> StockLevel:
-    call.execute(ChangeStock([StockChange(call.path["sku"], _to_milli(body.quantity), body.available)]))
+    call.execute(SetStock(call.path["sku"], _to_milli(body.quantity), body.available))
     return _load_stock(call, call.path["sku"])
 
 
