@@ -83,7 +83,8 @@ def main() -> int:
         profiles = [[product_matching.build_profile(side) for side in (pair.first, pair.second)] for pair in pairs]
         merged = [product_matching.match_products(*both) is not None for both in profiles]
         shown = [
-            is_merged or product_matching.is_similar(*both) for is_merged, both in zip(merged, profiles, strict=True)
+            is_merged or product_matching.score_similarity(*both) >= product_matching.MIN_SIMILARITY
+            for is_merged, both in zip(merged, profiles, strict=True)
         ]
         merges = [pair.is_same for pair, is_merged in zip(pairs, merged, strict=True) if is_merged]
         f1 = compute_f1(pairs, shown)

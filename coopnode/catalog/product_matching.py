@@ -21,7 +21,7 @@ from coopnode.common.units import BaseAmount
 from coopnode.protocol.catalog.listings import ListingDetails
 
 MIN_SIMILARITY = -1.0
-"""In log odds: about one chance in four."""
+"""The score from which a buyer sees one listing beside another. In log odds: about one chance in four."""
 _WEIGHTS = (-4.9, 1.8, 3.7, -0.3, 2.4, 1.8, -1.8, -1.0, -0.9, -1.5, 0.6)
 """A logistic regression, fitted on the training splits of the benchmark."""
 _CONDITIONS = frozenset(
@@ -106,11 +106,6 @@ def match_products(first: ProductProfile, second: ProductProfile) -> ProductMatc
         if first.mpn and second.mpn and first.mpn != second.mpn and kind is ProductMatchKind.MPN:
             return None
     return ProductMatchKind.TITLE if _is_same_model(first, second) else None
-
-
-def is_similar(first: ProductProfile, second: ProductProfile) -> bool:
-    """Return whether two listings may well be the same product, so that a buyer should see one beside the other."""
-    return score_similarity(first, second) >= MIN_SIMILARITY
 
 
 def score_similarity(first: ProductProfile, second: ProductProfile) -> float:

@@ -75,7 +75,10 @@ def make_delta_request(head: SignedHead, from_rev: int) -> DeltaRequest:
 
 
 def describe_head_mismatch(head: SignedHead, records: int, size: int) -> str | None:
-    """Return an error message if a catalog's record count or size differs from what its author signed, else None."""
+    """Return an error message if a catalog's record count or size differs from what its author signed, else None.
+
+    The signed root hash is authoritative, so the data is kept, and the peer that served it is not blamed.
+    """
     if (records, size) == (head.record_count, head.record_bytes):
         return None
     return (
@@ -102,12 +105,6 @@ class TrieSync:
         self.collections: dict[str, SubtreeSummary] | None = None
         self.skipped_collections: dict[str, SubtreeSummary] = {}
         """Signed summaries of the collections that are not replicated. Set together with `collections`."""
-        self.author_fault: str | None = None
-        """Set if the record count or size that the author signed contradicts the catalog's contents.
-
-        The signed root hash is authoritative, so the data is kept, but the catalog is marked as desynced and the peer
-        is not blamed.
-        """
         self._local = dict(local)
         self._get_summary = get_summary
         self._collection_filter = collection_filter
@@ -222,11 +219,6 @@ class TrieSync:
         if [row[0] for row in rows] != sorted(state) or trie.compute_state_root(state) != self.head.state_root:
             raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the collections do not match the signed state root")
         self.collections = state
-        records, size = (
-            sum(summary.count for summary in state.values()),
-            sum(summary.size for summary in state.values()),
-        )
-        self.author_fault = describe_head_mismatch(self.head, records, size)
         self.skipped_collections = get_skipped_collections(state, self._collection_filter)
         changes = []
         for name in sorted({*state, *self._local} - self.skipped_collections.keys()):

@@ -16,6 +16,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import invitation, statements, tally
 from coopnode.protocol.limits import REQUEST_TIMEOUT_MS
 from coopnode.protocol.p2p import catalog_sync, duplicate_nodes, messages, reconciliation, session
+from coopnode.protocol.p2p.catalog_sync import describe_head_mismatch
 
 COMPARED_MESSAGE_TYPES = (messages.HelloMessage, messages.AuthMessage, messages.PongMessage)
 VectorInput = dict[str, Any]
@@ -180,7 +181,11 @@ def _start_sync(inputs: VectorInput) -> catalog_sync.TrieSync:
 def op_trie_sync_state(inputs: VectorInput) -> VectorOutput:
     sync = _start_sync(inputs)
     assert sync.collections is not None
-    return {"collections": list(sync.collections), "author_fault": sync.author_fault is not None}
+    records, size = (sum(getattr(summary, name) for summary in sync.collections.values()) for name in ("count", "size"))
+    return {
+        "collections": list(sync.collections),
+        "author_fault": describe_head_mismatch(sync.head, records, size) is not None,
+    }
 
 
 def op_trie_sync_nodes(inputs: VectorInput) -> VectorOutput:

@@ -11,7 +11,7 @@ from coopnode.catalog import product_identity, unit_prices
 from coopnode.catalog.models import ProductGrouping
 from coopnode.catalog.product_grouping import choose_reference, find_merge_targets
 from coopnode.catalog.product_identity import ProductMatchKind
-from coopnode.catalog.product_matching import build_profile, is_similar, match_products
+from coopnode.catalog.product_matching import MIN_SIMILARITY, build_profile, match_products, score_similarity
 from coopnode.protocol.catalog.listings import ListingRecord
 
 
@@ -87,7 +87,7 @@ def test_vague_title_does_not_bridge_two_products() -> None:
 def test_uncertain_match_is_similar_and_not_merged(first: str, second: str, expected: bool) -> None:
     profiles = build_profile({"title": first}), build_profile({"title": second})
     assert match_products(*profiles) is None
-    assert is_similar(*profiles) is expected
+    assert (score_similarity(*profiles) >= MIN_SIMILARITY) is expected
 
 
 def test_reference_offer_cannot_be_bought_with_text_or_copies() -> None:
@@ -106,5 +106,5 @@ def test_gtin_is_recoverable_from_plain_id() -> None:
 @pytest.mark.parametrize("title", ["-", "+", "for", "x" * 500, "1" * 500, "1-" * 250, "², ½ ٣", "(,)", "_"])
 def test_any_title_can_be_compared(title: str) -> None:
     profile = build_profile({"title": title, "brand": title[:100], "mpn": title[:100]})
-    is_similar(profile, profile)
+    score_similarity(profile, profile)
     match_products(profile, profile)

@@ -18,7 +18,7 @@ from coopnode.protocol.catalog.replica_modes import CollectionFilter
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.p2p import catalog_sync
-from coopnode.protocol.p2p.catalog_sync import TrieSync
+from coopnode.protocol.p2p.catalog_sync import TrieSync, describe_head_mismatch
 from coopnode.protocol.p2p.messages import DeltaRequest, TrieRequest, TrieResponse
 from tests.unit.protocol.builders import (
     FAST_SETTINGS,
@@ -476,9 +476,10 @@ def test_collection_list_must_be_sorted_and_unique() -> None:
 def test_head_totals_contradicting_state_are_authors_fault(changes: dict[str, Any]) -> None:
     replica = MemoryCatalog()
     sync = replica.start_sync(make_author_catalog().sign_head(AUTHOR, **changes))
-    assert sync.author_fault is None
+    honest = make_author_catalog().sign_head(AUTHOR)
+    assert describe_head_mismatch(honest, honest.record_count, honest.record_bytes) is None
     run_sync(sync, replica, make_author_catalog().serve)
-    assert "3020" in (sync.author_fault or "")
+    assert "3020" in (describe_head_mismatch(sync.head, honest.record_count, honest.record_bytes) or "")
     assert_same_state(replica, make_author_catalog())
 
 
@@ -487,9 +488,9 @@ def test_forged_response_is_not_blamed_on_author() -> None:
     (state,) = sync.next_requests()
     with raises_rejection(RejectionReason.ROOT_MISMATCH):
         sync.receive(state, TrieResponse(0, None, encode(STATE), []))
-    assert sync.author_fault is None
+    assert sync.collections is None
     sync.receive(state, make_author_catalog().serve(state))
-    assert sync.author_fault is None
+    assert sync.collections is not None
 
 
 def test_random_forgeries_never_corrupt_the_replica() -> None:
