@@ -189,6 +189,18 @@ def test_modules_import_only_what_they_require() -> None:
     ] == []
 
 
+def test_modules_use_the_same_file_names() -> None:
+    for name, module in get_modules().items():
+        services = [target.partition(":")[0] for target in module.providers.get("service", {}).values()]
+        for files, allowed in (
+            (module.messages, {"handlers"}),
+            (services, {"service"}),
+            (module.jobs, {"jobs", "service"}),
+        ):
+            assert {file.rpartition(".")[2] for file in files} <= allowed, name
+        assert (ROOT / "tests/unit/modules" / name).is_dir()
+
+
 def test_manifests_list_exactly_the_implemented_hooks() -> None:
     sources = {path: path.read_text("utf-8") for path in (ROOT / "coopnode").rglob("*.py")}
     declared = re.findall(r"@Hook\ndef (\w+)", "".join(sources.values()))

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, Route, expect
 
-from coopnode.modules.bank.direct_debits.mandates import load_mandate
+from coopnode.modules.bank.direct_debits.service import load_mandate
 from coopnode.modules.stripe import jobs as stripe_reconciler
 from coopnode.node import job_runner
 from coopnode.p2p.messaging.send_receive import MessageBox

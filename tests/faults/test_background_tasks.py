@@ -14,7 +14,7 @@ import pytest
 from coopnode.catalog.search import indexer
 from coopnode.core import supervision
 from coopnode.modules.feeds.service import get_scheduler
-from coopnode.modules.standing_orders.scheduler import StandingOrderService
+from coopnode.modules.standing_orders.service import StandingOrderService
 from tests.faults.hostile.honest_node import run_honest_node
 from tests.support.fork_server import run_forked
 from tests.unit.web.admin.test_admin_pages import log_in_admin

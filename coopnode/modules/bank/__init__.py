@@ -13,7 +13,7 @@ MODULE = Module(
     operations={
         "operations": ["bank"],
         "direct_debits.operations": ["treasury"],
-        "direct_debits.mandates": ["treasury"],
+        "direct_debits.service": ["treasury"],
     },
     commands={
         "bank": Command("cli:bank", "Selling", "Match bank statements with orders, and create transfer files."),
@@ -21,7 +21,7 @@ MODULE = Module(
             "direct_debits.cli:direct_debit", "Governance", "Pay or collect monthly statements by SEPA direct debit."
         ),
     },
-    messages={"direct_debits.mandates": ["mandate"]},
+    messages={"direct_debits.handlers": ["mandate"]},
     admin_routes={"admin": ["/admin/bank"], "direct_debits.admin": ["/admin/treasury/direct-debit"]},
     menu=[MenuEntry("finance", Message("Bank"), "/admin/bank", "payments:read")],
     hooks={"hooks": ["list_obligations"]},

@@ -5,7 +5,7 @@ from __future__ import annotations
 from coopnode.common.i18n import Message
 from coopnode.core import hooks
 from coopnode.core.context import NodeContext
-from coopnode.modules.bank.direct_debits import mandates
+from coopnode.modules.bank.direct_debits import service as mandates
 from coopnode.modules.bank.rpc_schemas import TransactionStatus
 from coopnode.modules.bank.tables import BankTransactionTable
 from coopnode.p2p.messaging.send_receive import MessageBox

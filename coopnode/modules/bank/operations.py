@@ -7,8 +7,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor, format_money, parse_price_input
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.modules.bank import matching, views
-from coopnode.modules.bank.matching import ReviewReason
+from coopnode.modules.bank import service, views
 from coopnode.modules.bank.models import BankStatement
 from coopnode.modules.bank.rpc_schemas import (
     PAGE_SIZE,
@@ -27,6 +26,7 @@ from coopnode.modules.bank.rpc_schemas import (
     StatementSummary,
     TransactionStatus,
 )
+from coopnode.modules.bank.service import ReviewReason
 from coopnode.modules.bank.tables import BankTransactionRow, BankTransactionTable
 from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
 from coopnode.protocol.orders.transitions import OrderSide
@@ -58,7 +58,7 @@ def import_statements(tx: Transaction, context: NodeContext, request: ImportBank
     entry_count, distinct_count = (
         sum(len(item.entries) for item in items) for items in (request.statements, statements)
     )
-    rows, duplicate_count = matching.store_new_entries(tx, statements)
+    rows, duplicate_count = service.store_new_entries(tx, statements)
     result = record_transactions(tx, context, RecordBankTransactions())
     return BankImportReport(
         statements=[
@@ -81,7 +81,7 @@ def record_transactions(tx: Transaction, context: NodeContext, _: RecordBankTran
     mailbox, table = MessageBox(tx, context), tx.table(BankTransactionTable)
     queued = table.list_by_review_reason(TransactionStatus.REVIEW.value, ReviewReason.QUEUED.value, BATCH_SIZE + 1)
     batch = queued[:BATCH_SIZE]
-    matched = [row for row in batch if matching.record_transaction(mailbox, row)]
+    matched = [row for row in batch if service.record_transaction(mailbox, row)]
     exceptions = [
         views.build_allocation_view(tx, allocation, row.currency)
         for row in matched
@@ -121,7 +121,7 @@ def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBan
     if not request.order.strip():
         raise InvalidInputError("Enter an order number.")
     thread_id = find_order(tx, request.order, OrderSide.SELLER).thread_id
-    matching.allocate(
+    service.allocate(
         mailbox, row, thread_id, load_sale(mailbox, thread_id), amount_minor if left_minor > 0 else -amount_minor
     )
     return _finish(mailbox, row.id)
@@ -137,9 +137,9 @@ def ignore_transaction(tx: Transaction, context: NodeContext, request: IgnoreBan
 def reopen_transaction(tx: Transaction, context: NodeContext, request: ReopenBankTransaction) -> BankTransactionView:
     """Undo a transaction's allocations with correcting entries, and return it to review."""
     mailbox, row = MessageBox(tx, context), _require_transaction(tx, request.transaction)
-    for allocation in matching.list_current_allocations(tx, row.id):
+    for allocation in service.list_current_allocations(tx, row.id):
         order = load_sale(mailbox, allocation.thread_id)
-        matching.allocate(mailbox, row, allocation.thread_id, order, -allocation.amount_minor)
+        service.allocate(mailbox, row, allocation.thread_id, order, -allocation.amount_minor)
     tx.table(BankTransactionTable).set_status(row.id, TransactionStatus.REVIEW.value, ReviewReason.REOPENED.value)
     return _finish(mailbox, row.id)
 

@@ -10,10 +10,10 @@ from msgspec import Struct
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
-from coopnode.modules.bank import matching
+from coopnode.modules.bank import service
 from coopnode.modules.bank.duplicates import normalize_text
-from coopnode.modules.bank.matching import ReviewReason
 from coopnode.modules.bank.rpc_schemas import AllocationView, BankTransactionView, OrderSuggestion, TransactionStatus
+from coopnode.modules.bank.service import ReviewReason
 from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderSide
@@ -57,8 +57,8 @@ _OUTCOMES: dict[str, Message] = {
     PaymentOutcome.ORDER_CLOSED: Message("The order is canceled. The payment is due as a refund."),
     PaymentOutcome.OTHER_CURRENCY: Message("Paid in another currency. It does not count and is due as a refund."),
     PaymentOutcome.DUPLICATE: Message("The order already had this transaction."),
-    matching.REVERSED: Message("The bank reversed the payment. It was taken off the order."),
-    matching.REFUNDED: Message("Recorded as a refund."),
+    service.REVERSED: Message("The bank reversed the payment. It was taken off the order."),
+    service.REFUNDED: Message("Recorded as a refund."),
 }
 
 
@@ -80,7 +80,7 @@ class TransactionViewBuilder:
 
     def build(self, row: BankTransactionRow) -> BankTransactionView:
         """Return a transaction's view."""
-        allocations = matching.list_current_allocations(self._mailbox.tx, row.id)
+        allocations = service.list_current_allocations(self._mailbox.tx, row.id)
         unallocated_minor = row.amount_minor - sum(allocation.amount_minor for allocation in allocations)
         return BankTransactionView(
             id=row.id,
@@ -100,7 +100,7 @@ class TransactionViewBuilder:
     def _suggest_orders(self, row: BankTransactionRow, amount_minor: int) -> list[OrderSuggestion]:
         """Return the orders that a transaction names, or else the unpaid ones that fit it best."""
         tx = self._mailbox.tx
-        named = [tx.orders.get(thread_id, OrderSide.SELLER) for thread_id in matching.find_sales(tx, row.remittance)]
+        named = [tx.orders.get(thread_id, OrderSide.SELLER) for thread_id in service.find_sales(tx, row.remittance)]
         if named:
             return [_build_suggestion(self._load(order), [Message("same reference")]) for order in named if order]
         text, payer, scored = normalize_text(row.remittance), _split_name(row.name), []

@@ -7,8 +7,8 @@ from collections.abc import Callable, Sequence
 from coopnode.accounts.buyers import saved_details
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.schemas import Json
-from coopnode.modules.companies import purchases, users
-from coopnode.modules.companies.purchases import PurchaseRequest
+from coopnode.modules.companies import service, users
+from coopnode.modules.companies.service import PurchaseRequest
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseStatus
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.schemas import PostalAddress
@@ -57,7 +57,7 @@ class PurchaseForm(CheckoutExtension):
             "cost_centers": [
                 (name, name) for name in tx.table(CompanyTable).list_cost_centers(access.company.account_id)
             ],
-            "reasons": purchases.list_approval_reasons(tx, self.node.context, access, totals, center),
+            "reasons": service.list_approval_reasons(tx, self.node.context, access, totals, center),
         }
 
     def take_over(
@@ -72,12 +72,12 @@ class PurchaseForm(CheckoutExtension):
             parse_address(form) if form["shipping_site"] else None,
             form.get("cost_center", ""),
             form.get("purchase_order_number", ""),
-            form.get("note", "")[: purchases.MAX_NOTE_CHARS],
+            form.get("note", "")[: service.MAX_NOTE_CHARS],
             request_fields,
         )
 
         def submit(tx: Transaction) -> bool:
-            purchase = purchases.submit_purchase(tx, self.node.context, self._user_id, form["access_token"], request)
+            purchase = service.submit_purchase(tx, self.node.context, self._user_id, form["access_token"], request)
             return purchase.status is PurchaseStatus.ORDERED
 
         return submit

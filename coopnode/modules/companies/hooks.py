@@ -10,7 +10,7 @@ from coopnode.common.i18n import Message
 from coopnode.core import hooks as core_hooks
 from coopnode.core.context import NodeContext
 from coopnode.modules.companies import notifications, users
-from coopnode.modules.companies.purchases import CompanyCheckout
+from coopnode.modules.companies.service import CompanyCheckout
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales import hooks as sales_hooks

@@ -28,10 +28,10 @@ from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.modules.companies import company_keys, purchases, registration, spend, suppliers, users
+from coopnode.modules.companies import company_keys, registration, service, spend, suppliers, users
 from coopnode.modules.companies.notifications import notify_administrators
-from coopnode.modules.companies.purchases import PurchaseRequest
 from coopnode.modules.companies.registration import CompanyDetails
+from coopnode.modules.companies.service import PurchaseRequest
 from coopnode.modules.companies.spend import Amount, CompanyOrder
 from coopnode.modules.companies.tables import (
     CompanyRole,
@@ -67,7 +67,7 @@ MAX_IMPORTED_BYTES = 20 * MAX_ARCHIVE_BYTES
 MAX_STANDING_ORDERS = 200
 _Time = Annotated[int, Meta(ge=0, le=2**42)]
 _Seed = Annotated[bytes, Meta(min_length=keys.SEED_BYTES, max_length=keys.SEED_BYTES)]
-_Text = Annotated[str, Meta(max_length=purchases.MAX_NOTE_CHARS)]
+_Text = Annotated[str, Meta(max_length=service.MAX_NOTE_CHARS)]
 _EncodedList = Annotated[str, Meta(max_length=saved_details.MAX_LIST_CHARS)]
 _QUANTITY = re.compile(r"[0-9]{1,15}(\.[0-9]{1,6})?")
 _Json = Annotated[bytes, Meta(max_length=2**20)]
@@ -319,7 +319,7 @@ def delete_company(tx: Transaction, context: NodeContext, company: CompanyRow) -
     unlinked: list[OrderRow] = []
     for purchase in tx.table(CompanyTable).list_purchases(account_id):
         rows = tx.orders.list_by_cart(purchase.cart_id)
-        unplaced = [row for row in rows if row.status in purchases.UNPLACED_STATUSES]
+        unplaced = [row for row in rows if row.status in service.UNPLACED_STATUSES]
         quotes += unplaced
         unlinked += unplaced if purchase.requester in emails else rows  # a former user's links must not work again
     suppliers.close_accounts(mailbox, company)

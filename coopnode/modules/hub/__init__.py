@@ -16,7 +16,7 @@ MODULE = Module(
     },
     is_configured=lambda config, _data_dir: bool(config.workers or config.database_url),
     providers={
-        "service": {"hub": "workers.pool:WorkerPool"},
+        "service": {"hub": "workers.service:WorkerPool"},
         "storage_engine": {"postgresql": "postgres.database:ENGINE"},
     },
 )

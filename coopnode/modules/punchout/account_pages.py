@@ -12,8 +12,8 @@ from coopnode.common.schemas import Json
 from coopnode.modules.companies.account_pages.frame import CompanyPage
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
-from coopnode.modules.punchout import connections, shop
-from coopnode.modules.punchout.connections import ConnectionSettings
+from coopnode.modules.punchout import service, shop
+from coopnode.modules.punchout.service import ConnectionSettings
 from coopnode.modules.punchout.tables import PUNCHOUT_JOB, PunchOutTable
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form
@@ -33,7 +33,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
         account_id, site = access.company.account_id, shop.get_site_url(node, request)
         connection = tx.table(PunchOutTable).get_connection(account_id)
-        form = {"identity": access.company.customer_id.hex()[:16], "secret": connections.generate_token(node.context)}
+        form = {"identity": access.company.customer_id.hex()[:16], "secret": service.generate_token(node.context)}
         if connection is not None:
             form = {} if connection.secret else form
             form |= {name: getattr(connection, name) for name in ("identity", "return_urls", "outbound_url")}
@@ -57,7 +57,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def save(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Create or change the connection."""
         settings = ConnectionSettings(**{name: form.get(name, "").strip() for name in ConnectionSettings.__slots__})
-        await node.write(connections.save_connection, node.context, session.user.user_id, settings)
+        await node.write(service.save_connection, node.context, session.user.user_id, settings)
         return see_other(page.path, done=ACCOUNT_SAVED)
 
     page = CompanyPage(auth, f"{COMPANY_PATH}/punchout", "punchout", build, CompanyRole.ADMINISTRATOR)

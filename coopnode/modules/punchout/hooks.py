@@ -8,7 +8,7 @@ from coopnode.common.i18n import Message
 from coopnode.core import hooks as core_hooks
 from coopnode.core.context import NodeContext
 from coopnode.modules.companies.tables import CompanyTable
-from coopnode.modules.punchout import connections, notices
+from coopnode.modules.punchout import notices, service
 from coopnode.modules.punchout.tables import PunchOutTable
 from coopnode.p2p import hooks as p2p_hooks
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -24,10 +24,10 @@ from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 @account_hooks.find_business.implement
 def find_business(tx: Transaction, context: NodeContext, token: str, user: BuyerUserRow | None) -> BusinessBuyer | None:
     """Return the company from whose procurement system the visitor has come."""
-    session = connections.find_session(tx, context, token)
+    session = service.find_session(tx, context, token)
     if session is None or (company := tx.table(CompanyTable).get(session.account_id)) is None:
         return None
-    return BusinessBuyer(company.account_id, company.customer_id, company.name, transfer_path=connections.TRANSFER_PATH)
+    return BusinessBuyer(company.account_id, company.customer_id, company.name, transfer_path=service.TRANSFER_PATH)
 
 
 @guest_hooks.erase_personal_data.implement

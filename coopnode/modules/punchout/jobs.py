@@ -8,7 +8,7 @@ from coopnode.common.i18n import Message
 from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind, JobResult
 from coopnode.integrations.deliveries import RETRY_DELAYS_S
-from coopnode.modules.punchout import connections, notices
+from coopnode.modules.punchout import notices, service
 from coopnode.modules.punchout.tables import PUNCHOUT_JOB, PunchOutTable
 from coopnode.node.http_jobs import post_request
 from coopnode.storage.tables.jobs import JobRow
@@ -18,7 +18,7 @@ MAX_RESPONSE_BYTES = 64 * 1024
 
 async def _send_document(host: NodeHost, job: JobRow) -> JobResult:
     request = await host.read(notices.build_request, host.context, job)
-    result, body = await post_request(host, request, connections.OUTBOUND_POLICY, MAX_RESPONSE_BYTES)
+    result, body = await post_request(host, request, service.OUTBOUND_POLICY, MAX_RESPONSE_BYTES)
     return result if result.cause else await asyncio.to_thread(notices.check_response, body)
 
 

@@ -19,7 +19,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.jobs import JobResult
 from coopnode.integrations.deliveries import SignedRequest
 from coopnode.modules.companies.tables import CompanyTable
-from coopnode.modules.punchout import carts, connections, cxml_reader, cxml_writer, purchase_orders
+from coopnode.modules.punchout import carts, cxml_reader, cxml_writer, purchase_orders, service
 from coopnode.modules.punchout.cxml_writer import DocumentStamp, LineStatus
 from coopnode.modules.punchout.models import PunchOutError, PunchOutItem, PurchaseOrder
 from coopnode.modules.punchout.tables import PunchOutDocumentRow, PunchOutTable
@@ -145,9 +145,7 @@ def build_request(tx: Transaction, context: NodeContext, job: JobRow) -> SignedR
     )
     if row is None or connection is None or not connection.outbound_url:
         raise NodeError("No URL is set for confirmations and ship notices.")
-    secrets = (
-        connections.decrypt_secret(context, secret) for secret in (connection.outbound_secret, connection.secret)
-    )
+    secrets = (service.decrypt_secret(context, secret) for secret in (connection.outbound_secret, connection.secret))
     stamp, envelope = (
         DocumentStamp(document.payload_id, document.created_at_ms),
         purchase_orders.load_order(row).envelope,

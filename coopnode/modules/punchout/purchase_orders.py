@@ -17,7 +17,8 @@ import msgspec
 from msgspec.structs import replace
 
 from coopnode.core.context import NodeContext
-from coopnode.modules.companies import company_keys, purchases, users
+from coopnode.modules.companies import company_keys, users
+from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, PurchaseStatus
 from coopnode.modules.punchout import carts
 from coopnode.modules.punchout.models import EACH, SHIPPING_PREFIX, PunchOutError, PunchOutItem, PurchaseOrder

@@ -19,9 +19,9 @@ from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import format_currency
 from coopnode.common.schemas import Json
 from coopnode.modules.companies.tables import CompanyRow, CompanyTable
-from coopnode.modules.punchout import carts, connections, cxml_reader, cxml_writer, notices, oci, purchase_orders
-from coopnode.modules.punchout.connections import TRANSFER_PATH
+from coopnode.modules.punchout import carts, cxml_reader, cxml_writer, notices, oci, purchase_orders, service
 from coopnode.modules.punchout.models import PunchOutError, PunchOutSession, PurchaseOrder
+from coopnode.modules.punchout.service import TRANSFER_PATH
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart.estimate import estimate_cart
 from coopnode.sales.cart.models import ShoppingCart
@@ -79,7 +79,7 @@ class _PunchOutPages:
             envelope, secret, element = await asyncio.to_thread(
                 lambda: cxml_reader.read_request(cxml_reader.parse_document(data))
             )
-        connection = await node.read(connections.authenticate, node.context, envelope.buyer.identity, secret)
+        connection = await node.read(service.authenticate, node.context, envelope.buyer.identity, secret)
         match element.tag:
             case "ProfileRequest":
                 return "", cxml_writer.write_profile(notices.create_stamp(node.context), site + CXML_PATH)
@@ -87,7 +87,7 @@ class _PunchOutPages:
                 session = await asyncio.to_thread(cxml_reader.read_setup, element, envelope, connection.account_id)
                 if session.operation != "create":  # fail now, while the other system can still show why
                     await node.read(self._build_cart, session)
-                token = await node.write(connections.create_start_token, node.context, connection, session)
+                token = await node.write(service.create_start_token, node.context, connection, session)
                 return "", cxml_writer.write_start_page(f"{site}{START_PATH}/{token}")
             case "OrderRequest":
                 order = await asyncio.to_thread(cxml_reader.read_order, element, envelope)
@@ -112,9 +112,9 @@ class _PunchOutPages:
         parameters = {name.upper(): value for name, value in pairs}
         credentials = parameters.get("USERNAME", ""), parameters.get("PASSWORD", "")
         try:
-            connection = await node.read(connections.authenticate, node.context, *credentials)
+            connection = await node.read(service.authenticate, node.context, *credentials)
             session = oci.read_setup(parameters, connection.account_id)
-            token = await node.write(connections.create_start_token, node.context, connection, session)
+            token = await node.write(service.create_start_token, node.context, connection, session)
         except PunchOutError as error:
             status = 403 if error.code in (401, 403) else 400
             raise NodeError("PunchOut could not start: {detail}", detail=str(error), status=status) from error
@@ -123,7 +123,7 @@ class _PunchOutPages:
     async def start(self, request: web.Request) -> web.Response:
         """Open a session in this browser, with the cart that is to be edited or inspected."""
         node = self._node
-        token, session = await node.write(connections.start_session, node.context, request.match_info["token"])
+        token, session = await node.write(service.start_session, node.context, request.match_info["token"])
         try:
             cart = await node.read(self._build_cart, session)
         except PunchOutError as error:
@@ -150,7 +150,7 @@ class _PunchOutPages:
     async def show_transfer(self, request: web.Request) -> web.Response:
         """Show the cart at net prices, with the forms that post it, or nothing, to the procurement system."""
         node, context = self._node, self._node.context
-        session = await node.read(connections.find_session, context, self._auth.get_session_token(request))
+        session = await node.read(service.find_session, context, self._auth.get_session_token(request))
         if session is None:
             raise NotFoundError("This PunchOut session has ended. Start again in your procurement system.")
         cart = await load_cart(node, request)
@@ -193,8 +193,8 @@ class _PunchOutPages:
         """End the session and empty its cart."""
         await self._auth.read_form(request)
         token, response = self._auth.get_session_token(request), see_other("/")
-        if token.startswith(connections.SESSION_PREFIX):
-            await self._node.write(connections.end_session, self._node.context, token)
+        if token.startswith(service.SESSION_PREFIX):
+            await self._node.write(service.end_session, self._node.context, token)
             await save_cart(self._node, request, ShoppingCart(), response)
             self._auth.save_session_token(request, response, "")
         return response

@@ -11,11 +11,12 @@ from coopnode.accounts.buyers.sign_in import BuyerSession
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
-from coopnode.modules.companies import purchases
+from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies.account_pages.frame import CompanyPage
 from coopnode.modules.companies.tables import CompanyTable
 from coopnode.modules.companies.users import CompanyAccess
-from coopnode.modules.rfqs import company_requests, forms, requests
+from coopnode.modules.rfqs import company_requests, forms
+from coopnode.modules.rfqs import service as requests
 from coopnode.modules.rfqs.company_requests import RFQS_PATH
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.storage import Transaction

@@ -16,8 +16,7 @@ from coopnode.common import i18n
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom
-from coopnode.modules.rfqs import forms, operations, requests, responses
-from coopnode.modules.rfqs.requests import MEMBER_ACCOUNT
+from coopnode.modules.rfqs import forms, operations, responses, service
 from coopnode.modules.rfqs.rpc_schemas import (
     AcceptRfqResponses,
     AddRfq,
@@ -26,6 +25,7 @@ from coopnode.modules.rfqs.rpc_schemas import (
     RemoveRfq,
     RespondToRfq,
 )
+from coopnode.modules.rfqs.service import MEMBER_ACCOUNT
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders import loading, offers
@@ -76,8 +76,8 @@ def _create_buyer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             mailbox = MessageBox(tx, admin.node.context)
             if "id" in request.match_info:
-                return {"rfq": requests.load_rfq(mailbox, MEMBER_ACCOUNT, request.match_info["id"])}
-            listed = {"rfqs": requests.list_rfqs(mailbox, MEMBER_ACCOUNT), "sellers": forms.list_sellers(catalog)}
+                return {"rfq": service.load_rfq(mailbox, MEMBER_ACCOUNT, request.match_info["id"])}
+            listed = {"rfqs": service.list_rfqs(mailbox, MEMBER_ACCOUNT), "sellers": forms.list_sellers(catalog)}
             return {"rfq": None, **listed}
 
         return build
@@ -104,7 +104,7 @@ def _create_seller_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             row, order = operations.find_received(mailbox, request.match_info["order"])
             address = loading.load_customer_details(mailbox, order).shipping_address
             return {
-                "rfq": requests.build_view(mailbox, row.thread_id, [row]),
+                "rfq": service.build_view(mailbox, row.thread_id, [row]),
                 "customer": row.customer or catalog.get_member_name(row.member_id),
                 "destination": address and f"{address.postcode} {address.city}, {address.country}",
                 "form": form or forms.build_answer_form(terms, order, offers.find_offer(tx, order)),

@@ -9,10 +9,11 @@ import msgspec
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message, get_locale
 from coopnode.core.context import NodeContext
-from coopnode.modules.companies import notifications, purchases, users
-from coopnode.modules.companies.purchases import PurchaseRequest
+from coopnode.modules.companies import notifications, users
+from coopnode.modules.companies import service as purchases
+from coopnode.modules.companies.service import PurchaseRequest
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseRow, PurchaseStatus
-from coopnode.modules.rfqs import requests
+from coopnode.modules.rfqs import service as requests
 from coopnode.modules.rfqs.rpc_schemas import SendRfq
 from coopnode.modules.rfqs.tables import SentRfqTable
 from coopnode.p2p.messaging.send_receive import MessageBox

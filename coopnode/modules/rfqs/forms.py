@@ -7,8 +7,8 @@ from collections.abc import Mapping
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.money import format_amount
-from coopnode.modules.rfqs.requests import MAX_ITEMS
 from coopnode.modules.rfqs.rpc_schemas import QuotedItemInput, QuoteRfq, SendRfq
+from coopnode.modules.rfqs.service import MAX_ITEMS
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.cart.models import ShoppingCart

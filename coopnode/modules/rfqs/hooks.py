@@ -7,7 +7,7 @@ from coopnode.common.i18n import Message
 from coopnode.core import hooks as core_hooks
 from coopnode.core.context import NodeContext
 from coopnode.modules.companies.transfer import abandon_orders
-from coopnode.modules.rfqs import company_requests, operations, postings, requests
+from coopnode.modules.rfqs import company_requests, operations, postings, service
 from coopnode.modules.rfqs.rpc_schemas import ListRfqQuotes
 from coopnode.modules.rfqs.tables import SentRfqTable
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -44,7 +44,7 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
         return []
     posted = postings.iter_member_rfqs(tx, CatalogReader(tx, context), context.member_id, context.env.now_ms())
     count = len(list(posted)) + len(operations.list_quotes(tx, context, ListRfqQuotes()).received)
-    count += sum(len(tx.table(SentRfqTable).list_threads(status.value)) for status in requests.OPEN_STATUSES)
+    count += sum(len(tx.table(SentRfqTable).list_threads(status.value)) for status in service.OPEN_STATUSES)
     return [Message("Open requests: {number}", number=count)] if count else []
 
 

@@ -14,8 +14,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.modules.rfqs import postings, requests, responses
-from coopnode.modules.rfqs.requests import MEMBER_ACCOUNT
+from coopnode.modules.rfqs import postings, responses, service
 from coopnode.modules.rfqs.rpc_schemas import (
     AcceptRfqResponses,
     AddRfq,
@@ -33,6 +32,7 @@ from coopnode.modules.rfqs.rpc_schemas import (
     RfqView,
     SendRfq,
 )
+from coopnode.modules.rfqs.service import MEMBER_ACCOUNT
 from coopnode.modules.shopping.parser import parse
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.records import RFQ
@@ -95,26 +95,26 @@ def send_rfq(tx: Transaction, context: NodeContext, request: SendRfq) -> RfqView
     """Send an RFQ in this member's name."""
     mailbox, sellers = MessageBox(tx, context), [resolve_current_member(tx, context, name) for name in request.members]
     customer = {"shipping_address": msgspec.to_builtins(request.shipping_address)} if request.shipping_address else {}
-    rfq_id = requests.send_rfq(mailbox, request, sellers, customer)
-    return requests.load_rfq(mailbox, MEMBER_ACCOUNT, rfq_id.hex())
+    rfq_id = service.send_rfq(mailbox, request, sellers, customer)
+    return service.load_rfq(mailbox, MEMBER_ACCOUNT, rfq_id.hex())
 
 
 def close_rfq(tx: Transaction, context: NodeContext, request: CloseRfq) -> RfqView:
     """Close one of this member's RFQs."""
     mailbox = MessageBox(tx, context)
-    requests.close_rfq(mailbox, MEMBER_ACCOUNT, request.rfq)
-    return requests.load_rfq(mailbox, MEMBER_ACCOUNT, request.rfq)
+    service.close_rfq(mailbox, MEMBER_ACCOUNT, request.rfq)
+    return service.load_rfq(mailbox, MEMBER_ACCOUNT, request.rfq)
 
 
 def list_quotes(tx: Transaction, context: NodeContext, _request: ListRfqQuotes) -> RfqQuoteList:
     """Return the RFQs that this member has sent, and the open ones that it has received."""
     mailbox, received = MessageBox(tx, context), []
-    for status in requests.OPEN_STATUSES:
+    for status in service.OPEN_STATUSES:
         for row in tx.orders.search(OrderFilter(OrderSide.SELLER, statuses=(status.value,)), MAX_SCANNED_QUOTES, 0):
             is_candidate = status is OrderStatus.REQUESTED or tx.offers.find_answer(row.thread_id) is not None
             if is_candidate and "rfq" in (order_operations.load_order(mailbox, row.thread_id).request or {}):
-                received.append(requests.build_view(mailbox, row.thread_id, [row]))
-    return RfqQuoteList(requests.list_rfqs(mailbox, MEMBER_ACCOUNT), received)
+                received.append(service.build_view(mailbox, row.thread_id, [row]))
+    return RfqQuoteList(service.list_rfqs(mailbox, MEMBER_ACCOUNT), received)
 
 
 def find_received(mailbox: MessageBox, reference: str) -> tuple[OrderRow, OrderState]:
@@ -131,7 +131,7 @@ def quote_rfq(tx: Transaction, context: NodeContext, request: QuoteRfq) -> RfqVi
     mailbox, terms = MessageBox(tx, context), SellerTerms(tx, context, context.member_id)
     row, order = find_received(mailbox, request.order)
     seller_automation.require_synced(context)
-    if order.status not in requests.OPEN_STATUSES:
+    if order.status not in service.OPEN_STATUSES:
         raise InvalidInputError("This request has been ordered or closed, and can no longer be quoted.")
     currencies = ((terms.get_listing(line.sku) or {}).get("currency", "") for line in request.lines)
     currency = request.currency.upper() or next(filter(None, currencies), "")
@@ -161,7 +161,7 @@ def quote_rfq(tx: Transaction, context: NodeContext, request: QuoteRfq) -> RfqVi
         raise InvalidInputError(
             "You do not have enough stock of {skus}. Offer less, or update your stock first.", skus=", ".join(skus)
         )
-    return requests.build_view(mailbox, row.thread_id, [row])
+    return service.build_view(mailbox, row.thread_id, [row])
 
 
 def _parse_line(order: OrderState, line: QuotedItemInput, currency: str) -> OfferItem:

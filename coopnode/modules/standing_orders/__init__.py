@@ -14,7 +14,7 @@ MODULE = Module(
     requires=["companies"],
     operations={"operations": ["standing_order"]},
     commands={"standing-order": Command("cli:standing_order", "Buying", "Repeat a purchase every few weeks.")},
-    jobs={"scheduler": ["standing_order"]},
+    jobs={"service": ["standing_order"]},
     admin_routes={"admin": ["/admin/standing-orders"]},
     menu=[MenuEntry("purchasing", Message("Standing orders"), "/admin/standing-orders", "purchasing:read")],
     providers={
@@ -22,7 +22,7 @@ MODULE = Module(
         "notification": {"standing_order": "emails:build_notification"},
         "checkout": {"repeat": "checkout:RepeatField"},
         "company_archive": {"standing_orders": "transfer:ARCHIVE_SECTION"},
-        "service": {"standing_orders": "scheduler:StandingOrderService"},
+        "service": {"standing_orders": "service:StandingOrderService"},
     },
     hooks={"hooks": ["export_personal_data", "erase_personal_data", "list_retained_records", "list_obligations"]},
     routes={"account_pages": ["/account/standing-orders"]},

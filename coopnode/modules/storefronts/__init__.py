@@ -21,7 +21,7 @@ MODULE = Module(
             "cli:storefront", "Selling", "Curate storefronts and earn commission on others' products."
         )
     },
-    messages={"commissions": ["commission"], "licenses": ["license"]},
+    messages={"handlers": ["commission", "license"]},
     admin_routes={"admin": ["/admin/storefront"]},
     menu=[MenuEntry("products", Message("Storefronts"), "/admin/storefronts", "marketing:read")],
     collections=["storefront"],
@@ -29,7 +29,7 @@ MODULE = Module(
         "home_page": {"storefront": "shop:show_storefront"},
         "api_endpoints": {"storefronts": "endpoints:ENDPOINTS"},
         "notification": {"license": "emails:build_notification"},
-        "service": {"storefronts": "middleware:StorefrontTraffic"},
+        "service": {"storefronts": "service:StorefrontTraffic"},
     },
     routes={"shop": ["/shop/"], "images": ["/shop/*/*/"], "api": ["/api/v1/storefronts/"]},
     hooks={"hooks": ["order_changed", "advance_order", "list_obligations"], "frame": ["page_frame"]},

@@ -7,16 +7,14 @@ another node than the storefront's, the seller reports each change to the storef
 from __future__ import annotations
 
 from coopnode.modules.storefronts.tables import CommissionRow, StorefrontTable
-from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
-from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging import messages
-from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import COMMISSION
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.protocol.treasury import sales
-from coopnode.sales.orders import treasury_reporting
 
 
 def record_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
@@ -71,54 +69,3 @@ def _get_commission(order: OrderState, thread_id: bytes, now_ms: int) -> Commiss
         accrual_ms if is_due else latest_ms,
         on_statement=bool(recipient.get("on_statement")),
     )
-
-
-# Messages from sellers
-
-
-def _validate_message(message: DirectMessage, first: DirectMessage | None) -> None:
-    """Reject a commission report that is not from one seller to one storefront owner about one order."""
-    if len(message.recipients) != 1 or (first is not None and first.author != message.author):
-        raise ProtocolError(RejectionReason.NOT_A_PARTY, "only the seller that owes a commission can report it")
-    commissions.check_commission(message.body, message.thread_id)
-
-
-def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
-    """Process a thread of commission reports from a seller to a storefront's owner.
-
-    Both nodes store any amounts that the co-op bills monthly. The storefront's node also stores the latest report.
-    """
-    thread = mailbox.load_thread(thread_id)
-    if thread.first_message is None:
-        return
-    messages = [
-        message for message in thread.by_author.get(thread.first_message.author, ()) if message.kind == COMMISSION
-    ]
-    treasury_reporting.save_sales(mailbox, thread_id, sales.derive_commission_sales(thread_id, messages))
-    if not messages or get_party_member_id(thread.first_message.recipients[0]) != mailbox.context.member_id:
-        return
-    latest, body = messages[-1], messages[-1].body
-    if mailbox.tx.messages.list_thread(body["order"]) or mailbox.tx.messages.is_thread_deleted(body["order"]):
-        return  # this node placed the order, and what both sides signed outranks the seller's report
-    mailbox.tx.table(StorefrontTable).add_order(body["order"], body["storefront"], mailbox.context.env.now_ms())
-    mailbox.tx.table(StorefrontTable).save_commission(
-        CommissionRow(
-            latest.member_id,
-            body["order"],
-            mailbox.context.member_id,
-            body["storefront"],
-            body["number"],
-            body["currency"],
-            body["amount_minor"],
-            body["due"],
-            latest.sent_at_ms,
-            on_statement=body.get("on_statement", False),
-        )
-    )
-
-
-HANDLERS = {
-    COMMISSION: MessageHandler(
-        _validate_message, _handle_thread, lambda _: None, lambda _: False, treasury_reporting.check_message_date
-    )
-}

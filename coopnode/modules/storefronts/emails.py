@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
-from coopnode.modules.storefronts import licenses
+from coopnode.modules.storefronts import handlers
 from coopnode.node.notifications.builders import build_link_notification
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.storage import Transaction
@@ -16,7 +16,7 @@ def build_notification(
 ) -> OutgoingNotification:
     """Build the notification for a license request or its rejection."""
     summary = {
-        licenses.REQUESTED: _("A member has asked to list your products in their storefront."),
-        licenses.REJECTED: _("A member has declined your request to list their products."),
+        handlers.REQUESTED: _("A member has asked to list your products in their storefront."),
+        handlers.REJECTED: _("A member has declined your request to list their products."),
     }[notice.event_kind]
     return build_link_notification(context, notice, summary, f"{url}/admin/storefronts", {"kind": "license"})

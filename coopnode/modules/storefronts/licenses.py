@@ -34,29 +34,20 @@ from coopnode.modules.storefronts.rpc_schemas import (
     RevokeLicense,
 )
 from coopnode.modules.storefronts.tables import LicenseRequestRow, LicenseRequestStatus, StorefrontTable
-from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import POLICY
-from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import messages
-from coopnode.protocol.messaging.messages import DirectMessage
-from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import LICENSE, LicenseRule
 from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.guests.email_limits import EmailTopic, limit_email
-from coopnode.sales.orders import notifications as order_notifications
 from coopnode.storage import Transaction
-from coopnode.storage.tables.notifications import DeliveryChannel
 
 _KEY_PREFIX = "license/"
 _DEFAULT_NAME = "all members"
 """Identifies the unnamed license for all members. It is not stored, so that pages can translate it."""
 _MAX_NAMED_MEMBERS = 3
 """How many members are named in a generated license name."""
-LICENSE_NOTIFICATION_SIDE = "license"
-"""Distinguishes license notifications from order notifications."""
-REQUESTED, REJECTED = "requested", "rejected"
-"""Notification events for the seller and the requester respectively."""
 
 
 def grant_license(tx: Transaction, context: NodeContext, request: GrantLicense) -> GrantedLicense:
@@ -210,65 +201,6 @@ def _build_request_view(
         rejection_reason=row.rejection_reason,
         licenses=[_build_license_view(rule, catalog) for rule in rules],
     )
-
-
-# Message handling
-
-
-def _validate_message(message: DirectMessage, first: DirectMessage | None) -> None:
-    """Reject a message that is neither a license request nor a response to one."""
-    if len(message.recipients) != 1 or (
-        first is not None and (first.parties != message.parties or first.kind != message.kind)
-    ):
-        raise ProtocolError(RejectionReason.NOT_A_PARTY, "a license request must be from one member to one other")
-    if message.starts_thread or (first is not None and first.author == message.author):
-        commissions.check_license_request(message.body)
-    else:
-        commissions.check_license_denial(message.body)
-
-
-def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
-    """Store the latest license request in a message thread, or its rejection if that came later."""
-    thread = mailbox.load_thread(thread_id)
-    if thread.first_message is None:
-        return
-    curator, seller = thread.first_message.author, thread.first_message.recipients[0]
-    requests, responses = thread.by_author.get(curator, ()), thread.by_author.get(seller, ())
-    if not requests:
-        return
-    latest = requests[-1]
-    is_rejected = bool(responses) and responses[-1].read_counts[0] >= len(requests)
-    request = LicenseRequestRow(
-        messages.get_party_member_id(seller),
-        messages.get_party_member_id(curator),
-        thread_id,
-        latest.body["storefront"],
-        latest.body.get("text", ""),
-        latest.sent_at_ms,
-        LicenseRequestStatus.REJECTED if is_rejected else LicenseRequestStatus.OPEN,
-        responses[-1].body["reason"] if is_rejected else "",
-    )
-    if mailbox.tx.table(StorefrontTable).save_license_request(request):
-        _notify(mailbox, request, responses[-1].sent_at_ms if is_rejected else request.at_ms)
-
-
-def _notify(mailbox: MessageBox, request: LicenseRequestRow, at_ms: int) -> None:
-    """Notify a seller of a storefront license request, or the requester of its rejection.
-
-    No web notification is created, because the admin page already shows both.
-    """
-    event = REQUESTED if request.status is LicenseRequestStatus.OPEN else REJECTED
-    if mailbox.context.member_id == (request.seller if event == REQUESTED else request.curator):
-        channels = order_notifications.get_notification_channels(mailbox, is_guest=False, has_email=False) - {
-            DeliveryChannel.WEB
-        }
-        now_ms, sender = mailbox.context.env.now_ms(), request.curator if event == REQUESTED else request.seller
-        channels = limit_email(mailbox.tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, sender)
-        mailbox.tx.notifications.withdraw(request.thread_id, LICENSE_NOTIFICATION_SIDE, event)
-        mailbox.tx.notifications.add(request.thread_id, LICENSE_NOTIFICATION_SIDE, event, min(at_ms, now_ms), channels)
-
-
-HANDLERS = {LICENSE: MessageHandler(_validate_message, _handle_thread, lambda _: None, lambda _: True)}
 
 
 OPERATIONS = (

@@ -14,7 +14,7 @@ MODULE = Module(
     routes={"api": ["/webhooks/stripe"]},
     hooks={"hooks": ["list_obligations"]},
     providers={
-        "payment_provider": {"stripe": "account:PROVIDER"},
+        "payment_provider": {"stripe": "service:PROVIDER"},
         "payment_command": {"refund": "cli:refund_card_payment"},
     },
     entry_panels=["card_refund", "payment_provider_fields"],

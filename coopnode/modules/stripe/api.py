@@ -11,7 +11,7 @@ import re
 from aiohttp import web
 
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.modules.stripe import account
+from coopnode.modules.stripe import service
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import Transaction
@@ -27,7 +27,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
     async def handle_stripe_webhook(request: web.Request) -> web.Response:
         """Verify a Stripe event and have the order that it concerns checked with Stripe."""
-        credentials = await node.read(account.load_credentials, node.context)
+        credentials = await node.read(service.load_credentials, node.context)
         if credentials is None or not credentials.webhook_secret:
             raise NotFoundError("Page not found.")
         body, signature = await read_body(request), request.headers.get("Stripe-Signature", "")
@@ -38,13 +38,13 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         def request_check(tx: Transaction) -> None:
             mailbox = MessageBox(tx, node.context)
             if tx.orders.get(bytes.fromhex(order_id), OrderSide.SELLER) is not None:
-                account.request_check(mailbox, bytes.fromhex(order_id))
+                service.request_check(mailbox, bytes.fromhex(order_id))
 
         if re.fullmatch("[0-9a-f]{32}", order_id):  # the account may also serve other shops
             await node.run_action(request_check)
         return web.Response(status=204)
 
-    return [web.post(account.WEBHOOK_PATH, handle_stripe_webhook)]
+    return [web.post(service.WEBHOOK_PATH, handle_stripe_webhook)]
 
 
 def _verify_stripe_event(body: bytes, signature: str, secret: str) -> str | None:

@@ -16,7 +16,6 @@ import msgspec
 import stripe
 
 from coopnode.common.money import currency_exponent, format_minor
-from coopnode.modules.stripe.account import StripeFailure
 from coopnode.modules.stripe.models import (
     CheckoutSession,
     SessionState,
@@ -24,6 +23,7 @@ from coopnode.modules.stripe.models import (
     StripeDispute,
     StripeRefund,
 )
+from coopnode.modules.stripe.service import StripeFailure
 
 API_URL_VARIABLE = "COOPNODE_STRIPE_API_URL"
 """Points the node at a test server instead of Stripe."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from coopnode.common.i18n import Message
 from coopnode.core import hooks
 from coopnode.core.context import NodeContext
-from coopnode.modules.stripe.account import STRIPE_JOB
+from coopnode.modules.stripe.service import STRIPE_JOB
 from coopnode.protocol.orders.events import PaymentKind
 from coopnode.sales.payments.methods import load_payment_methods
 from coopnode.storage import Transaction

@@ -23,8 +23,7 @@ from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
 from coopnode.core.jobs import JobKind, JobResult
-from coopnode.modules.stripe import account
-from coopnode.modules.stripe.account import STRIPE_JOB, PaymentTask, StripeFailure, update_task
+from coopnode.modules.stripe import service
 from coopnode.modules.stripe.models import (
     CheckoutSession,
     SessionState,
@@ -32,6 +31,7 @@ from coopnode.modules.stripe.models import (
     StripeDispute,
     StripeRefund,
 )
+from coopnode.modules.stripe.service import STRIPE_JOB, PaymentTask, StripeFailure, update_task
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders import payments
@@ -66,11 +66,11 @@ class StripeReconciler:
 
     async def run_job(self, job: JobRow) -> JobResult:
         """Check an order, and return when to do so again."""
-        task, cause = account.decode_task(job), None
+        task, cause = service.decode_task(job), None
         try:
             sessions, is_waiting = await self._reconcile(task)
         except (StripeCallError, NodeError) as failure:
-            sessions, is_waiting, cause = [], True, account.describe_failure(str(failure)[:_MAX_ERROR_CHARS])
+            sessions, is_waiting, cause = [], True, service.describe_failure(str(failure)[:_MAX_ERROR_CHARS])
         now_ms = self._host.context.env.now_ms()
         age_ms = now_ms - task.changed_ms
         if is_waiting:
@@ -190,7 +190,7 @@ class StripeReconciler:
         return (self._host.context.config.public_url.rstrip("/") or self._host.url) + RETURN_PATH
 
     async def _connect(self) -> StripeGateway:
-        credentials = await self._host.read(lambda tx: account.load_credentials(tx, self._host.context))
+        credentials = await self._host.read(lambda tx: service.load_credentials(tx, self._host.context))
         if credentials is None:
             raise StripeCallError(StripeFailure.UNAUTHORIZED)
         try:
@@ -259,18 +259,18 @@ def _record_disputes(mailbox: MessageBox, thread_id: bytes, disputes: Sequence[S
         if amount_minor:
             transaction = ReportedTransaction(payment_id, amount_minor, dispute.currency, PaymentKind.STRIPE.value)
             recording.record_payment(mailbox, thread_id, transaction)
-    task, is_open = account.get_task(mailbox.tx, thread_id), any(dispute.is_open for dispute in disputes)
+    task, is_open = service.get_task(mailbox.tx, thread_id), any(dispute.is_open for dispute in disputes)
     if is_open or task.refund_error == StripeFailure.DISPUTED:
         update_task(mailbox, thread_id, refund_error=StripeFailure.DISPUTED if is_open else "")
 
 
 def _stop_checking(tx: Transaction, job: JobRow) -> None:
     tx.jobs.delete(job_id=job.job_id, revision=job.revision)
-    account.delete_unused_credentials(tx)
+    service.delete_unused_credentials(tx)
 
 
 def _discard(tx: Transaction, _context: NodeContext, job: JobRow) -> None:
-    if account.decode_task(job).refund_key:
+    if service.decode_task(job).refund_key:
         raise NodeError("A refund for this order is already in progress. Wait until Stripe has confirmed it.")
     _stop_checking(tx, job)
 

@@ -15,7 +15,7 @@ MODULE = Module(
         "price-list": Command("price_lists.cli:price_list", "Selling", "Manage confidential contract prices."),
         "supplier": Command("cli:supplier", "Buying", "Apply for trade accounts and see what you owe."),
     },
-    messages={"price_lists.delivery": ["price_list"], "handlers": ["trade_account"]},
+    messages={"price_lists.handlers": ["price_list"], "handlers": ["trade_account"]},
     admin_routes={"admin": ["/admin/customers", "/admin/suppliers"], "price_lists.admin": ["/admin/price-lists"]},
     menu=[
         MenuEntry("orders", Message("Customers"), "/admin/customers", "invoices:read"),

@@ -8,7 +8,7 @@ from typing import Any
 
 from coopnode.modules.trade_accounts import accounts, balances, monthly_invoices, moves
 from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_customer, notify_seller
-from coopnode.modules.trade_accounts.price_lists import delivery
+from coopnode.modules.trade_accounts.price_lists import handlers as delivery
 from coopnode.modules.trade_accounts.privacy import DECLINED_RETENTION_DAYS
 from coopnode.modules.trade_accounts.tables import CreditEntryRow, TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler

@@ -23,7 +23,7 @@ from aiosmtpd.smtp import SMTP, Envelope
 
 from coopnode.core.context import NodeContext
 from coopnode.governance.rpc_schemas import CastBallot, CreateProposal, GetProposal
-from coopnode.modules.hub.workers.pool import WorkerPool
+from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction

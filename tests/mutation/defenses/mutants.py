@@ -133,7 +133,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/modules/punchout/connections.py",
+        "coopnode/modules/punchout/service.py",
         (
             "AddressPolicy(frozenset({AddressKind.PUBLIC}), strict=False)",
             "AddressPolicy(frozenset(AddressKind), strict=False)",
@@ -151,11 +151,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/modules/bank/direct_debits/mandates.py",
+        "coopnode/modules/bank/direct_debits/service.py",
         (
             "    if any(thread.has_gaps or not thread.state.is_released for",
             "    if any(False for",
-            "unit/modules/bank/test_direct_debits.py::test_two_treasurers_cannot_debit_the_same_month",
+            "unit/modules/bank/direct_debits/test_operations.py::test_two_treasurers_cannot_debit_the_same_month",
         ),
     ),
     *_in_file(
@@ -167,11 +167,11 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/modules/trade_accounts/price_lists/delivery.py",
+        "coopnode/modules/trade_accounts/price_lists/handlers.py",
         (
             "    if channel.is_complete(head):",
             "    if True:",
-            "unit/modules/trade_accounts/price_lists/test_price_lists.py::test_list_is_replaced_only_when_all_parts_have_arrived",
+            "unit/modules/trade_accounts/price_lists/test_operations.py::test_list_is_replaced_only_when_all_parts_have_arrived",
         ),
     ),
     *_in_file(
@@ -179,7 +179,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "    if len(message.recipients) != 1 or all(",
             "    if len(message.recipients) != 1 and all(",
-            "unit/modules/storefronts/test_storefronts.py::test_third_member_cannot_block_a_commission_report",
+            "unit/modules/storefronts/test_operations.py::test_third_member_cannot_block_a_commission_report",
         ),
     ),
     *_in_file(
@@ -1070,27 +1070,27 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "bool(grants) and not is_revoked and",
             "bool(grants) and",
-            "unit/modules/bank/test_direct_debits.py::test_revoked_mandate_is_not_used",
+            "unit/modules/bank/direct_debits/test_operations.py::test_revoked_mandate_is_not_used",
         ),
         (
             ' and grants[-1].body["creditor_id"] == request.body["creditor_id"]',
             "",
-            "unit/modules/bank/test_direct_debits.py::test_mandate_is_for_one_creditor_and_only_the_treasurer_has_it",
+            "unit/modules/bank/direct_debits/test_operations.py::test_mandate_is_for_one_creditor_and_only_the_treasurer_has_it",
         ),
     ),
     *_in_file(
-        "coopnode/modules/bank/direct_debits/mandates.py",
+        "coopnode/modules/bank/direct_debits/service.py",
         (
             "from coopnode.treasury import reports\n",
             "from types import SimpleNamespace\n"
             "reports = SimpleNamespace(get_treasurer_terms="
             "lambda _, c: dict.fromkeys(c.roster.members, [(0, 2**50)]))\n",
-            "unit/modules/bank/test_direct_debits.py::test_request_from_another_member_is_not_shown",
+            "unit/modules/bank/direct_debits/test_operations.py::test_request_from_another_member_is_not_shown",
         ),
         (
             "months[-mandates.MAX_REPORTED_MONTHS :]",
             "[]",
-            "unit/modules/bank/test_direct_debits.py::test_next_treasurer_learns_what_was_collected",
+            "unit/modules/bank/direct_debits/test_operations.py::test_next_treasurer_learns_what_was_collected",
         ),
     ),
     *_in_file(
@@ -1378,16 +1378,16 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/modules/companies/purchases.py",
+        "coopnode/modules/companies/service.py",
         (
             "if is_withdrawal != (purchase.requester == access.user.email):",
             "if False:",
-            "unit/modules/companies/test_purchases.py::test_order_over_the_limit_leaves_once_after_another_user_approves",
+            "unit/modules/companies/test_service.py::test_order_over_the_limit_leaves_once_after_another_user_approves",
         ),
         (
             "        if list_approval_reasons(tx, context, access, totals, self.row.cost_center, self.row):",
             "        if False:",
-            "unit/modules/companies/test_purchases.py::test_higher_price_after_approval_needs_another_approval",
+            "unit/modules/companies/test_service.py::test_higher_price_after_approval_needs_another_approval",
         ),
     ),
     *_in_file(

@@ -11,7 +11,7 @@ import pytest
 from coopnode.core.consensus import own_ballots
 from coopnode.governance.ballot_status import get_ballot_status
 from coopnode.governance.rpc_schemas import CastBallot, CreateProposal, GetProposal
-from coopnode.modules.hub.workers.pool import WorkerPool
+from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.p2p import anti_entropy, ballot_confirmation, dialer
 from coopnode.protocol.governance.statements import decode_statement

@@ -13,7 +13,7 @@ import pytest
 from coopnode.common import i18n
 from coopnode.governance.members.rpc_schemas import CallToReconvene
 from coopnode.governance.rpc_schemas import CreateProposal
-from coopnode.modules.hub.workers.pool import WorkerPool
+from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.liveness import report as liveness
 from coopnode.node.liveness.models import LivenessReport
 from coopnode.node.notifications import scheduler

@@ -8,7 +8,7 @@ from pathlib import Path
 import aiohttp
 
 from coopnode.common import i18n
-from coopnode.modules.hub.workers.pool import WorkerPool
+from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.connectivity.report import get_report
 from coopnode.p2p.cut_off import get_cut_off_since_ms
 from tests.support.metrics import parse_unlabeled_metrics

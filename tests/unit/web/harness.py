@@ -27,7 +27,7 @@ from coopnode.core.context import NodeContext, open_context
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
 from coopnode.modules.hosting.service import HostingService
 from coopnode.modules.hosting.supervisor import TenantSupervisor
-from coopnode.modules.hub.workers.pool import WorkerPool
+from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records

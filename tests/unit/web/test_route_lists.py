@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from coopnode.modules.hosting import service as tenant_proxy
-from coopnode.modules.hub.workers.pool import WORKER_ROUTES
+from coopnode.modules.hub.workers.service import WORKER_ROUTES
 from coopnode.web.app import create_app
 from coopnode.web.middleware.fair_queue import SEARCH_ROUTES
 from coopnode.web.monitoring.request_metrics import KIND_BY_PATH_PREFIX

@@ -20,13 +20,6 @@ from coopnode.common.inputs import parse_date_ms
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, parse_member_id, query
 from coopnode.modules.bank.direct_debits import debit_file
-from coopnode.modules.bank.direct_debits.mandates import (
-    CURRENCY,
-    MandateThread,
-    list_member_threads,
-    load_mandate,
-    parse_sepa_account,
-)
 from coopnode.modules.bank.direct_debits.rpc_schemas import (
     MIN_NOTICE_DAYS,
     CollectionLine,
@@ -39,6 +32,13 @@ from coopnode.modules.bank.direct_debits.rpc_schemas import (
     GetDirectDebitFile,
     MandateRequestResult,
     RequestMandates,
+)
+from coopnode.modules.bank.direct_debits.service import (
+    CURRENCY,
+    MandateThread,
+    list_member_threads,
+    load_mandate,
+    parse_sepa_account,
 )
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS

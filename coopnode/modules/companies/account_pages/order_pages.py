@@ -11,10 +11,10 @@ from coopnode.accounts.buyers.sign_in import BuyerSession
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.schemas import Json
-from coopnode.modules.companies import purchases, spend, users
+from coopnode.modules.companies import service, spend, users
 from coopnode.modules.companies.account_pages import settings_pages
 from coopnode.modules.companies.account_pages.frame import CompanyPage
-from coopnode.modules.companies.purchases import ORDERS_PATH
+from coopnode.modules.companies.service import ORDERS_PATH
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, PurchaseRow, PurchaseStatus
 from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -44,14 +44,14 @@ def create_list_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         rows = [
             row
             for row in tx.table(CompanyTable).list_purchases(access.company.account_id)
-            if purchases.can_view(access, row)
+            if service.can_view(access, row)
         ]
         rows.sort(key=lambda row: row.status is not PurchaseStatus.PENDING)
         shown = rows[(page - 1) * PAGE_SIZE : page * PAGE_SIZE]
         orders = spend.list_orders(MessageBox(tx, auth.node.context), catalog, shown)
         return {
             "purchases": [
-                (row, purchases.load_request(row), [order for purchase, order in orders if purchase is row])
+                (row, service.load_request(row), [order for purchase, order in orders if purchase is row])
                 for row in shown
             ],
             "page": page,
@@ -87,7 +87,7 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     def build_drafts(
         tx: Transaction, catalog: CatalogReader, access: CompanyAccess, purchase: PurchaseRow
     ) -> Iterator[Json]:
-        content = purchases.load_request(purchase)
+        content = service.load_request(purchase)
         for draft in content.drafts:
             terms, current = SellerTerms(tx, context, draft.seller), None
             if purchase.status is PurchaseStatus.PENDING:
@@ -102,8 +102,8 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             }
 
     def build(tx: Transaction, catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
-        purchase, mailbox = purchases.require_purchase(tx, access, _get_number(request)), MessageBox(tx, context)
-        content, orders = purchases.load_request(purchase), spend.list_orders(mailbox, catalog, [purchase])
+        purchase, mailbox = service.require_purchase(tx, access, _get_number(request)), MessageBox(tx, context)
+        content, orders = service.load_request(purchase), spend.list_orders(mailbox, catalog, [purchase])
         is_live = bool(orders and purchase.encrypted_token)
         return {
             "purchase": purchase,
@@ -111,8 +111,8 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             "content": content,
             "drafts": [] if orders else list(build_drafts(tx, catalog, access, purchase)),
             "orders": [spend.add_details(mailbox, order) for _purchase, order in orders],
-            "reasons": purchases.explain_pending(tx, context, purchase),
-            "access_token": purchases.get_access_token(context, purchase) if is_live else "",
+            "reasons": service.explain_pending(tx, context, purchase),
+            "access_token": service.get_access_token(context, purchase) if is_live else "",
         }
 
     async def decide(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
@@ -121,14 +121,14 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
             raise InvalidInputError("The form was invalid and nothing was changed. Reload the page and try again.")
         user_id, number, status = session.user.user_id, _get_number(request), PurchaseStatus(form["decision"])
         comment = form.get("comment", "").strip()
-        await node.run_action(lambda tx: purchases.decide_purchase(tx, context, user_id, number, status, comment))
+        await node.run_action(lambda tx: service.decide_purchase(tx, context, user_id, number, status, comment))
         return see_other(f"{ORDERS_PATH}/{number}")
 
     async def download_invoices(request: web.Request, session: BuyerSession) -> web.Response:
         """Download a purchase's invoices."""
 
         def build_zip(tx: Transaction) -> bytes:
-            purchase = purchases.require_purchase(
+            purchase = service.require_purchase(
                 tx, users.require_access(tx, session.user.user_id), _get_number(request)
             )
             mailbox = MessageBox(tx, context)

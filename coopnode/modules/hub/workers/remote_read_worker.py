@@ -30,8 +30,8 @@ from coopnode.common.garbage_collector import reduce_collections
 from coopnode.core.context import NodeContext
 from coopnode.core.keystore import MemberKeys
 from coopnode.modules.hub.postgres.database import ReadOnlyPostgresDatabase, check_version, open_reader_database
-from coopnode.modules.hub.workers.pool import WORKER_INFO_META_KEY, WORKER_ROUTES
 from coopnode.modules.hub.workers.proxy_to_node import NodeProxy
+from coopnode.modules.hub.workers.service import WORKER_INFO_META_KEY, WORKER_ROUTES
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.encoding import unpack
 from coopnode.storage import StorageError, StorageUnavailableError, Transaction

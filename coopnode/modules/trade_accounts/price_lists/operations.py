@@ -17,7 +17,7 @@ from coopnode.common.errors import (
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, parse_member_id, query
-from coopnode.modules.trade_accounts.price_lists import contracts, delivery, files
+from coopnode.modules.trade_accounts.price_lists import contracts, files, handlers
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
     PAGE_SIZE,
     AddPriceListLine,
@@ -95,7 +95,7 @@ def remove_list(tx: Transaction, context: NodeContext, request: RemovePriceList)
         _save_lines(tx, context, row.name, row.currency, row.tax_included, lines)
     else:
         raise NotFoundError("This price list has no line {number}.", number=request.line)
-    delivery.send_changes(mailbox, row.name)
+    handlers.send_changes(mailbox, row.name)
     return list_lists(tx, context, ListPriceLists())
 
 
@@ -245,7 +245,7 @@ def _save_lines(
 
 def _send_list(tx: Transaction, context: NodeContext, row: PriceListRow) -> PriceListView:
     mailbox = MessageBox(tx, context)
-    delivery.send_changes(mailbox, row.name)
+    handlers.send_changes(mailbox, row.name)
     return build_views(tx, context, [row], as_seller=True)[0]
 
 

@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from coopnode.core.context import NodeContext
-from coopnode.modules.companies import purchases
-from coopnode.modules.companies.purchases import PurchaseRequest
+from coopnode.modules.companies import service as purchases
+from coopnode.modules.companies.service import PurchaseRequest
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, PurchaseRow, PurchaseStatus
 from coopnode.sales.cart.checkout import SellerOrderDraft, generate_access_token
 from coopnode.sales.orders.buyer_automation import PriceLimit

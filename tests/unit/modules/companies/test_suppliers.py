@@ -14,7 +14,7 @@ from coopnode.common.errors import NodeError
 from coopnode.core.context import NodeContext
 from coopnode.modules.companies import suppliers, transfer, users
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow
-from coopnode.modules.punchout import connections
+from coopnode.modules.punchout import service as connections
 from coopnode.modules.punchout.models import PunchOutError
 from coopnode.modules.trade_accounts import accounts, views
 from coopnode.modules.trade_accounts.rpc_schemas import (

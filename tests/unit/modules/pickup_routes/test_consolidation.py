@@ -16,7 +16,7 @@ from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.pickup_routes import consolidation, route_tracking
 from coopnode.modules.pickup_routes.rpc_schemas import ListRouteDeliveries, RemovePickupRoute, SetPickupRoute
 from coopnode.modules.standing_orders import operations as standing_orders
-from coopnode.modules.standing_orders import scheduler
+from coopnode.modules.standing_orders import service as scheduler
 from coopnode.modules.standing_orders.rpc_schemas import CreateStandingOrder
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.protocol.orders.events import OrderEventKind, PickupStatus

@@ -16,9 +16,10 @@ from coopnode.integrations.deliveries import SignedRequest
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.companies import registration, transfer, users
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
-from coopnode.modules.punchout import carts, connections, cxml_reader, notices, purchase_orders
-from coopnode.modules.punchout.connections import ConnectionSettings
+from coopnode.modules.punchout import carts, cxml_reader, notices, purchase_orders
+from coopnode.modules.punchout import service as connections
 from coopnode.modules.punchout.models import PunchOutError
+from coopnode.modules.punchout.service import ConnectionSettings
 from coopnode.modules.punchout.tables import PunchOutConnectionRow, PunchOutTable
 from coopnode.node.job_runner import record_result
 from coopnode.node.registry import get_job_kind

@@ -14,7 +14,7 @@ from lxml import html
 
 from coopnode.common.features import get_modules
 from coopnode.modules.companies.tables import CompanyTable
-from coopnode.modules.punchout import connections
+from coopnode.modules.punchout import service as connections
 from coopnode.modules.punchout.tables import PunchOutTable
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable

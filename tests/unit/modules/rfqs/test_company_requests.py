@@ -11,7 +11,7 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.modules.companies.tables import PurchaseStatus
 from coopnode.modules.rfqs import company_requests as rfqs
-from coopnode.modules.rfqs import requests
+from coopnode.modules.rfqs import service as requests
 from coopnode.modules.rfqs.rpc_schemas import CloseRfq, ListRfqQuotes, QuoteRfq, RfqView, SendRfq
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.cart import guest_retention

@@ -16,7 +16,7 @@ import pytest
 from PIL import Image
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.modules.storefronts import middleware as storefront_middleware
+from coopnode.modules.storefronts import service as storefront_middleware
 from coopnode.modules.storefronts.rpc_schemas import (
     AddSectionItem,
     GetEmbedSnippet,

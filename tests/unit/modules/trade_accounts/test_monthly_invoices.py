@@ -14,7 +14,7 @@ from coopnode.sales.invoices import archive
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from tests.support import bank_files
 from tests.support.rpc import rpc
-from tests.unit.modules.bank.test_matching import import_files
+from tests.unit.modules.bank.test_service import import_files
 from tests.unit.modules.trade_accounts.trade_environment import (
     export_accounting,
     get_balances,

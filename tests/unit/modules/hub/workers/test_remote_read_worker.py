@@ -19,7 +19,7 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
 from coopnode.integrations.rpc_schemas import AddApiToken
 from coopnode.inventory.rpc_schemas import SetStock
-from coopnode.modules.hub.workers.pool import WORKER_INFO_META_KEY
+from coopnode.modules.hub.workers.service import WORKER_INFO_META_KEY
 from coopnode.storage import StorageError, database
 from coopnode.web.middleware import connection_limits
 from tests.support import postgres

@@ -12,9 +12,10 @@ import pytest
 from coopnode.common.errors import NodeError
 from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.modules.companies import purchases, registration, spend, transfer, users
-from coopnode.modules.companies.purchases import PurchaseRequest
+from coopnode.modules.companies import registration, spend, transfer, users
+from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies.rpc_schemas import CloseCompany, ListCompanies
+from coopnode.modules.companies.service import PurchaseRequest
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable, CompanyUserRow, PurchaseStatus
 from coopnode.modules.rfqs import company_requests as rfqs
 from coopnode.modules.rfqs.rpc_schemas import SendRfq

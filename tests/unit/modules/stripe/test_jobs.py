@@ -12,8 +12,8 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.context import NodeContext
-from coopnode.modules.stripe import account as stripe_account
 from coopnode.modules.stripe import gateway as stripe_gateway
+from coopnode.modules.stripe import service as stripe_account
 from coopnode.modules.stripe.models import StripeCallError
 from coopnode.node.job_runner import JobRunner
 from coopnode.node.registry import get_job_kind

@@ -25,7 +25,8 @@ from coopnode.core.isolation import set_aside
 from coopnode.core.jobs import JobKind, in_transaction
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.core.supervision import repeat, report_progress
-from coopnode.modules.companies import purchases, users
+from coopnode.modules.companies import service as purchases
+from coopnode.modules.companies import users
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.modules.standing_orders import models, views
 from coopnode.modules.standing_orders.models import MEMBER, NoticeKind, Outcome, StandingOrder

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from coopnode.catalog.queries import CatalogReader
@@ -22,7 +21,7 @@ from coopnode.modules.bank.direct_debits.rpc_schemas import (
     OwnMandates,
     RevokeMandate,
 )
-from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import THREAD_ID_BYTES, DirectMessage, get_party_member_id
 from coopnode.protocol.treasury import mandates
@@ -36,7 +35,6 @@ from coopnode.treasury import reports
 CURRENCY = "EUR"
 """SEPA direct debits exist only in euros."""
 _MAX_THREADS_PER_PAIR = 8
-_RETRY_MS = 600_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -217,27 +215,7 @@ def _list_thread_ids(mailbox: MessageBox, key: str) -> list[bytes]:
     return [packed[start : start + THREAD_ID_BYTES] for start in range(0, len(packed), THREAD_ID_BYTES)]
 
 
-def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
-    """Index a thread and, as its treasurer, confirm a revocation."""
-    first = mailbox.load_thread(thread_id).first_message
-    if first is None or first.kind != MANDATE:
-        return
-    _index_thread(mailbox, first)
-    thread = load_mandate(mailbox, first.member_id, get_party_member_id(first.recipients[0]))
-    if (
-        thread
-        and first.member_id == mailbox.context.member_id
-        and thread.state.is_revoked
-        and not thread.state.is_released
-    ):
-        if mailbox.can_auto_reply and not thread.has_gaps:
-            with suppress(InvalidInputError):  # the thread is full, so no debit can follow either
-                thread.send(mailbox, MandateEventKind.RELEASE, {})
-        else:
-            mailbox.tx.messages.set_timer(thread_id, MANDATE, mailbox.context.env.now_ms() + _RETRY_MS)
-
-
-def _index_thread(mailbox: MessageBox, first: DirectMessage) -> None:
+def index_thread(mailbox: MessageBox, first: DirectMessage) -> None:
     """Remember a pair's threads, oldest first. There are several only after a restore from backup."""
     key = _get_index_key(first.member_id, get_party_member_id(first.recipients[0]))
     if first.thread_id not in (known_ids := _list_thread_ids(mailbox, key)):
@@ -246,7 +224,6 @@ def _index_thread(mailbox: MessageBox, first: DirectMessage) -> None:
         mailbox.tx.meta.set(key, b"".join(item for _, item in latest))
 
 
-HANDLERS = {MANDATE: MessageHandler(mandates.check_message, _handle_thread, lambda _: None, lambda _: True)}
 OPERATIONS = (
     query(GetMandate, get_own_mandates),
     mutation(GrantMandate, grant_mandate),

@@ -14,7 +14,7 @@ from coopnode.core.context import NodeContext
 from coopnode.modules.companies import company_keys
 from coopnode.modules.trade_accounts import accounts
 from coopnode.modules.trade_accounts.accounts import CompanyCredentials
-from coopnode.modules.trade_accounts.price_lists import delivery
+from coopnode.modules.trade_accounts.price_lists import handlers as delivery
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
     AddPriceListLine,
     CheckPriceList,

@@ -21,7 +21,8 @@ from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.companies import transfer, users
 from coopnode.modules.companies.tables import CompanyTable, PurchaseStatus
-from coopnode.modules.standing_orders import operations, scheduler
+from coopnode.modules.standing_orders import operations
+from coopnode.modules.standing_orders import service as scheduler
 from coopnode.modules.standing_orders.rpc_schemas import (
     ChangeStandingOrder,
     CreateStandingOrder,

@@ -1,0 +1,127 @@
+"""Receive license requests, their rejections, and the commission reports of sellers."""
+
+from __future__ import annotations
+
+from coopnode.modules.storefronts.tables import CommissionRow, LicenseRequestRow, LicenseRequestStatus, StorefrontTable
+from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.orders import commissions
+from coopnode.protocol.orders.commissions import COMMISSION, LICENSE
+from coopnode.protocol.treasury import sales
+from coopnode.sales.guests.email_limits import EmailTopic, limit_email
+from coopnode.sales.orders import notifications as order_notifications
+from coopnode.sales.orders import treasury_reporting
+from coopnode.storage.tables.notifications import DeliveryChannel
+
+LICENSE_NOTIFICATION_SIDE = "license"
+"""Distinguishes license notifications from order notifications."""
+REQUESTED, REJECTED = "requested", "rejected"
+"""Notification events for the seller and the requester respectively."""
+
+
+def _validate_license_message(message: DirectMessage, first: DirectMessage | None) -> None:
+    """Reject a message that is neither a license request nor a response to one."""
+    if len(message.recipients) != 1 or (
+        first is not None and (first.parties != message.parties or first.kind != message.kind)
+    ):
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "a license request must be from one member to one other")
+    if message.starts_thread or (first is not None and first.author == message.author):
+        commissions.check_license_request(message.body)
+    else:
+        commissions.check_license_denial(message.body)
+
+
+def _handle_license_thread(mailbox: MessageBox, thread_id: bytes) -> None:
+    """Store the latest license request in a message thread, or its rejection if that came later."""
+    thread = mailbox.load_thread(thread_id)
+    if thread.first_message is None:
+        return
+    curator, seller = thread.first_message.author, thread.first_message.recipients[0]
+    requests, responses = thread.by_author.get(curator, ()), thread.by_author.get(seller, ())
+    if not requests:
+        return
+    latest = requests[-1]
+    is_rejected = bool(responses) and responses[-1].read_counts[0] >= len(requests)
+    request = LicenseRequestRow(
+        messages.get_party_member_id(seller),
+        messages.get_party_member_id(curator),
+        thread_id,
+        latest.body["storefront"],
+        latest.body.get("text", ""),
+        latest.sent_at_ms,
+        LicenseRequestStatus.REJECTED if is_rejected else LicenseRequestStatus.OPEN,
+        responses[-1].body["reason"] if is_rejected else "",
+    )
+    if mailbox.tx.table(StorefrontTable).save_license_request(request):
+        _notify(mailbox, request, responses[-1].sent_at_ms if is_rejected else request.at_ms)
+
+
+def _notify(mailbox: MessageBox, request: LicenseRequestRow, at_ms: int) -> None:
+    """Notify a seller of a storefront license request, or the requester of its rejection.
+
+    No web notification is created, because the admin page already shows both.
+    """
+    event = REQUESTED if request.status is LicenseRequestStatus.OPEN else REJECTED
+    if mailbox.context.member_id == (request.seller if event == REQUESTED else request.curator):
+        channels = order_notifications.get_notification_channels(mailbox, is_guest=False, has_email=False) - {
+            DeliveryChannel.WEB
+        }
+        now_ms, sender = mailbox.context.env.now_ms(), request.curator if event == REQUESTED else request.seller
+        channels = limit_email(mailbox.tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, sender)
+        mailbox.tx.notifications.withdraw(request.thread_id, LICENSE_NOTIFICATION_SIDE, event)
+        mailbox.tx.notifications.add(request.thread_id, LICENSE_NOTIFICATION_SIDE, event, min(at_ms, now_ms), channels)
+
+
+def _validate_commission_message(message: DirectMessage, first: DirectMessage | None) -> None:
+    """Reject a commission report that is not from one seller to one storefront owner about one order."""
+    if len(message.recipients) != 1 or (first is not None and first.author != message.author):
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "only the seller that owes a commission can report it")
+    commissions.check_commission(message.body, message.thread_id)
+
+
+def _handle_commission_thread(mailbox: MessageBox, thread_id: bytes) -> None:
+    """Process a thread of commission reports from a seller to a storefront's owner.
+
+    Both nodes store any amounts that the co-op bills monthly. The storefront's node also stores the latest report.
+    """
+    thread = mailbox.load_thread(thread_id)
+    if thread.first_message is None:
+        return
+    messages = [
+        message for message in thread.by_author.get(thread.first_message.author, ()) if message.kind == COMMISSION
+    ]
+    treasury_reporting.save_sales(mailbox, thread_id, sales.derive_commission_sales(thread_id, messages))
+    if not messages or get_party_member_id(thread.first_message.recipients[0]) != mailbox.context.member_id:
+        return
+    latest, body = messages[-1], messages[-1].body
+    if mailbox.tx.messages.list_thread(body["order"]) or mailbox.tx.messages.is_thread_deleted(body["order"]):
+        return  # this node placed the order, and what both sides signed outranks the seller's report
+    mailbox.tx.table(StorefrontTable).add_order(body["order"], body["storefront"], mailbox.context.env.now_ms())
+    mailbox.tx.table(StorefrontTable).save_commission(
+        CommissionRow(
+            latest.member_id,
+            body["order"],
+            mailbox.context.member_id,
+            body["storefront"],
+            body["number"],
+            body["currency"],
+            body["amount_minor"],
+            body["due"],
+            latest.sent_at_ms,
+            on_statement=body.get("on_statement", False),
+        )
+    )
+
+
+HANDLERS = {
+    LICENSE: MessageHandler(_validate_license_message, _handle_license_thread, lambda _: None, lambda _: True),
+    COMMISSION: MessageHandler(
+        _validate_commission_message,
+        _handle_commission_thread,
+        lambda _: None,
+        lambda _: False,
+        treasury_reporting.check_message_date,
+    ),
+}
