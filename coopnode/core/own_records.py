@@ -130,9 +130,9 @@ def load_own_records(tx: Transaction, stream: StreamId, collection: str, keys: l
 
     Reads each chunk that holds one of the keys once, so it is fastest if they are neighbors in key hash order.
     """
-    prefixes = tx.catalogs.list_chunk_prefixes(stream, collection) if keys else []
-    if not keys or (not prefixes and not tx.pending_edits.has_edits(collection)):
+    if not keys:
         return {}
+    prefixes = tx.catalogs.list_chunk_prefixes(stream, collection)
     hashes, wanted = sorted([sha256(key).digest() for key in keys]), set(keys)
     values: dict[bytes, bytes | None] = {}
     first, last = (bisect_right(prefixes, key_hash.hex()) for key_hash in (hashes[0], hashes[-1]))

@@ -426,7 +426,7 @@ class CatalogPublisher:
                 draft.changed.setdefault(name, CollectionChanges()).merge(change)
             if fits_in_delta:
                 draft.ops.setdefault(collection, {}).update(changes)
-        tx.pending_edits.clear(is_bulk=bool(staged))
+        tx.pending_edits.clear()
         for own_head in self.get_own_heads(tx):  # a new epoch starts in every stream
             if own_head.stream.number not in drafts and own_head.version.epoch < current_epoch:
                 drafts[own_head.stream.number] = _StreamDraft(tx.catalogs.get_or_create_stream(own_head.stream))

@@ -1,4 +1,4 @@
-"""Background inventory tasks: change dated prices on time, and complete an interrupted import."""
+"""Background inventory tasks: change dated prices on time, complete an interrupted import, and clean up after one."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from coopnode.core.context import PUBLISHING_PAUSED_KEY, NodeContext
 from coopnode.core.host import NodeHost
 from coopnode.core.supervision import idle, report_progress
 from coopnode.storage import Transaction
+from coopnode.storage.tables.imports import GARBAGE_KEY
 
 MAX_WAIT_S = 2.0
 """How soon a new price schedule, or an import whose client has gone, is noticed."""
@@ -15,7 +16,9 @@ MAX_WAIT_S = 2.0
 
 def get_wait_s(tx: Transaction, context: NodeContext) -> float:
     """Return the time until `run_due_work` has something to do, up to `MAX_WAIT_S`. Zero means now."""
-    due_ms = 0 if tx.meta.get(PUBLISHING_PAUSED_KEY) else tx.imports.get_next_price_change_ms()
+    due_ms = (
+        0 if tx.meta.get(PUBLISHING_PAUSED_KEY) or tx.meta.get(GARBAGE_KEY) else tx.imports.get_next_price_change_ms()
+    )
     return MAX_WAIT_S if due_ms is None else min(MAX_WAIT_S, max(0, due_ms - context.env.now_ms()) / 1_000)
 
 
@@ -28,6 +31,8 @@ def run_due_work(tx: Transaction, context: NodeContext) -> None:
         journal.apply_next_batches(tx, context)
     else:
         product_states.apply_due_prices(tx, context)
+        if tx.meta.get(GARBAGE_KEY):
+            journal.collect_garbage(tx)
 
 
 def catch_up(context: NodeContext) -> None:
@@ -38,9 +43,18 @@ def catch_up(context: NodeContext) -> None:
 
 async def run_inventory_tasks(host: NodeHost, sleep: Callable[[float], Awaitable[object]] = idle) -> None:
     """Do the work whenever it is due, starting with what became due while the node was off. Runs forever."""
+
+    def get_progress(tx: Transaction) -> bytes | None:
+        return tx.meta.get(PUBLISHING_PAUSED_KEY)
+
     while True:
         if wait_s := await host.read(lambda tx: get_wait_s(tx, host.context)):
             await sleep(wait_s)
+            # Leave an import to its client while that makes progress. Otherwise a sale would wait for a step of each.
+            previous = None
+            while (progress := await host.read(get_progress)) not in (None, previous):
+                previous = progress
+                await sleep(MAX_WAIT_S)
         else:
             await host.run_action(lambda tx: run_due_work(tx, host.context))
             report_progress()

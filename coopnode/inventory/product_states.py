@@ -75,8 +75,8 @@ def load_products(tx: Transaction, context: NodeContext, keys: list[bytes], now_
     return states
 
 
-def save_products(tx: Transaction, changes: Iterable[ProductChange], now_ms: int) -> None:
-    """Queue changes whose first state is the current one. The caller publishes them."""
+def save_products(tx: Transaction, changes: Iterable[ProductChange], now_ms: int, *, in_bulk: bool = False) -> None:
+    """Queue changes whose first state is the current one. The caller publishes them. *in_bulk* is for imports."""
     rows: list[tuple[str, bytes, bytes | None]] = []
     unscheduled = []
     for key, current, state in changes:
@@ -95,7 +95,7 @@ def save_products(tx: Transaction, changes: Iterable[ProductChange], now_ms: int
             tx.inventory.delete_unpublished(key)
         rows.append((LISTING, key, value))
     tx.imports.delete_schedules(unscheduled)
-    tx.pending_edits.add(rows)
+    (tx.pending_edits.add_in_bulk if in_bulk else tx.pending_edits.add)(rows)
 
 
 def apply_due_prices(tx: Transaction, context: NodeContext) -> None:

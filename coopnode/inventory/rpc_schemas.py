@@ -377,6 +377,21 @@ class PreviewImport(RpcRequest[ImportPreview], tag="import.preview"):
     """Withdraw the products that the import lacks, except those of feeds."""
 
 
+class ImportPrepared(Struct):
+    """Whether `PrepareImport` has nothing left to do."""
+
+    is_ready: bool
+
+
+class PrepareImport(RpcRequest[ImportPrepared], tag="import.prepare"):
+    """Do part of the work of `CommitImport` or, without a plan, of `BeginImport`, so that no sale waits for them."""
+
+    permission = Permission.PRODUCTS_WRITE
+    is_audited = False
+    is_long_running = True
+    plan_id: str = ""
+
+
 class CommitImport(RpcRequest[ImportStatus], tag="import.commit"):
     """Accept a previewed import. Call `ContinueImport` while batches remain, or the node does so by itself."""
 

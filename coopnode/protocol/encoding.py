@@ -40,6 +40,14 @@ def encode(value: Value) -> bytes:
         raise InternalError(f"cannot encode: {error}") from error
 
 
+def encode_checked(value: Value) -> bytes:
+    """Like `encode`, but faster, for a value that has passed `check_types`."""
+    try:
+        return _encode_fast(value)
+    except (ValueError, OverflowError) as error:
+        raise InternalError(f"cannot encode: {error}") from error
+
+
 def decode(data: bytes, max_bytes: int, *, max_depth: int = MAX_DEPTH) -> Value:
     """Decode exactly one canonically encoded value.
 

@@ -72,7 +72,7 @@ CREATE INDEX collections_by_name ON collections (name);
 CREATE TABLE chunks (
     id INTEGER PRIMARY KEY AUTOINCREMENT,
     collection_id INTEGER NOT NULL REFERENCES collections (id),
-    staged INTEGER NOT NULL,
+    staged INTEGER NOT NULL,  -- 0: current, 1: not yet, negative: replaced and waiting to be deleted.
     prefix TEXT NOT NULL,
     count INTEGER NOT NULL,
     size INTEGER NOT NULL,
@@ -148,8 +148,16 @@ CREATE TABLE pending_edits (
     key_hash BLOB NOT NULL,
     key BLOB NOT NULL,
     value BLOB,
-    is_late INTEGER NOT NULL DEFAULT 0,  -- Queued after staging began (storage.trie.staged_edits).
     PRIMARY KEY (collection, key_hash)
+) STRICT, WITHOUT ROWID;
+
+-- The pending edits of imports, in blocks by the start of the key hash. A row in pending_edits overrides them.
+CREATE TABLE pending_blocks (
+    collection TEXT NOT NULL,
+    bucket INTEGER NOT NULL,
+    count INTEGER NOT NULL,
+    blob_id INTEGER NOT NULL,
+    PRIMARY KEY (collection, bucket)
 ) STRICT, WITHOUT ROWID;
 
 -- An import in progress. A listing's value may be a patch (inventory.importers.patches).
@@ -352,10 +360,10 @@ CREATE TABLE unpublished_listings (
     is_withdrawn INTEGER NOT NULL DEFAULT 0  -- By an import, so a later import may publish it again.
 ) STRICT;
 
--- The changes of the last import with the values that they replaced, in compressed batches.
-CREATE TABLE import_batches (
-    number INTEGER PRIMARY KEY,
-    changes BLOB NOT NULL
+-- The contents of pending_blocks, and the batches of the import journal. Unused ones are deleted in the background.
+CREATE TABLE import_blobs (
+    id INTEGER PRIMARY KEY AUTOINCREMENT,
+    data BLOB NOT NULL
 ) STRICT;
 
 -- The regular and dated prices of listings. The catalog has only the price that applies now.

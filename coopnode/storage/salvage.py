@@ -32,6 +32,7 @@ PARENT_TABLES = (
     ("recent_records.collection_id", "collections"),
     ("chunk_entries.chunk_id", "chunks"),
     ("chunk_bodies.chunk_id", "chunks"),
+    ("pending_blocks.blob_id", "import_blobs"),
 )
 """(foreign key column, parent table) for catalog data, ordered from parents to children."""
 MAX_PADDING_FACTOR = 100

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from typing import Any, TypeVar
 
 RowT = TypeVar("RowT")
@@ -35,3 +36,13 @@ class Table:
 
     def _exists(self, sql: str, values: Any = ()) -> bool:
         return self._db.execute(sql, values).fetchone() is not None
+
+
+@contextmanager
+def delete_without_erasing(connection: sqlite3.Connection) -> Iterator[None]:
+    """Leave freed pages as they are, because overwriting them doubles the bytes written. Not for personal data."""
+    connection.execute("PRAGMA secure_delete = FAST")
+    try:
+        yield
+    finally:
+        connection.execute("PRAGMA secure_delete = ON")

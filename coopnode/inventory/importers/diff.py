@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Iterator
 from enum import Enum, auto
 from fractions import Fraction
-from typing import NamedTuple
 
 import msgspec
 
@@ -36,7 +35,7 @@ MIN_PRICE_PER_GRAM_MINOR = 50
 """A price this high for one gram or milliliter suggests that the pack size was read as the stock, or not at all."""
 
 
-class RecordDiff(NamedTuple):
+class RecordDiff(msgspec.Struct, frozen=True, gc=False):
     """A record's published value and its value in an import draft. None means absent or deleted."""
 
     key: bytes

@@ -10,7 +10,6 @@ when applying and when undoing.
 from __future__ import annotations
 
 import zlib
-from collections.abc import Iterable
 from hashlib import sha256
 
 import msgspec
@@ -29,13 +28,16 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.encoding import unpack
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.limits import STREAM_PUBLIC
+from coopnode.protocol.limits import MIB, STREAM_PUBLIC
 from coopnode.storage import Transaction
+from coopnode.storage.table import delete_without_erasing
+from coopnode.storage.tables.imports import GARBAGE_KEY
 from coopnode.storage.tables.pending_edits import PendingEditRow
 from coopnode.storage.trie.staged_edits import stage_next_edits
 
 JOURNAL_KEY = "import_journal"
 """Key in `meta`: the `ImportJournal`."""
+GARBAGE_STEP_BYTES, GARBAGE_STEP_CHUNKS = 8 * MIB, 200
 _FIELD_GROUPS = (PRICE_FIELDS | {"deposit_minor"}, {"unit", "pack_milli"}, {"images", "image_urls", "image_alts"})
 """Listing fields that only make sense together, and are merged as one."""
 
@@ -50,14 +52,23 @@ class KnownFile(msgspec.Struct):
     inventory_version: bytes = b""
 
 
+class StoredPlan(msgspec.Struct):
+    """The part of a plan file that has been copied into the database, ahead of its commit."""
+
+    plan_id: str
+    blob_ids: list[int] = []
+    offset: int = 0
+
+
 class ImportJournal(msgspec.Struct):
     """The last import that changed anything, and the batches that remain to be applied."""
 
     last: LastImport | None = None
-    undo_batches: int = 0
-    """The changes of `last` are the batches with numbers below this one."""
-    remaining: tuple[int, int] = (0, 0)
-    """A range of batch numbers, applied from its end. See `ChangeBatch.levels`."""
+    undo_batches: list[int] = []
+    """The blob IDs of the changes of `last`."""
+    remaining: list[int] = []
+    """Blob IDs, applied from the end. See `ChangeBatch.levels`."""
+    stored_plan: StoredPlan | None = None
     remaining_subtrees: int = 0
     """After the batches, the parts of the catalog that are yet to be prepared for publishing."""
     is_undoing: bool = False
@@ -66,7 +77,7 @@ class ImportJournal(msgspec.Struct):
     @property
     def remaining_steps(self) -> int:
         """Roughly how much work remains; zero if none does."""
-        return len(range(*self.remaining)) + self.remaining_subtrees
+        return len(self.remaining) + self.remaining_subtrees
 
 
 def load_journal(tx: Transaction) -> ImportJournal:
@@ -80,7 +91,7 @@ def save_journal(tx: Transaction, journal: ImportJournal) -> None:
     if not is_applying(tx):
         tx.meta.set(INDEX_REBUILT_KEY, None)
     tx.meta.set(JOURNAL_KEY, msgspec.msgpack.encode(journal))
-    tx.meta.set(PUBLISHING_PAUSED_KEY, b"import" if journal.remaining_steps else None)
+    tx.meta.set(PUBLISHING_PAUSED_KEY, b"%d" % journal.remaining_steps if journal.remaining_steps else None)
 
 
 def is_applying(tx: Transaction) -> bool:
@@ -89,7 +100,7 @@ def is_applying(tx: Transaction) -> bool:
 
 
 def encode_batch(batch: ChangeBatch) -> bytes:
-    """Encode a batch for `commit_batches`."""
+    """Encode a batch for the plan file and the journal."""
     return zlib.compress(msgspec.msgpack.encode(batch), 1)
 
 
@@ -99,44 +110,37 @@ def decode_batch(encoded: bytes) -> ChangeBatch:
 
 
 def commit_batches(
-    tx: Transaction, batches: Iterable[bytes], summary: LastImport | None, known_file: KnownFile | None
+    tx: Transaction, blob_ids: list[int], summary: LastImport | None, known_file: KnownFile | None
 ) -> None:
-    """Store an import's changes for `apply_next_batches`. Without a *summary*, the previous import stays undoable."""
-    journal = load_journal(tx) if summary is None else ImportJournal(summary)
-    first = end = journal.undo_batches
-    tx.imports.delete_batches(first)
-    for end, batch in enumerate(batches, first + 1):
-        tx.imports.save_batch(end - 1, batch)
-    journal.remaining, journal.is_undoing, journal.known_file = (first, end), False, known_file
-    if summary is not None:
-        journal.undo_batches = end
+    """Hand stored changes to `apply_next_batches`. Without a *summary*, the previous import stays undoable."""
+    journal = load_journal(tx) if summary is None else ImportJournal(summary, blob_ids)
+    journal.remaining, journal.is_undoing, journal.known_file, journal.stored_plan = blob_ids, False, known_file, None
     save_journal(tx, journal)
 
 
 def apply_next_batches(tx: Transaction, context: NodeContext) -> None:
     """Apply about `BATCH_RECORDS` committed changes. After the last ones, publish them all."""
-    journal = load_journal(tx)
-    (first, end), applied_count = journal.remaining, 0
+    journal, applied_count = load_journal(tx), 0
     undo_since_ms = journal.last.imported_at_ms if journal.is_undoing and journal.last else None
-    while end > first and applied_count < BATCH_RECORDS:
-        end -= 1
-        if (encoded := tx.imports.get_batch(end)) is not None:  # it may have been lost with a damaged database
+    while journal.remaining and applied_count < BATCH_RECORDS:
+        if (encoded := tx.imports.get_blob(journal.remaining.pop())) is not None:
             batch = decode_batch(encoded)
             kept_count = apply_batch(tx, context, batch, undo_since_ms)
             if journal.is_undoing and journal.last:
                 journal.last.kept += kept_count
             applied_count += len(batch.products) + len(batch.stock) + len(batch.levels)
-    journal.remaining = first, end
-    if end == first and journal.is_undoing:
-        journal.undo_batches = 0
-    if end == first and context.publisher.phase is PublisherPhase.READY:
+    if not journal.remaining and journal.is_undoing:
+        journal.undo_batches = []
+    if applied_count >= BATCH_RECORDS:  # enough for one transaction
+        journal.remaining_subtrees = 1
+    elif context.publisher.phase is PublisherPhase.READY:
         journal.remaining_subtrees = stage_next_edits(tx, context.publisher.stream)
     else:
         journal.remaining_subtrees = 0
     save_journal(tx, journal)
     if journal.remaining_steps:
         return
-    tx.imports.delete_batches(journal.undo_batches)
+    tx.meta.set(GARBAGE_KEY, b"1")
     context.publish(tx)
     if journal.known_file is not None and not journal.known_file.inventory_version:
         journal.known_file.inventory_version = get_inventory_version(tx, context) or b"unknown"
@@ -147,6 +151,20 @@ def complete_import(tx: Transaction, context: NodeContext) -> None:
     """Apply all that remains of an interrupted import."""
     while is_applying(tx):
         apply_next_batches(tx, context)
+
+
+def collect_garbage(tx: Transaction) -> None:
+    """Delete a part of what finished imports have left behind. Call it while `GARBAGE_KEY` is set."""
+    journal = load_journal(tx)
+    used_ids = {
+        *journal.undo_batches,
+        *journal.remaining,
+        *(journal.stored_plan.blob_ids if journal.stored_plan else ()),
+    }
+    with delete_without_erasing(tx.connection):
+        has_deleted = tx.imports.delete_unused_blobs(used_ids, GARBAGE_STEP_BYTES)
+        if not has_deleted and not tx.catalogs.delete_replaced_chunks(GARBAGE_STEP_CHUNKS):
+            tx.meta.set(GARBAGE_KEY, None)
 
 
 def get_inventory_version(tx: Transaction, context: NodeContext) -> bytes | None:
@@ -181,7 +199,7 @@ def apply_batch(tx: Transaction, context: NodeContext, batch: ChangeBatch, undo_
             target = merged
         if target is not None or current is not None:
             products.append((key, current, target))
-    save_products(tx, products, now_ms)
+    save_products(tx, products, now_ms, in_bulk=True)
 
     stream = StreamId(context.member_id, STREAM_PUBLIC)
     values = load_own_records(tx, stream, STOCK, [key for key, _, _ in batch.stock])
@@ -196,8 +214,8 @@ def apply_batch(tx: Transaction, context: NodeContext, batch: ChangeBatch, undo_
             value = _merge_stock(tx, change, values.get(key), undo_since_ms, now_ms)
             kept_count += _get_level(value) != _get_level(change[2])
         (planned if is_untouched and value == change[2] else merged_rows).append((STOCK, key, value))
-    tx.pending_edits.add(planned, is_indexed=tx.meta.get(INDEX_REBUILT_KEY) is None)
-    tx.pending_edits.add(merged_rows)
+    tx.pending_edits.add_in_bulk(planned, is_indexed=tx.meta.get(INDEX_REBUILT_KEY) is None)
+    tx.pending_edits.add_in_bulk(merged_rows)
     return kept_count
 
 

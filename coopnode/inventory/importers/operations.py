@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from pathlib import Path
 
 import msgspec
@@ -25,12 +24,14 @@ from coopnode.inventory.rpc_schemas import (
     ContinueImport,
     FinishImport,
     GetLastImport,
+    ImportPrepared,
     ImportPreview,
     ImportProgress,
     ImportPublished,
     ImportStarted,
     ImportStatus,
     LastImport,
+    PrepareImport,
     PreviewImport,
     UndoImport,
 )
@@ -39,10 +40,12 @@ from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.encoding import unpack
 from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import MIB
 from coopnode.storage import Transaction
 
 UNDO_DAYS = 30
 """How long an import can be undone. After that, the images that it replaced may have been deleted."""
+STORE_STEP_BYTES = 2 * MIB
 _SIZE_BYTES = 4
 
 
@@ -123,11 +126,19 @@ def preview_import(tx: Transaction, context: NodeContext, request: PreviewImport
     return preview
 
 
+def prepare_import(tx: Transaction, context: NodeContext, request: PrepareImport) -> ImportPrepared:
+    """Do a short part of the work of committing a plan or, without one, of discarding the draft."""
+    path = _require_plan(tx, context, request.plan_id) if request.plan_id else None
+    if tx.pending_edits.shrink_draft():
+        return ImportPrepared(is_ready=False)
+    return ImportPrepared(path is None or _store_batches(tx, path, request.plan_id) is not None)
+
+
 def commit_import(tx: Transaction, context: NodeContext, request: CommitImport) -> ImportStatus:
     """Commit a previewed import and apply its first changes. From here on, it is completed even after a crash."""
-    path = _get_plan_path(context, request.plan_id)
-    if not request.plan_id.isalnum() or not path.exists() or journal.is_applying(tx):
-        raise NodeError("This import was replaced by another one. Start it again.")
+    path = _require_plan(tx, context, request.plan_id)
+    while (blob_ids := _store_batches(tx, path, request.plan_id)) is None:
+        pass
     plan, now_ms = _read_summary(path), context.env.now_ms()
     preview, summary, known_file = plan.preview, None, None
     if preview.new or preview.changed or preview.withdrawn:
@@ -137,7 +148,7 @@ def commit_import(tx: Transaction, context: NodeContext, request: CommitImport) 
         unchanged = preview.new + preview.changed + preview.unchanged
         repeated = ImportPreview(unchanged=unchanged, missing=preview.missing, scheduled=preview.scheduled)
         known_file = KnownFile(request.fingerprint, request.report, repeated, plan.refresh_due_ms)
-    journal.commit_batches(tx, _iter_batches(path, plan.batch_count), summary, known_file)
+    journal.commit_batches(tx, blob_ids, summary, known_file)
     tx.pending_edits.begin_draft()
     path.unlink()
     return _apply_next(tx, context)
@@ -181,7 +192,7 @@ def undo_import(tx: Transaction, context: NodeContext, request: UndoImport) -> I
     if not context.publisher.is_intact:
         raise NodeError("This node's stock may be outdated. Try again when it has caught up with the other members.")
     state.last.is_undone = state.is_undoing = True
-    state.remaining, state.known_file = (0, state.undo_batches), None
+    state.remaining, state.known_file = state.undo_batches, None
     journal.save_journal(tx, state)
     return _apply_next(tx, context)
 
@@ -219,16 +230,32 @@ def _read_summary(path: Path) -> _PlanSummary:
         return msgspec.msgpack.decode(file.read(size), type=_PlanSummary)
 
 
-def _iter_batches(path: Path, count: int) -> Iterator[bytes]:
+def _require_plan(tx: Transaction, context: NodeContext, plan_id: str) -> Path:
+    path = _get_plan_path(context, plan_id)
+    if not plan_id.isalnum() or not path.exists() or journal.is_applying(tx):
+        raise NodeError("This import was replaced by another one. Start it again.")
+    return path
+
+
+def _store_batches(tx: Transaction, path: Path, plan_id: str) -> list[int] | None:
+    """Copy the next batches of a plan into the database. Once all are there, return their blob IDs."""
+    state, batch_count = journal.load_journal(tx), _read_summary(path).batch_count
+    if (stored := state.stored_plan) is None or stored.plan_id != plan_id:
+        stored = state.stored_plan = journal.StoredPlan(plan_id)
     with path.open("rb") as file:
-        for _ in range(count):
-            yield file.read(int.from_bytes(file.read(_SIZE_BYTES), "big"))
+        end = file.seek(stored.offset) + STORE_STEP_BYTES
+        while len(stored.blob_ids) < batch_count and file.tell() < end:
+            stored.blob_ids.append(tx.imports.add_blob(file.read(int.from_bytes(file.read(_SIZE_BYTES), "big"))))
+        stored.offset = file.tell()
+    journal.save_journal(tx, state)
+    return stored.blob_ids if len(stored.blob_ids) == batch_count else None
 
 
 OPERATIONS = (
     mutation(BeginImport, begin_import),
     mutation(AddImportRows, add_import_rows),
     query(PreviewImport, preview_import),
+    mutation(PrepareImport, prepare_import),
     mutation(CommitImport, commit_import),
     mutation(ContinueImport, continue_import),
     mutation(FinishImport, finish_import),

@@ -9,8 +9,7 @@ from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator
 from datetime import tzinfo
 from functools import cache, cached_property
-from itertools import chain, groupby, islice
-from operator import itemgetter
+from itertools import chain, islice
 from typing import TypeVar
 
 import msgspec
@@ -165,7 +164,8 @@ class ImportPlanner:
 
     def _plan_missing(self) -> Iterator[ChangeBatch]:
         published = (key for key, _ in self._tx.catalogs.iter_records(self._stream, LISTING))
-        candidates = chain(published, self._tx.pending_edits.iter_keys(LISTING))
+        pending = (changes for collection, changes in self._tx.pending_edits.iter_batches() if collection == LISTING)
+        candidates = chain(published, chain.from_iterable(pending))
         if self._matched_count == self._product_count:
             return
         for keys in _batched(key for key in candidates if key not in self._diff):
@@ -191,8 +191,8 @@ class ImportPlanner:
         unseen = {sku for sku in skus if sku not in self._diff}
         is_published = self._tx.inventory.find_products([sku.decode() for sku in unseen])
         self._matched_count += sum(is_published.values())
-        added = [key[:-1].decode() for key, value in rows if value and key.endswith(b"\0") and key not in current]
-        for existing in sorted(self._tx.inventory.find_products(added) if self._has_products else ()):
+        added = (key[:-1].decode() for key, value in rows if value and key.endswith(b"\0") and key not in current)
+        for existing in sorted(self._tx.inventory.find_products(list(added)) if self._has_products else ()):
             if existing.encode() in self._skus_at_named_locations:
                 self._diff.add_extra_location(existing.encode())
         changes: list[StockChange] = []
@@ -266,12 +266,15 @@ def to_record_diff(key: bytes, before: ProductState | None, after: ProductState 
 
 def _iter_draft(tx: Transaction, collection: str) -> Iterator[tuple[bytes, bytes | None]]:
     """Yield (key, value) in key hash order. Of a key's values the last counts, but a withdrawal never wins."""
-    for key, rows in groupby(tx.pending_edits.iter_draft(collection), itemgetter(1)):
-        value: bytes | None = patches.WITHDRAWAL
-        for row in rows:
-            if row[2] != patches.WITHDRAWAL:
-                value = row[2]
-        yield key, value
+    last: tuple[bytes, bytes | None] | None = None
+    for _, key, value in tx.pending_edits.iter_draft(collection):
+        if last is not None and key != last[0]:
+            yield last
+        elif last is not None and value == patches.WITHDRAWAL:
+            continue
+        last = key, value
+    if last is not None:
+        yield last
 
 
 def _batched(items: Iterable[T]) -> Iterator[list[T]]:

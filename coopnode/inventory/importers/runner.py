@@ -88,12 +88,13 @@ def run_import(
     if started.report is not None:
         return ImportOutcome(started.report, started.preview, status=execute(rpc_schemas.ContinueImport()))
     try:
-        outcome = _prepare(execute, data_dir, file, options, started, on_rows, is_remote)
+        outcome = _preview(execute, data_dir, file, options, started, on_rows, is_remote)
         if fingerprint != _compute_fingerprint(data_dir, file, options):
             raise NodeError("The file changed while it was being read. Try again when it is complete.")
         has_rows = outcome.report.imported or (outcome.preview is not None and outcome.preview.withdrawn)
         if outcome.preview and has_rows and not options.dry_run and (not outcome.questions or confirm(outcome)):
             name = "".join(filter(str.isprintable, file.name))
+            _prepare_next_step(execute, outcome.preview.plan_id)
             status = execute(rpc_schemas.CommitImport(outcome.preview.plan_id, name, outcome.report, fingerprint))
             outcome.status = _wait_until_applied(execute, status)
             return outcome
@@ -102,6 +103,7 @@ def run_import(
         with suppress(Exception):
             execute(rpc_schemas.BeginImport())
         raise
+    _prepare_next_step(execute)
     execute(rpc_schemas.BeginImport())
     return outcome
 
@@ -111,7 +113,7 @@ def undo_import(execute: RpcExecutor, imported_at_ms: int | None = None) -> rpc_
     return _wait_until_applied(execute, execute(rpc_schemas.UndoImport(imported_at_ms)))
 
 
-def _prepare(
+def _preview(
     execute: RpcExecutor,
     data_dir: DataDirectory,
     file: Path,
@@ -147,6 +149,11 @@ def _prepare(
     outcome.preview = execute(rpc_schemas.PreviewImport(reading.format_name, is_complete))
     outcome.questions = questions + outcome.preview.warnings
     return outcome
+
+
+def _prepare_next_step(execute: RpcExecutor, plan_id: str = "") -> None:
+    while not execute(rpc_schemas.PrepareImport(plan_id)).is_ready:
+        pass
 
 
 def _wait_until_applied(execute: RpcExecutor, status: rpc_schemas.ImportStatus) -> rpc_schemas.ImportStatus:

@@ -1,63 +1,55 @@
 """Memory-efficient map from millions of strings, such as SKUs, to integers.
 
-Only a 64-bit hash of each key is stored: 24 to 48 bytes per entry instead of 150 or more in a dict. With a million
-keys, about one file in 30 million has a collision.
+Beyond the first keys, only a 64-bit hash of each is stored: about 17 bytes per entry instead of 150 or more in a dict.
+With a million keys, about one file in 30 million has a collision.
 """
 
 from __future__ import annotations
 
 from array import array
+from bisect import bisect_left
+from collections import defaultdict
+
+MAX_PLAIN_KEYS = 80_000
+"""So many keys are kept in a dict, which is several times faster."""
+_SHARD_COUNT = 2_048
+"""Keeps each sorted array short enough to insert into."""
 
 
 class CompactIndex:
-    """An open-addressing map from strings to non-negative integers."""
+    """A map from strings to non-negative integers."""
 
     def __init__(self) -> None:
-        self._hashes = array("q", bytes(8 * 1024))
-        self._numbers = array("q", bytes(8 * 1024))
-        self._count = 0
+        self._plain: dict[str | bytes, int] = {}
+        self._shards: dict[int, tuple[array[int], array[int]]] = defaultdict(lambda: (array("q"), array("q")))
+        """Sorted hashes, and the number for each."""
 
     def __len__(self) -> int:
-        return self._count
+        return len(self._plain) + sum(len(hashes) for hashes, _ in self._shards.values())
 
     def get(self, name: str | bytes) -> int | None:
         """Return the value for `name`, or None."""
-        slot, exists = self._find_slot(hash(name) or 1)
-        return self._numbers[slot] if exists else None
+        if (number := self._plain.get(name)) is not None or not self._shards:
+            return number
+        hashes, numbers = self._shards[(digest := hash(name)) % _SHARD_COUNT]
+        position = bisect_left(hashes, digest)
+        return numbers[position] if position < len(hashes) and hashes[position] == digest else None
 
     def add(self, name: str | bytes, number: int) -> int | None:
         """Store `number` under `name` and return None. If `name` is already stored, keep its value and return that."""
-        digest = hash(name) or 1
-        slot, exists = self._find_slot(digest)
-        if exists:
-            return self._numbers[slot]
-        self._hashes[slot], self._numbers[slot] = digest, number
-        self._count += 1
-        if 3 * self._count > 2 * len(self._hashes):
-            self._grow()
-        return None
+        if (previous := self.get(name)) is None:
+            self.set(name, number)
+        return previous
 
     def set(self, name: str | bytes, number: int) -> None:
         """Store `number` under `name`, replacing any earlier value."""
-        if self.add(name, number) is not None:
-            self._numbers[self._find_slot(hash(name) or 1)[0]] = number
-
-    def _find_slot(self, digest: int) -> tuple[int, bool]:
-        """Return (hash table index, True) if `digest` is stored, otherwise (a free index, False)."""
-        hashes = self._hashes
-        mask = len(hashes) - 1
-        slot = digest & mask
-        while stored := hashes[slot]:
-            if stored == digest:
-                return slot, True
-            slot = (slot + 1) & mask
-        return slot, False
-
-    def _grow(self) -> None:
-        hashes, numbers = self._hashes, self._numbers
-        self._hashes = array("q", bytes(16 * len(hashes)))
-        self._numbers = array("q", bytes(16 * len(hashes)))
-        for digest, number in zip(hashes, numbers, strict=True):
-            if digest:
-                slot, _ = self._find_slot(digest)
-                self._hashes[slot], self._numbers[slot] = digest, number
+        if len(self._plain) < MAX_PLAIN_KEYS or name in self._plain:
+            self._plain[name] = number
+            return
+        hashes, numbers = self._shards[(digest := hash(name)) % _SHARD_COUNT]
+        position = bisect_left(hashes, digest)
+        if position < len(hashes) and hashes[position] == digest:
+            numbers[position] = number
+        else:
+            hashes.insert(position, digest)
+            numbers.insert(position, number)

@@ -56,6 +56,8 @@ TABLE_LABELS = {
     "chunk_bodies": "catalogs",
     "recent_records": "catalogs",
     "pending_edits": "unpublished listings",
+    "pending_blocks": "unpublished listings",
+    "import_blobs": "unpublished listings",
     "poll_archive": "the vote archive",
 }
 """Table -> user-facing label. Unlisted tables are reported as "other data"."""

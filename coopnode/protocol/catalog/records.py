@@ -15,7 +15,7 @@ from typing import Any, cast
 from coopnode.protocol import validation
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import validate_quantity, validate_tax_rate
-from coopnode.protocol.encoding import check_types, decode, encode, try_unpack_shortest
+from coopnode.protocol.encoding import check_types, decode, encode, encode_checked, try_unpack_shortest
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.fields import is_valid_gtin as is_valid_gtin
 from coopnode.protocol.fields import validate_coordinates as validate_coordinates
@@ -221,10 +221,11 @@ def encode_record(collection: str, key: bytes, value: Mapping[str, Any]) -> byte
     """Validate and encode a record. Raises ProtocolError as `decode_record` does."""
     check_collection(collection)
     check_record_key(collection, key)
-    # Run the slower check only to produce an error message.
-    if not _is_valid_fast(collection, dict(sorted(value.items()))):
+    if _is_valid_fast(collection, ordered := dict(sorted(value.items()))):
+        encoded = encode_checked(ordered)
+    else:  # It is invalid, or a map in it needs sorting.
         check_record_value(collection, value)
-    encoded = encode(value)
+        encoded = encode(value)
     if len(encoded) > MAX_VALUE_BYTES:
         raise ProtocolError(
             RejectionReason.TOO_LARGE, f"a record may have at most {MAX_VALUE_BYTES} bytes, not {len(encoded)}"

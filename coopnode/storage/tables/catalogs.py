@@ -377,21 +377,30 @@ class CatalogTable:
         return staged if staged is not None else self.get_summary(state, collection, prefix)
 
     def commit_staged(
-        self, state: StreamState, remote_summaries: Mapping[str, SubtreeSummary] | None = None
+        self,
+        state: StreamState,
+        remote_summaries: Mapping[str, SubtreeSummary] | None = None,
+        *,
+        is_urgent: bool = False,
     ) -> tuple[StreamState, dict[str, CollectionChanges]]:
         """Commit the catalog records that a sync has downloaded; return the new state and the changes per collection.
 
-        *remote_summaries* holds the hash, count and size of each collection that this node does not replicate.
+        *remote_summaries* holds the hash, count and size of each collection that this node does not replicate. For
+        *is_urgent*, see `CollectionStore.commit_staged`.
         """
         remote_summaries = remote_summaries or {}
         state, changed = self.mark_remote(state, remote_summaries)
         for name, collection in state.collections.items():
             if name not in remote_summaries:
                 summary, changed[name] = self._tries.commit_staged(
-                    collection.collection_id, collection.local_summary.hash
+                    collection.collection_id, collection.local_summary.hash, is_urgent=is_urgent
                 )
                 self._set_summary(collection.collection_id, summary)
         return self._reload(state), changed
+
+    def delete_replaced_chunks(self, limit: int) -> bool:
+        """Delete up to *limit* chunks that an urgent `commit_staged` has left behind. Return False if none."""
+        return self._tries.delete_replaced(limit)
 
     def mark_remote(
         self, state: StreamState, remote_summaries: Mapping[str, SubtreeSummary]

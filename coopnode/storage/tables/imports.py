@@ -2,26 +2,36 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 
 from coopnode.storage.table import Table
 from coopnode.storage.tables.inventory import select_by_keys
 
+GARBAGE_KEY = "import_garbage"
+"""Key in `meta`: set while blobs or chunks that an import has replaced may be waiting to be deleted."""
+
 
 class ImportTable(Table):
-    """Access to the `import_batches` and `price_schedules` tables. Their values are opaque here."""
+    """Access to the `import_blobs` and `price_schedules` tables. Their values are opaque here."""
 
-    def save_batch(self, number: int, changes: bytes) -> None:
-        """Save one batch of an import's changes."""
-        self._execute("INSERT OR REPLACE INTO import_batches VALUES (?, ?)", (number, changes))
+    def add_blob(self, data: bytes) -> int:
+        """Store a blob and return its ID."""
+        return self._execute("INSERT INTO import_blobs (data) VALUES (?)", (data,)).lastrowid or 0
 
-    def get_batch(self, number: int) -> bytes | None:
-        """Return a batch of an import's changes, or None."""
-        return self._get(bytes, "SELECT changes FROM import_batches WHERE number = ?", (number,))
+    def get_blob(self, blob_id: int) -> bytes | None:
+        """Return a blob, or None if it was lost with a damaged database."""
+        return self._get(bytes, "SELECT data FROM import_blobs WHERE id = ?", (blob_id,))
 
-    def delete_batches(self, first_number: int) -> None:
-        """Delete the batches from *first_number* on."""
-        self._execute("DELETE FROM import_batches WHERE number >= ?", (first_number,))
+    def delete_unused_blobs(self, used_ids: Container[int], max_bytes: int) -> bool:
+        """Delete about *max_bytes* of blobs that neither *used_ids* nor a pending block has. Return False if none."""
+        sql = "SELECT id, length(data) FROM import_blobs WHERE id NOT IN (SELECT blob_id FROM pending_blocks)"
+        unused = []
+        for blob_id, size in self._execute(sql).fetchall():
+            if blob_id not in used_ids and max_bytes > 0:
+                unused.append((blob_id,))
+                max_bytes -= size
+        self._execute_many("DELETE FROM import_blobs WHERE id = ?", unused)
+        return bool(unused)
 
     def get_sold_milli(self, sku: str, since_ms: int) -> int:
         """Return the quantity of a product in accepted orders that have changed since a time.

@@ -1,32 +1,42 @@
 """The local member's unpublished catalog records: the draft of a running import, and pending edits.
 
-The publisher applies pending edits to the member's catalog and then clears them.
+The publisher applies pending edits to the member's catalog and then clears them. A single edit is a row. An import's
+listings and stock are stored in *blocks*, one for each *bucket* of key hashes, so that the number of statements does
+not grow with the file. A row is always newer than a block's edit of the same record.
 """
 
 from __future__ import annotations
 
 import hashlib
 import sqlite3
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections.abc import Container, Iterable, Iterator
-from itertools import islice
+from itertools import chain, filterfalse, islice
+from operator import itemgetter
+
+import msgspec
 
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.storage.meta import MetaTable
-from coopnode.storage.table import Table
+from coopnode.storage.table import Table, delete_without_erasing
+from coopnode.storage.tables.imports import GARBAGE_KEY, ImportTable
 from coopnode.storage.tables.inventory import InventoryTable
+from coopnode.storage.trie.chunk_rows import HashedEdit, get_hash_range, split_key_space
 
 PendingEditRow = tuple[str, bytes, bytes | None]
 """(collection, key, value); a value of None deletes the record."""
 
 _sha256 = hashlib.sha256
 BATCH_ROWS = 16_384
-STAGING_KEY = "staged_edits"
-"""Key in `meta`: the progress of `storage.trie.staged_edits`."""
+BUCKET_COUNT = 1_024
+DRAFT_STEP_ROWS = 40_000
+_BULK_COLLECTIONS = (LISTING, STOCK)
+_SELECT_BLOCKS = "SELECT data FROM pending_blocks JOIN import_blobs ON id = blob_id WHERE collection = ?"
+_decode_block = msgspec.msgpack.Decoder(list[HashedEdit]).decode
 
 
 class PendingEditTable(Table):
-    """Access to the `draft_edits` and `pending_edits` tables."""
+    """Access to the `draft_edits`, `pending_edits` and `pending_blocks` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         super().__init__(connection)
@@ -34,7 +44,19 @@ class PendingEditTable(Table):
 
     def begin_draft(self) -> None:
         """Start collecting the catalog records of a new import, discarding any left by an interrupted one."""
-        self._truncate("draft_edits")
+        if self._exists("SELECT 1 FROM draft_edits LIMIT 1"):
+            with delete_without_erasing(self._db):
+                self._execute("DELETE FROM draft_edits")
+
+    def shrink_draft(self) -> bool:
+        """Delete a part of a draft that is too large for `begin_draft` to be quick. Return False if it is not."""
+        sql = "SELECT (SELECT min(rowid) FROM draft_edits), (SELECT max(rowid) FROM draft_edits)"
+        first, last = self._execute(sql).fetchone()
+        if first is None or last - first < 3 * DRAFT_STEP_ROWS:  # Emptying a table costs less for each row.
+            return False
+        with delete_without_erasing(self._db):
+            self._execute("DELETE FROM draft_edits WHERE rowid > ?", (last - DRAFT_STEP_ROWS,))
+        return True
 
     def add_to_draft(self, rows: Iterable[PendingEditRow]) -> None:
         """Append catalog records to those collected by the running import."""
@@ -60,104 +82,135 @@ class PendingEditTable(Table):
         )
         return {key: value for key, value in rows if key in keys and value is not None}
 
-    def add(self, rows: Iterable[PendingEditRow], *, is_indexed: bool = False) -> None:
+    def add(self, rows: Iterable[PendingEditRow]) -> None:
         """Queue catalog edits for publication, replacing earlier edits of the same records.
 
-        Also updates the inventory index, unless *is_indexed*. A listing that the member has unpublished is updated
-        there and not queued.
+        Also updates the inventory index. A listing that the member has unpublished is updated there and not queued.
         """
-        remaining, is_late = iter(rows), int(MetaTable(self._db).get(STAGING_KEY) is not None)
+        remaining = iter(rows)
         while batch := list(islice(remaining, BATCH_ROWS)):
-            withheld = () if is_indexed else self._inventory.apply_edits(batch)
+            withheld = self._inventory.apply_edits(batch)
             self._execute_many(
-                "INSERT OR REPLACE INTO pending_edits VALUES (?, ?, ?, ?, ?)",
+                "INSERT OR REPLACE INTO pending_edits VALUES (?, ?, ?, ?)",
                 [
-                    (collection, _sha256(key).digest(), key, value, is_late)
+                    (collection, _sha256(key).digest(), key, value)
                     for collection, key, value in batch
                     if collection != LISTING or key not in withheld
                 ],
             )
 
+    def add_in_bulk(self, rows: list[PendingEditRow], *, is_indexed: bool = False) -> None:
+        """Like `add`, for either listings or stock with distinct keys. Fastest for neighbors in key hash order.
+
+        If *is_indexed*, the inventory index already has them.
+        """
+        withheld = () if is_indexed else self._inventory.apply_edits(rows)
+        if not (
+            edits := sorted([(_sha256(key).digest(), key, value) for _, key, value in rows if key not in withheld])
+        ):
+            return
+        collection, start, imports = rows[0][0], 0, ImportTable(self._db)
+        if older := {row[0] for row in self._list_rows(collection, edits[0][0], edits[-1][0])}:
+            sql = "DELETE FROM pending_edits WHERE collection = ? AND key_hash = ?"
+            self._execute_many(sql, [(collection, edit[0]) for edit in edits if edit[0] in older])
+        while start < len(edits):
+            bucket = _get_bucket(edits[start][0])
+            end = bisect_right(edits, bucket, start, key=lambda edit: _get_bucket(edit[0]))
+            block, start = _override(self._read_blocks(collection, bucket, bucket), edits[start:end]), end
+            header = collection, bucket, len(block), imports.add_blob(msgspec.msgpack.encode(block))
+            self._execute("INSERT OR REPLACE INTO pending_blocks VALUES (?, ?, ?, ?)", header)
+
     def count(self) -> int:
         """Return the number of catalog edits waiting to be published."""
-        return int(self._execute("SELECT count(*) FROM pending_edits").fetchone()[0])
+        return self._get_int(
+            "SELECT (SELECT count(*) FROM pending_edits) + coalesce(sum(count), 0) FROM pending_blocks"
+        )
 
     def get(self, collection: str, key: bytes) -> tuple[bool, bytes | None]:
         """Return (True, new value) if the catalog record *key* has an unpublished edit, or else (False, None)."""
-        row = self._execute(
-            "SELECT value FROM pending_edits WHERE collection = ? AND key_hash = ?", (collection, _sha256(key).digest())
-        ).fetchone()
-        return (False, None) if row is None else (True, row[0])
+        key_hash, sql = (
+            _sha256(key).digest(),
+            "SELECT 0, value FROM pending_edits WHERE collection = ? AND key_hash = ?",
+        )
+        values: tuple[object, ...] = collection, key_hash
+        if collection in _BULK_COLLECTIONS:
+            sql += f" UNION ALL SELECT 1, data FROM ({_SELECT_BLOCKS} AND bucket = ?) AS block"
+            values += collection, _get_bucket(key_hash)
+        for is_block, data in sorted(self._execute(sql, values)):
+            for _, edited_key, value in _decode_block(data) if is_block else [(key_hash, key, data)]:
+                if edited_key == key:
+                    return True, value
+        return False, None
 
     def get_collection_edits(self, collection: str) -> dict[bytes, bytes | None]:
         """Return all unpublished edits to one collection (record type) of this member's catalog."""
-        return dict(self._execute("SELECT key, value FROM pending_edits WHERE collection = ?", (collection,)))
+        return {key: value for _, key, value in self.list_range(collection, *get_hash_range(""))}
 
-    def has_edits(self, collection: str) -> bool:
-        """Return whether a collection has unpublished edits."""
-        sql = "SELECT 1 FROM pending_edits WHERE collection = ? LIMIT 1"
-        return self._exists(sql, (collection,))
+    def list_range(self, collection: str, low: bytes, high: bytes) -> list[HashedEdit]:
+        """Return the unpublished edits with key hashes from *low* to *high*, in order."""
+        return _override(self.list_bulk_range(collection, low, high), self._list_rows(collection, low, high))
 
-    def count_edits(self, collection: str) -> int:
-        """Return the number of unpublished edits in one collection."""
-        return int(
-            self._execute("SELECT count(*) FROM pending_edits WHERE collection = ?", (collection,)).fetchone()[0]
+    def list_bulk_range(self, collection: str, low: bytes, high: bytes) -> list[HashedEdit]:
+        """Like `list_range`, for only the edits in blocks, even if rows override them."""
+        if collection not in _BULK_COLLECTIONS:
+            return []
+        edits, get_hash = self._read_blocks(collection, _get_bucket(low), _get_bucket(high)), itemgetter(0)
+        return edits[bisect_left(edits, low, key=get_hash) : bisect_right(edits, high, key=get_hash)]
+
+    def count_bulk_edits(self) -> dict[str, int]:
+        """Return the number of edits in blocks, by collection."""
+        rows = self._execute(
+            "SELECT collection, sum(count) FROM pending_blocks GROUP BY collection ORDER BY collection"
         )
+        return {collection: int(count) for collection, count in rows}
 
-    def list_range(self, collection: str, low: bytes, high: bytes) -> list[tuple[bytes, bytes, bytes | None]]:
-        """Return (key hash, key, value) of the unpublished edits with key hashes from *low* to *high*, in order."""
-        sql = "SELECT key_hash, key, value FROM pending_edits WHERE collection = ? AND key_hash BETWEEN ? AND ?"
-        return self._execute(f"{sql} ORDER BY key_hash", (collection, low, high)).fetchall()
-
-    def iter_keys(self, collection: str) -> Iterator[bytes]:
-        """Yield the keys of the records in *collection* that have an unpublished edit, ordered by key hash."""
-        sql = "SELECT /* many */ key FROM pending_edits WHERE collection = ? ORDER BY key_hash"
-        yield from (row[0] for row in self._execute(sql, (collection,)))
+    def get_bulk_version(self) -> int:
+        """Return a number that changes with every `add_in_bulk`."""
+        return self._get_int("SELECT coalesce(max(blob_id), 0) FROM pending_blocks")
 
     def iter_batches(self, staged: Container[str] = ()) -> Iterator[tuple[str, dict[bytes, bytes | None]]]:
-        """Yield the pending catalog edits as (collection, changes), by key hash, in batches of at most `BATCH_ROWS`.
+        """Yield each record's pending edit as (collection, changes), in batches of up to about `BATCH_ROWS`.
 
         Batches end at Merkle subtree boundaries, so each storage chunk is written once and memory use stays constant.
-        Of the *staged* collections, only the late edits are yielded.
+        The blocks of the *staged* collections are left out.
         """
-        for collection in self._list_collections():
+        counts = {name: count for name, count in self.count_bulk_edits().items() if name not in staged}
+        for collection, count in counts.items():
+            for prefix in split_key_space(count, BATCH_ROWS):
+                yield collection, {key: value for _, key, value in self.list_range(collection, *get_hash_range(prefix))}
+        for collection in filterfalse(counts.__contains__, self._list_collections()):
             after = b""
-            while True:
+            is_full = True
+            while is_full:
                 rows = self._execute(
                     "SELECT key_hash, key, value FROM pending_edits WHERE collection = ? AND key_hash > ?"
-                    " AND is_late >= ? ORDER BY key_hash LIMIT ?",
-                    (collection, after, int(collection in staged), BATCH_ROWS),
+                    " ORDER BY key_hash LIMIT ?",
+                    (collection, after, BATCH_ROWS),
                 ).fetchall()
-                if not rows:
-                    break
-                if len(rows) == BATCH_ROWS:
+                if is_full := len(rows) == BATCH_ROWS:
                     rows = rows[: _find_subtree_boundary([row[0] for row in rows])]
-                after = rows[-1][0]
+                    after = rows[-1][0]
                 yield collection, {key: value for _, key, value in rows}
 
     def iter_all(self) -> Iterator[PendingEditRow]:
         """Yield all unpublished catalog records (pending edits and a running import) in arbitrary order."""
-        for table in ("pending_edits", "draft_edits"):
-            yield from self._execute(f"SELECT /* many */ collection, key, value FROM {table}")
+        for collection, changes in self.iter_batches():
+            yield from ((collection, key, value) for key, value in changes.items())
+        yield from self._execute("SELECT /* many */ collection, key, value FROM draft_edits")
 
-    def clear(self, *, is_bulk: bool = False) -> None:
-        """Delete all pending catalog edits after they have been published. *is_bulk* says that they hold an import."""
-        if not is_bulk:
-            self._execute("DELETE FROM pending_edits")
-            return
-        for collection in set(self._list_collections()) - {LISTING, STOCK}:  # These may hold personal data.
-            self._execute("DELETE FROM pending_edits WHERE collection = ?", (collection,))
-        self._truncate("pending_edits")
+    def clear(self) -> None:
+        """Delete all pending catalog edits after they have been published."""
+        self._execute("DELETE FROM pending_edits")
+        if self._execute("DELETE FROM pending_blocks WHERE count > 0").rowcount:
+            MetaTable(self._db).set(GARBAGE_KEY, b"1")
 
-    def _truncate(self, table: str) -> None:
-        """Empty a table of listings and stock without overwriting its pages, which would double what it has written."""
-        if not self._exists(f"SELECT 1 FROM {table} LIMIT 1", ()):
-            return
-        self._execute("PRAGMA secure_delete = FAST")
-        try:
-            self._execute(f"DELETE FROM {table}")
-        finally:
-            self._execute("PRAGMA secure_delete = ON")
+    def _list_rows(self, collection: str, low: bytes, high: bytes) -> list[HashedEdit]:
+        sql = "SELECT key_hash, key, value FROM pending_edits WHERE collection = ? AND key_hash BETWEEN ? AND ?"
+        return self._execute(f"{sql} ORDER BY key_hash", (collection, low, high)).fetchall()
+
+    def _read_blocks(self, collection: str, first_bucket: int, last_bucket: int) -> list[HashedEdit]:
+        sql = f"{_SELECT_BLOCKS} AND bucket BETWEEN ? AND ? ORDER BY bucket"
+        return list(chain.from_iterable(self._list(_decode_block, sql, (collection, first_bucket, last_bucket))))
 
     def _list_collections(self) -> list[str]:
         # Jumps from one value to the next in the index, where DISTINCT would read every edit.
@@ -167,6 +220,15 @@ class PendingEditTable(Table):
             " WHERE name IS NOT NULL) SELECT name FROM names WHERE name IS NOT NULL"
         )
         return self._list(str, sql)
+
+
+def _get_bucket(key_hash: bytes) -> int:
+    return int.from_bytes(key_hash[:2]) * BUCKET_COUNT >> 16
+
+
+def _override(older: list[HashedEdit], newer: list[HashedEdit]) -> list[HashedEdit]:
+    """Merge two sorted lists of edits."""
+    return sorted({edit[0]: edit for edit in chain(older, newer)}.values()) if older and newer else older or newer
 
 
 def _find_subtree_boundary(hashes: list[bytes]) -> int:

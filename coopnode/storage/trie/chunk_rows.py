@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable
+from operator import itemgetter
 
 from coopnode.protocol.catalog import trie
 
@@ -31,12 +32,9 @@ def build_entries(rows: Iterable[HashedRow]) -> bytes:
 def apply_edits(rows: Iterable[HashedRow], edits: Iterable[HashedEdit]) -> list[HashedRow]:
     """Apply insertions, updates and deletions to a chunk's records and return them sorted by key hash."""
     rows_by_hash = {row[0]: row for row in rows}
-    for key_hash, key, value in edits:
-        if value is None:
-            rows_by_hash.pop(key_hash, None)
-        else:
-            rows_by_hash[key_hash] = (key_hash, key, value)
-    return [rows_by_hash[key_hash] for key_hash in sorted(rows_by_hash)]
+    if rows_by_hash:
+        edits = (rows_by_hash | {edit[0]: edit for edit in edits}).values()
+    return sorted([(key_hash, key, value) for key_hash, key, value in edits if value is not None], key=itemgetter(0))
 
 
 def filter_effective_edits(
@@ -63,3 +61,11 @@ def filter_effective_edits(
 def get_hash_range(prefix: str) -> tuple[bytes, bytes]:
     """Return the lowest and highest key hash under *prefix*."""
     return bytes.fromhex(prefix.ljust(64, "0")), bytes.fromhex(prefix.ljust(64, "f"))
+
+
+def split_key_space(record_count: int, max_records: int) -> list[str]:
+    """Return the key hash prefixes, in order, that divide so many records into parts of at most about *max_records*."""
+    prefixes = [""]
+    while record_count > max_records * len(prefixes):
+        prefixes = [prefix + nibble for prefix in prefixes for nibble in trie.HEX]
+    return prefixes

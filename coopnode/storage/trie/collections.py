@@ -16,6 +16,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import groupby
 from typing import NamedTuple, TypeVar
 
 from coopnode.protocol.catalog import chunks, trie
@@ -45,6 +46,7 @@ MERGE_BYTES = 300 * KIB
 MAX_INDIVIDUAL_CHANGES = 64
 MAX_CACHED_OUTLINES = 256
 MAX_KNOWN_COLLECTIONS = 2_000
+_CHUNK_EXISTS = "SELECT 1 FROM chunks WHERE id = ? AND staged >= 0"
 
 
 @dataclass(slots=True)
@@ -159,7 +161,7 @@ class CollectionStore:
 
     def get_chunk_records(self, chunk_id: int) -> dict[bytes, bytes] | None:
         """Return a chunk's records as first written, without later edits, or None if the chunk no longer exists."""
-        row = self._db.execute("SELECT 1 FROM chunks WHERE id = ?", (chunk_id,)).fetchone()
+        row = self._db.execute(_CHUNK_EXISTS, (chunk_id,)).fetchone()
         return None if row is None else self._load_body(chunk_id)
 
     def get_outline(self, collection_id: int, root: bytes) -> TrieOutline:
@@ -253,16 +255,14 @@ class CollectionStore:
         return self._insert_chunk(collection_id, prefix, summary, entries, body, staged=1)
 
     def stage_edits(self, collection_id: int, root: bytes, prefix: str, edits: list[HashedEdit]) -> int:
-        """Stage the subtree at *prefix* as it would be after *edits*, and return its number of records."""
+        """Stage the chunks under *prefix* that the sorted *edits* change, and return their number of records."""
         outline = self.get_outline(collection_id, root)
+        if prefix in outline.inner or not edits:
+            children = groupby(edits, lambda edit: edit[0].hex()[: len(prefix) + 1])
+            return sum(self.stage_edits(collection_id, root, child, list(group)) for child, group in children)
         low, high = get_hash_range(prefix)
-        current = (
-            row
-            for chunk_prefix in outline.list_chunks_under(prefix) or [outline.locate_chunk(prefix)]
-            for row in self._get_chunk_rows(collection_id, outline, chunk_prefix)
-            if low <= row[0] <= high
-        )
-        rows = apply_edits(current, edits)
+        current = self._get_chunk_rows(collection_id, outline, outline.locate_chunk(prefix))
+        rows = apply_edits([row for row in current if low <= row[0] <= high], edits)
         self._stage_rows(collection_id, prefix, rows, build_entries(rows))
         return len(rows)
 
@@ -289,8 +289,13 @@ class CollectionStore:
         """Discard the subtrees that an unfinished sync has downloaded."""
         self._delete_staged(collection_id, "")
 
-    def commit_staged(self, collection_id: int, root: bytes) -> tuple[SubtreeSummary, CollectionChanges]:
-        """Replace current subtrees with those that a sync downloaded; return the new root summary and the changes."""
+    def commit_staged(
+        self, collection_id: int, root: bytes, *, is_urgent: bool = False
+    ) -> tuple[SubtreeSummary, CollectionChanges]:
+        """Replace current subtrees with those that a sync downloaded; return the new root summary and the changes.
+
+        If *is_urgent*, no records are read or deleted: the changes lack `removed`, and `delete_replaced` must follow.
+        """
         outline = self.get_outline(collection_id, root)
         staged = self._db.execute(
             "SELECT id, prefix, count, size, hash FROM chunks WHERE collection_id = ? AND staged = 1 ORDER BY prefix",
@@ -300,18 +305,33 @@ class CollectionStore:
         dirty: set[str] = set()
         for chunk_id, prefix, count, size, digest in staged:
             self._split_covering_chunk(collection_id, outline, prefix, dirty)
-            old_keys = self._remove_subtree(collection_id, outline, prefix, dirty)
-            if old_keys:
-                new_records = self._load_body(chunk_id) if count else {}
-                changed.removed.extend(key for key in old_keys if key not in new_records)
+            old_prefixes = outline.list_chunks_under(prefix)
+            for old_prefix in old_prefixes:
+                if not is_urgent:
+                    old_rows, new_records = (
+                        self.get_records_by_prefix(collection_id, old_prefix),
+                        self._load_body(chunk_id),
+                    )
+                    changed.removed.extend(key for key, _ in old_rows if key not in new_records)
+                self._remove_chunk(collection_id, outline, old_prefix, keep_records=is_urgent)
+                dirty.add(prefix)
+                for length in range(len(prefix), len(old_prefix)):
+                    outline.inner.pop(old_prefix[:length], None)
             if not count:
                 self._delete_chunk(chunk_id)
                 continue
-            (changed.replaced_chunks if old_keys else changed.new_chunks).append(chunk_id)
-            self._db.execute("UPDATE chunks SET staged = 0 WHERE id = ?", (chunk_id,))
+            (changed.replaced_chunks if old_prefixes else changed.new_chunks).append(chunk_id)
             outline.chunks[prefix] = ChunkRow(chunk_id, SubtreeSummary(count, size, digest), 0)
             dirty.add(prefix)
+        self._db.execute("UPDATE chunks SET staged = 0 WHERE collection_id = ? AND staged = 1", (collection_id,))
         return self._update_ancestors(collection_id, outline, dirty), changed
+
+    def delete_replaced(self, limit: int) -> bool:
+        """Delete up to *limit* replaced chunks of any collection. Return False if there are none."""
+        rows = self._db.execute("SELECT id FROM chunks WHERE staged < 0 LIMIT ?", (limit,)).fetchall()
+        for (chunk_id,) in rows:
+            self._delete_chunk(chunk_id)
+        return bool(rows)
 
     # Internals
 
@@ -440,24 +460,11 @@ class CollectionStore:
                 )
             ancestor = prefix[: len(ancestor) + 1]
 
-    def _remove_subtree(self, collection_id: int, outline: TrieOutline, prefix: str, dirty: set[str]) -> set[bytes]:
-        """Remove the current chunks at or under *prefix*, and return the keys of their records."""
-        keys: set[bytes] = set()
-        for chunk_prefix in [
-            candidate for candidate in outline.list_chunks_under(prefix) if candidate in outline.chunks
-        ]:
-            keys.update(key for key, _ in self.get_records_by_prefix(collection_id, chunk_prefix))
-            self._remove_chunk(collection_id, outline, chunk_prefix)
-            dirty.add(chunk_prefix)
-        for inner in [candidate for candidate in outline.inner if candidate.startswith(prefix)] if keys else []:
-            del outline.inner[inner]
-        return keys
-
     def _get_chunk_rows(self, collection_id: int, outline: TrieOutline, prefix: str) -> list[HashedRow]:
         row = outline.chunks.get(prefix)
         if row is None:
             return []
-        if self._db.execute("SELECT 1 FROM chunks WHERE id = ?", (row.chunk_id,)).fetchone() is None:
+        if self._db.execute(_CHUNK_EXISTS, (row.chunk_id,)).fetchone() is None:
             raise StaleOutlineError  # The body may still be cached.
         return self._load_rows(collection_id, prefix, row.chunk_id, row.overlay_count)
 
@@ -472,11 +479,16 @@ class CollectionStore:
         )
         return apply_edits(rows, edits)
 
-    def _remove_chunk(self, collection_id: int, outline: TrieOutline, prefix: str) -> None:
+    def _remove_chunk(
+        self, collection_id: int, outline: TrieOutline, prefix: str, *, keep_records: bool = False
+    ) -> None:
         row = outline.chunks.pop(prefix, None)
         if row is None:
             return
-        self._delete_chunk(row.chunk_id)
+        if keep_records:  # The ID keeps (collection, staged, prefix) unique.
+            self._db.execute("UPDATE chunks SET staged = -id WHERE id = ?", (row.chunk_id,))
+        else:
+            self._delete_chunk(row.chunk_id)
         if row.overlay_count:
             self._db.execute(
                 "DELETE FROM recent_records WHERE collection_id = ? AND key_hash BETWEEN ? AND ?",

@@ -58,7 +58,7 @@ def test_all_migrations_are_recorded(tmp_path: Path) -> None:
             "blocks",
             "pending_edits",
             "draft_edits",
-            "import_batches",
+            "import_blobs",
             "price_schedules",
             "rejections",
         } <= table_names

@@ -6,6 +6,7 @@ import random
 
 import pytest
 
+from coopnode.inventory import periodic_tasks
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.storage import Transaction
@@ -20,6 +21,8 @@ ROUNDS = (
     (500, 500, 0, ""),
     (200, 600, 0.3, "published early"),
     (200, 600, 0.3, "chunks discarded"),
+    (200, 600, 0.3, "another import"),
+    (12, 600, 0.3, ""),
     (200, 600, 0.3, ""),
     (595, 600, 1, ""),
 )
@@ -38,17 +41,24 @@ def test_staged_and_late_edits_are_all_published(net: InMemoryCoop, monkeypatch:
     def edit(tx: Transaction, count: int, key_count: int, deleted_share: float) -> None:
         keys = (b"sku-%d" % number for number in rng.sample(range(key_count), count))
         edits = {key: None if rng.random() < deleted_share else rng.randbytes(9) for key in keys}
-        tx.pending_edits.add((LISTING, key, value) for key, value in edits.items())
+        add = tx.pending_edits.add if count <= 3 else tx.pending_edits.add_in_bulk
+        add([(LISTING, key, value) for key, value in edits.items()])
+        assert all(tx.pending_edits.get(LISTING, key) == (True, value) for key, value in edits.items())
+        assert edits.items() <= tx.pending_edits.get_collection_edits(LISTING).items()
         tx.catalogs.apply_deltas(tx.catalogs.get_or_create_stream(REFERENCE), {LISTING: edits})
 
     def run(tx: Transaction) -> None:
         for count, key_count, deleted_share, disturbance in ROUNDS:
+            before = dict(tx.catalogs.iter_records(stream, LISTING))
+            edit(tx, 3, key_count, 0.3)
             edit(tx, count, key_count, deleted_share)
             while staged_edits.stage_next_edits(tx, stream) and disturbance != "published early":
                 edit(tx, 3, key_count, 0.3)
             edit(tx, 3, key_count, 0.3)
             if disturbance == "chunks discarded":
                 tx.catalogs.discard_staged(tx.catalogs.get_or_create_stream(stream))
+            if disturbance == "another import":
+                edit(tx, 300, key_count, 0.3)
             net.clock.tick(minutes=1)
             context.publish(tx)
             (published,) = tx.take_post_commit().published
@@ -56,5 +66,14 @@ def test_staged_and_late_edits_are_all_published(net: InMemoryCoop, monkeypatch:
             assert state.all_summaries[LISTING] == expected.all_summaries[LISTING]
             assert list(tx.catalogs.iter_records(stream, LISTING)) == list(tx.catalogs.iter_records(REFERENCE, LISTING))
             assert (published.head.state_root, tx.catalogs.get_staged_mark(state)) == (state.root, (0, 0))
+            after, removed = dict(tx.catalogs.iter_records(stream, LISTING)), set(published.changed[LISTING].removed)
+            assert removed & (before.keys() | after.keys()) == before.keys() - after.keys()
+
+    def count_garbage(tx: Transaction) -> list[int]:
+        tables = "import_blobs", "chunks WHERE staged <> 0"
+        return [tx.connection.execute(f"SELECT count(*) FROM {table}").fetchone()[0] for table in tables]
 
     context.write(run)
+    assert all(context.database.read(count_garbage))
+    periodic_tasks.catch_up(context)
+    assert context.database.read(count_garbage) == [0, 0]

@@ -23,7 +23,7 @@ from coopnode.storage.table_layouts import ROWID, TableLayout, get_table_layouts
 PROGRESS_KEY = "transfer_progress"
 """Key in the target's `meta` table that identifies the source state and the position reached."""
 BATCH_ROWS = 2_000
-LARGE_TABLE_BATCH_ROWS = {"chunk_entries": 50, "chunk_bodies": 50, "deltas": 100, "import_batches": 50}
+LARGE_TABLE_BATCH_ROWS = {"chunk_entries": 50, "chunk_bodies": 50, "deltas": 100, "import_blobs": 50}
 """Smaller batch sizes for tables with large rows."""
 ProgressCallback = Callable[[str, int], None]
 """Called with the table name and the number of rows just copied."""

@@ -4,7 +4,15 @@ from __future__ import annotations
 
 import tracemalloc
 
+import pytest
+
+from coopnode.inventory.importers import sku_index
 from coopnode.inventory.importers.sku_index import CompactIndex
+
+
+@pytest.fixture(autouse=True)
+def _few_plain_keys(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sku_index, "MAX_PLAIN_KEYS", 1_000)
 
 
 def test_first_value_for_a_key_is_kept() -> None:
@@ -13,6 +21,9 @@ def test_first_value_for_a_key_is_kept() -> None:
         assert index.add(f"name {number}", number) is None
     assert index.add("name 7", 9) == 7
     assert (index.get("name 7"), index.get("name 4999"), index.get("nobody"), len(index)) == (7, 4999, None, 5_000)
+    for name in ("name 7", "name 4999"):
+        index.set(name, 0)
+        assert (index.add(name, 1), len(index)) == (0, 5_000)
 
 
 def test_entry_uses_less_than_50_bytes() -> None:
