@@ -94,6 +94,7 @@ class NodeContext:
         self._trading_names: tuple[CoopState, TradingNames] | None = None
         self._quotas: tuple[CoopState | None, dict[QuotaTier, AuthorQuota]] = (None, {})
         self._account: AuthorRateLimiter | None = None
+        self._deferred_publications: int | None = None
         self._was_member = False
         """Whether we were a member at the last `process_pending` call."""
         if keys.signing_seed:
@@ -371,8 +372,22 @@ class NodeContext:
 
     # Publishing
 
+    @contextmanager
+    def publish_together(self, tx: Transaction) -> Iterator[None]:
+        """Make the `publish` calls within one, so that a batch of orders signs one catalog version."""
+        outer, self._deferred_publications = self._deferred_publications, 0
+        try:
+            yield
+        finally:
+            count, self._deferred_publications = self._deferred_publications, outer
+        if count:
+            self.publish(tx)
+
     def publish(self, tx: Transaction) -> None:
         """Publish pending catalog edits, if it is safe to sign a new catalog version now."""
+        if self._deferred_publications is not None:
+            self._deferred_publications += 1
+            return
         self.publish_due_ms = None
         if self.publisher.phase is not PublisherPhase.READY or self.membership is None:
             return

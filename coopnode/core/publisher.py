@@ -412,21 +412,7 @@ class CatalogPublisher:
         models.
         """
         current_epoch = tx.meta.get_int("own_epoch")
-        drafts: dict[int, _StreamDraft] = {}
-        if staged := commit_staged_edits(tx, self.stream):
-            drafts[STREAM_PUBLIC] = _StreamDraft(tx.catalogs.get_or_create_stream(self.stream), changed=dict(staged))
-        fits_in_delta = not staged and tx.pending_edits.count() <= MAX_DELTA_OPS
-        for collection, changes in tx.pending_edits.iter_batches(staged):
-            number = records.get_stream_number(collection)
-            if number not in drafts:
-                drafts[number] = _StreamDraft(tx.catalogs.get_or_create_stream(self.stream._replace(number=number)))
-            draft = drafts[number]
-            draft.stream_state, new_changes = tx.catalogs.apply_deltas(draft.stream_state, {collection: changes})
-            for name, change in new_changes.items():
-                draft.changed.setdefault(name, CollectionChanges()).merge(change)
-            if fits_in_delta:
-                draft.ops.setdefault(collection, {}).update(changes)
-        tx.pending_edits.clear()
+        drafts = self._apply_edits(tx) if tx.pending_edits.count() else {}
         for own_head in self.get_own_heads(tx):  # a new epoch starts in every stream
             if own_head.stream.number not in drafts and own_head.version.epoch < current_epoch:
                 drafts[own_head.stream.number] = _StreamDraft(tx.catalogs.get_or_create_stream(own_head.stream))
@@ -465,6 +451,24 @@ class CatalogPublisher:
         return max(own_epoch, tx.meta.get_int("own_epoch"), self.keys.identity.current.epoch)
 
     # Internals
+
+    def _apply_edits(self, tx: Transaction) -> dict[int, _StreamDraft]:
+        drafts: dict[int, _StreamDraft] = {}
+        if staged := commit_staged_edits(tx, self.stream):
+            drafts[STREAM_PUBLIC] = _StreamDraft(tx.catalogs.get_or_create_stream(self.stream), changed=dict(staged))
+        fits_in_delta = not staged and tx.pending_edits.count() <= MAX_DELTA_OPS
+        for collection, changes in tx.pending_edits.iter_batches(staged):
+            number = records.get_stream_number(collection)
+            if number not in drafts:
+                drafts[number] = _StreamDraft(tx.catalogs.get_or_create_stream(self.stream._replace(number=number)))
+            draft = drafts[number]
+            draft.stream_state, new_changes = tx.catalogs.apply_deltas(draft.stream_state, {collection: changes})
+            for name, change in new_changes.items():
+                draft.changed.setdefault(name, CollectionChanges()).merge(change)
+            if fits_in_delta:
+                draft.ops.setdefault(collection, {}).update(changes)
+        tx.pending_edits.clear()
+        return drafts
 
     def _sign_head(
         self, tx: Transaction, draft: _StreamDraft, previous: SignedHead | None, coop_id: bytes

@@ -13,12 +13,13 @@ import threading
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 from coopnode.storage import versions
 from coopnode.storage.meta import MetaTable
 from coopnode.storage.module_states import ModuleStateTable
 from coopnode.storage.post_commit import PostCommit
+from coopnode.storage.query_cache import CachingConnection
 from coopnode.storage.tables.api_tokens import ApiTokenTable
 from coopnode.storage.tables.audit_log import AuditLogTable
 from coopnode.storage.tables.blocks import BlockTable
@@ -309,7 +310,7 @@ class Database:
 
     def _get_data_version(self, reader: sqlite3.Connection) -> int | None:
         """Return a number that is the same for a connection's snapshots only if they are equal, or None if unknown."""
-        return int(reader.execute("PRAGMA data_version").fetchone()[0])
+        return cast(CachingConnection, reader).get_data_version()
 
     def vacuum(self) -> None:
         """Run VACUUM if at least a quarter of the pages are free. Takes about as long as copying the database."""
@@ -352,7 +353,9 @@ class Database:
 
 def _connect(path: Path, cache_kb: int) -> sqlite3.Connection:
     # Connections move between the threads of a pool, but only one thread uses each at a time.
-    connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False, timeout=BUSY_TIMEOUT_S)
+    connection = sqlite3.connect(
+        path, isolation_level=None, check_same_thread=False, timeout=BUSY_TIMEOUT_S, factory=CachingConnection
+    )
     connection.execute("PRAGMA journal_mode = WAL")
     connection.execute("PRAGMA synchronous = FULL")
     connection.execute("PRAGMA foreign_keys = ON")

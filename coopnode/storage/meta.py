@@ -17,15 +17,15 @@ class MetaTable(Table):
 
     def get(self, name: str) -> bytes | None:
         """Return the value of *name*, or None."""
-        row = self._db.execute("SELECT value FROM meta WHERE name = ?", (name,)).fetchone()
+        row = self._db.execute("SELECT /* cached */ value FROM meta WHERE name = ?", (name,)).fetchone()
         return None if row is None else bytes(row[0])
 
     def set(self, name: str, value: bytes | None) -> None:
         """Set *name*, or delete it if *value* is None."""
-        if value is None:
-            self._db.execute("DELETE FROM meta WHERE name = ?", (name,))
-        else:
+        if value is not None:
             self._db.execute("INSERT OR REPLACE INTO meta VALUES (?, ?)", (name, value))
+        elif self.get(name) is not None:  # Any write empties the table's query cache.
+            self._db.execute("DELETE FROM meta WHERE name = ?", (name,))
 
     def list_names(self, prefix: str) -> list[str]:
         """Return the keys that start with *prefix*, sorted."""

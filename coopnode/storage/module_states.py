@@ -68,7 +68,7 @@ class ModuleStateTable:
 
 @cache
 def _build_query() -> str:
-    return "SELECT name, is_enabled FROM module_states" + "".join(
+    return "SELECT /* cached */ name, is_enabled FROM module_states" + "".join(
         f" UNION ALL SELECT '{name}', {_PUBLISHED}"
         f" WHERE EXISTS (SELECT 1 FROM collections WHERE name = '{collection}' AND count > 0)"
         for name, module in get_modules().items()

@@ -146,7 +146,7 @@ class MessageDeliveryService:
         self._connected_peers = connected
         if self._next_due_ms is None or 0 < self._next_due_ms - context.env.now_ms() <= MAX_BACKOFF_MS:
             return  # a delay beyond the maximum backoff means that the clock was set back, and is not honored
-        batches = await self._host.read(outbox.build_due_batches, context, frozenset(self._deliveries))
+        next_due_ms, batches = await self._host.read(_read_outbox, context, frozenset(self._deliveries))
         if any(batch.postponed for batch in batches):
             await self._host.write_without_sync(lambda tx: outbox.record_postponed(tx, context, batches))
         for batch in batches:
@@ -154,7 +154,6 @@ class MessageDeliveryService:
                 self._deliveries[batch.member_id] = asyncio.create_task(
                     self._deliver_batch(batch), name="message delivery"
                 )
-        next_due_ms = await self._host.read(lambda tx: tx.messages.get_next_due_ms())
         if not self._wake.is_set():  # otherwise a message may have been queued after that snapshot
             self._next_due_ms = next_due_ms
 
@@ -289,6 +288,14 @@ class MessageDeliveryService:
                 raise
             await self._host.write_without_sync(partial(_set_envelope_aside, self._host.context, envelope, error))
             return STATUS_FAILED, b"internal error on the receiving node; its operator can find the cause in the log"
+
+
+def _read_outbox(
+    tx: Transaction, context: NodeContext, busy: frozenset[bytes]
+) -> tuple[int | None, list[DeliveryBatch]]:
+    """Return when the first message is due, or None if there is none, and the batches to send now."""
+    due_ms = tx.messages.get_next_due_ms()
+    return due_ms, [] if due_ms is None else outbox.build_due_batches(tx, context, busy)
 
 
 def _set_envelope_aside(context: NodeContext, data: bytes, error: Exception, tx: Transaction) -> None:

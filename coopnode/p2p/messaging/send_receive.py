@@ -263,7 +263,8 @@ class MessageBox:
             self._resend_displaced()
         finally:
             self._is_processing = False
-        self._run_handlers()
+        with self.context.publish_together(self.tx):
+            self._run_handlers()
         return results
 
     def _receive_one(self, data: bytes, *, from_relay: bool) -> DeliveryResult:

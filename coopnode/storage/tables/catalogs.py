@@ -23,6 +23,7 @@ from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.catalog.trie import EMPTY_HASH, EMPTY_SUMMARY, SubtreeSummary
 from coopnode.protocol.limits import CHUNK_ENTRIES, MAX_CHUNK_BYTES, MIB, STREAM_PUBLIC
 from coopnode.protocol.p2p.catalog_sync import SubtreeReplacement
+from coopnode.storage.query_cache import CachingConnection
 from coopnode.storage.trie.chunk_cache import ChunkCache
 from coopnode.storage.trie.chunk_rows import HashedEdit
 from coopnode.storage.trie.collections import CollectionChanges, CollectionStore
@@ -110,14 +111,16 @@ class CatalogTable:
         if (state := self._states.get(stream)) is not None:
             return state
         row = self._db.execute(
-            "SELECT id, head, desync FROM streams WHERE member_id = ? AND number = ?", (stream.member_id, stream.number)
+            "SELECT /* cached */ id, head, desync FROM streams WHERE member_id = ? AND number = ?",
+            (stream.member_id, stream.number),
         ).fetchone()
         if row is None:
             return None
         collections = {
             name: CollectionRow(collection_id, SubtreeSummary(count, size, root), bool(is_local))
             for collection_id, name, count, size, root, is_local in self._db.execute(
-                "SELECT id, name, count, size, root, is_local FROM collections WHERE stream_id = ?", (row[0],)
+                "SELECT /* cached */ id, name, count, size, root, is_local FROM collections WHERE stream_id = ?",
+                (row[0],),
             )
         }
         state = StreamState(row[0], stream, row[1], collections, row[2])
@@ -198,7 +201,7 @@ class CatalogTable:
 
     def get_last_change_seq(self) -> int:
         """Return the sequence number of the latest change to any catalog."""
-        row = self._db.execute("SELECT coalesce(max(changed_seq), 0) FROM streams").fetchone()
+        row = self._db.execute("SELECT /* cached */ coalesce(max(changed_seq), 0) FROM streams").fetchone()
         return int(row[0])
 
     def get_stream_change_seq(self, stream: StreamId) -> int:
@@ -250,10 +253,11 @@ class CatalogTable:
 
     def get(self, stream: StreamId, collection: str, key: bytes) -> bytes | None:
         """Return the encoded value of a catalog record, or None."""
-        if self._data_version is not None:
-            state = self.get_stream(stream)
-            stored = None if state is None else state.collections.get(collection)
-            return None if stored is None else self._tries.get(stored.collection_id, key, stored.local_summary.hash)
+        if isinstance(self._db, CachingConnection):  # Elsewhere, loading the state would cost a round trip more.
+            if (state := self.get_stream(stream)) is None or (stored := state.collections.get(collection)) is None:
+                return None
+            committed_root = None if self._data_version is None else stored.local_summary.hash
+            return self._tries.get(stored.collection_id, key, committed_root)
         if (locator := (stream, collection, key)) in self._prefetcher.records:
             return self._prefetcher.records[locator]
         row = self._db.execute(
@@ -325,6 +329,8 @@ class CatalogTable:
 
     def get_or_create_stream(self, stream: StreamId) -> StreamState:
         """Return the stored state of a catalog, creating an empty one if necessary."""
+        if (state := self.get_stream(stream)) is not None:
+            return state
         self._db.execute("INSERT OR IGNORE INTO streams (member_id, number) VALUES (?, ?)", stream)
         state = self.get_stream(stream)
         assert state is not None
@@ -464,19 +470,15 @@ class CatalogTable:
         self._db.execute(
             "INSERT OR REPLACE INTO deltas VALUES (?, ?, ?, ?, ?)", (state.stream_id, epoch, since_rev, rev, bodies)
         )
-        total = 0
-        rows = self._db.execute(
-            "SELECT epoch, rev, length(bodies) FROM deltas WHERE stream_id = ? ORDER BY epoch DESC, rev DESC",
-            (state.stream_id,),
-        ).fetchall()
-        for number, (old_epoch, old_rev, size) in enumerate(rows, 1):
-            total += size + 64
-            if total > MAX_DELTA_BYTES or number > MAX_DELTA_COUNT:
-                self._db.execute(
-                    "DELETE FROM deltas WHERE stream_id = ? AND (epoch, rev) <= (?, ?)",
-                    (state.stream_id, old_epoch, old_rev),
-                )
-                return
+        sql = "SELECT count(*), sum(length(bodies) + 64) FROM deltas WHERE stream_id = ?"
+        count, total = self._db.execute(sql, (state.stream_id,)).fetchone()
+        while total > MAX_DELTA_BYTES or count > MAX_DELTA_COUNT:
+            sql = "SELECT epoch, rev, length(bodies) + 64 FROM deltas WHERE stream_id = ? ORDER BY epoch, rev LIMIT 1"
+            *oldest, size = self._db.execute(sql, (state.stream_id,)).fetchone()
+            self._db.execute(
+                "DELETE FROM deltas WHERE stream_id = ? AND epoch = ? AND rev = ?", (state.stream_id, *oldest)
+            )
+            count, total = count - 1, total - size
 
     def get_delta_chain(self, state: StreamState, epoch: int, from_rev: int) -> list[tuple[int, bytes]]:
         """Return a catalog's consecutive changes since *from_rev* as (revision, encoded changes), or []."""

@@ -70,7 +70,9 @@ class GossipItemTable(Table):
 
     def get_by_slot(self, kind: ItemKind, slot: bytes) -> bytes | None:
         """Return the encoded gossip item stored under the key *slot*, or None."""
-        return self._get(bytes, "SELECT data FROM gossip_items WHERE kind = ? AND slot = ?", (kind.value, slot))
+        return self._get(
+            bytes, "SELECT /* cached */ data FROM gossip_items WHERE kind = ? AND slot = ?", (kind.value, slot)
+        )
 
     def get_by_id(self, item_id: bytes) -> StoredItem | None:
         """Return the gossip item with this ID, or None."""

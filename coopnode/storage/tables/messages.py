@@ -98,11 +98,12 @@ class MessageTable(Table):
         The optional *stored_before_ms* and *before_seq* leave out messages stored at or after that time or local
         sequence number.
         """
-        return self._list(
-            bytes,
-            "SELECT data FROM messages WHERE thread = ? AND at_ms < ? AND id < ? ORDER BY author, number",
-            (thread_id, stored_before_ms, before_seq),
-        )
+        rows = self._load_thread(thread_id)
+        return [data for seq, at_ms, data in rows if at_ms < stored_before_ms and seq < before_seq]
+
+    def _load_thread(self, thread_id: bytes) -> list[tuple[int, int, bytes]]:
+        sql = "SELECT /* cached */ id, at_ms, data FROM messages WHERE thread = ? ORDER BY author, number"
+        return self._execute(sql, (thread_id,)).fetchall()
 
     def list_after(self, thread_id: bytes, seq: int) -> list[tuple[int, bytes]]:
         """Return (sequence number, message) for a thread's messages stored after *seq*."""
@@ -116,7 +117,7 @@ class MessageTable(Table):
 
     def get_last_activity_ms(self, thread_id: bytes) -> int:
         """Return when a thread's latest message was stored, or 0 if it has none."""
-        return self._get_int("SELECT coalesce(max(at_ms), 0) FROM messages WHERE thread = ?", (thread_id,))
+        return max((at_ms for _, at_ms, _ in self._load_thread(thread_id)), default=0)
 
     def list_ids_with_member(self, member_id: bytes, since_ms: int) -> list[bytes]:
         """Return the IDs of messages since *since_ms* in all threads that involve a member, grouped by thread.
@@ -186,7 +187,7 @@ class MessageTable(Table):
 
     def is_thread_deleted(self, thread_id: bytes) -> bool:
         """Return whether a message thread has been deleted, leaving only its ID as a tombstone."""
-        return self._exists("SELECT 1 FROM deleted_threads WHERE thread = ?", (thread_id,))
+        return self._exists("SELECT /* cached */ 1 FROM deleted_threads WHERE thread = ?", (thread_id,))
 
     # Outbox
 

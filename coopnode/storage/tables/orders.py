@@ -251,7 +251,9 @@ class OrderTable(Table):
         If this node had lost some of the order's messages and received them again, return the local sequence number of
         the first of them. Otherwise return None.
         """
-        row = self._execute("SELECT recovered_seq FROM deferred_orders WHERE thread = ?", (thread_id,)).fetchone()
+        row = self._execute(
+            "SELECT /* cached */ recovered_seq FROM deferred_orders WHERE thread = ?", (thread_id,)
+        ).fetchone()
         if row is not None:
             self._execute("DELETE FROM deferred_orders WHERE thread = ?", (thread_id,))
         return None if row is None else row[0]
@@ -291,8 +293,8 @@ class OrderTable(Table):
         """Return the stock reserved for or sold with an order."""
         return self._list(
             ReservationRow,
-            "SELECT sku, location, quantity_milli, expires_at_ms FROM stock_reservations WHERE thread = ? ORDER BY "
-            "sku, location",
+            "SELECT /* cached */ sku, location, quantity_milli, expires_at_ms FROM stock_reservations"
+            " WHERE thread = ? ORDER BY sku, location",
             (thread_id,),
         )
 

@@ -123,14 +123,14 @@ class PendingEditTable(Table):
     def count(self) -> int:
         """Return the number of catalog edits waiting to be published."""
         return self._get_int(
-            "SELECT (SELECT count(*) FROM pending_edits) + coalesce(sum(count), 0) FROM pending_blocks"
+            "SELECT /* cached */ (SELECT count(*) FROM pending_edits) + coalesce(sum(count), 0) FROM pending_blocks"
         )
 
     def get(self, collection: str, key: bytes) -> tuple[bool, bytes | None]:
         """Return (True, new value) if the catalog record *key* has an unpublished edit, or else (False, None)."""
         key_hash, sql = (
             _sha256(key).digest(),
-            "SELECT 0, value FROM pending_edits WHERE collection = ? AND key_hash = ?",
+            "SELECT /* cached */ 0, value FROM pending_edits WHERE collection = ? AND key_hash = ?",
         )
         values: tuple[object, ...] = collection, key_hash
         if collection in _BULK_COLLECTIONS:
@@ -144,6 +144,8 @@ class PendingEditTable(Table):
 
     def get_collection_edits(self, collection: str) -> dict[bytes, bytes | None]:
         """Return all unpublished edits to one collection (record type) of this member's catalog."""
+        if collection not in _BULK_COLLECTIONS and not self._exists("SELECT /* cached */ 1 FROM pending_edits LIMIT 1"):
+            return {}  # The usual case, for which one statement serves all collections.
         return {key: value for _, key, value in self.list_range(collection, *get_hash_range(""))}
 
     def list_range(self, collection: str, low: bytes, high: bytes) -> list[HashedEdit]:
@@ -160,7 +162,7 @@ class PendingEditTable(Table):
     def count_bulk_edits(self) -> dict[str, int]:
         """Return the number of edits in blocks, by collection."""
         rows = self._execute(
-            "SELECT collection, sum(count) FROM pending_blocks GROUP BY collection ORDER BY collection"
+            "SELECT /* cached */ collection, sum(count) FROM pending_blocks GROUP BY collection ORDER BY collection"
         )
         return {collection: int(count) for collection, count in rows}
 
@@ -205,8 +207,10 @@ class PendingEditTable(Table):
             MetaTable(self._db).set(GARBAGE_KEY, b"1")
 
     def _list_rows(self, collection: str, low: bytes, high: bytes) -> list[HashedEdit]:
-        sql = "SELECT key_hash, key, value FROM pending_edits WHERE collection = ? AND key_hash BETWEEN ? AND ?"
-        return self._execute(f"{sql} ORDER BY key_hash", (collection, low, high)).fetchall()
+        sql = "SELECT key_hash, key, value FROM pending_edits WHERE collection = ?"
+        return self._execute(
+            f"{sql} AND key_hash BETWEEN ? AND ? ORDER BY key_hash", (collection, low, high)
+        ).fetchall()
 
     def _read_blocks(self, collection: str, first_bucket: int, last_bucket: int) -> list[HashedEdit]:
         sql = f"{_SELECT_BLOCKS} AND bucket BETWEEN ? AND ? ORDER BY bucket"

@@ -73,7 +73,7 @@ class WebhookTable(Table):
 
     def list_endpoints(self) -> list[WebhookEndpointRow]:
         """Return all endpoints, sorted by name."""
-        return self._list(WebhookEndpointRow, "SELECT * FROM webhook_endpoints ORDER BY name")
+        return self._list(WebhookEndpointRow, "SELECT /* cached */ * FROM webhook_endpoints ORDER BY name")
 
     def list_subscribers(self, event_type: str) -> list[str]:
         """Return the names of the endpoints, paused or not, whose filter matches an event type."""

@@ -112,8 +112,8 @@ class CollectionStore:
                 return body.get(key)
         # Chunk prefixes do not overlap, so a key can only be in the last chunk that sorts at or before it.
         row = self._db.execute(
-            "SELECT id, prefix, recent, size FROM chunks WHERE collection_id = ? AND staged = 0 AND prefix <= ?"
-            " ORDER BY prefix DESC LIMIT 1",
+            "SELECT /* cached */ id, prefix, recent, size FROM chunks WHERE collection_id = ? AND staged = 0"
+            " AND prefix <= ? ORDER BY prefix DESC LIMIT 1",
             (collection_id, key_hex),
         ).fetchone()
         if row is None or not key_hex.startswith(row[1]):

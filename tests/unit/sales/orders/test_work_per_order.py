@@ -13,7 +13,7 @@ from coopnode.sales.orders import handlers, loading
 from coopnode.storage import Transaction
 from tests.unit.sales.order_environment import create_environment
 
-MAX_SELLER_STATEMENTS = 220
+MAX_SELLER_STATEMENTS = 150
 
 
 def test_order_is_not_replayed_or_priced_again(tmp_path: Path) -> None:
