@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from hashlib import sha256
 from typing import Any, NamedTuple, Protocol, TypeVar, cast
+from weakref import WeakKeyDictionary
 
 from msgspec import Struct
 
@@ -100,6 +101,7 @@ PROFILE_FIELDS = (
 )
 MAX_CACHED_LISTINGS = 2_000
 
+_TREES: WeakKeyDictionary[NodeContext, tuple[object, CategoryTree]] = WeakKeyDictionary()
 _parse_head = lru_cache(maxsize=1_024)(head.decode_head)  # Heads are read far more often than they change.
 
 
@@ -169,6 +171,11 @@ class CatalogCache:
         state = _CachedState(version)
         if previous is not None and (changed := _list_changed_members(tx, previous.version, version)) is not None:
             state.names, state.sellers, state.members = previous.names, previous.sellers.copy(), previous.members.copy()
+            state.listings = {
+                key: listing
+                for key, listing in previous.listings.copy().items()
+                if key[0] not in changed and "is_stale" not in listing  # Only other nodes' answers have that field.
+            }
             for member_id in changed:
                 state.sellers.pop(member_id, None)
                 state.members.pop(member_id, None)
@@ -537,7 +544,12 @@ class CatalogReader:
 
 def get_category_tree(context: NodeContext) -> CategoryTree:
     """Return the co-op's category tree, or the default one if there is no co-op yet."""
-    return build_tree({} if context.membership is None else context.membership.roster.policy)
+    if context.membership is None:
+        return build_tree({})
+    roster, cached = context.membership.roster, _TREES.get(context)
+    if cached is None or cached[0] is not roster:
+        cached = _TREES[context] = roster, build_tree(roster.policy)
+    return cached[1]
 
 
 def _select_fields(record: Mapping[str, Any], names: Iterable[str]) -> Json:

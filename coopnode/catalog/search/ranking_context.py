@@ -13,7 +13,6 @@ from msgspec import Struct
 
 from coopnode.catalog.search import ranking
 from coopnode.catalog.search.ranking import RankingWeights
-from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.moderation import ModerationTarget
 
 
@@ -40,8 +39,6 @@ class RankingContext:
     hidden_listings: frozenset[ModerationTarget] = frozenset()
     is_in_stock: Callable[[int], bool] = bool
     """Returns whether a listing is in stock, given its listing hash."""
-    get_listing: Callable[[bytes, str], ListingRecord | None] = lambda *_: None
-    """Returns a listing by member ID and SKU. Used only for score explanations."""
     own_seller: str = ""
     """The member that runs this site. Decides only a tie between default currencies or measures."""
 

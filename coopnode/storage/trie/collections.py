@@ -46,6 +46,7 @@ MERGE_BYTES = 300 * KIB
 MAX_INDIVIDUAL_CHANGES = 64
 MAX_CACHED_OUTLINES = 256
 MAX_KNOWN_COLLECTIONS = 2_000
+MAX_RECENT_READS = 400
 _CHUNK_EXISTS = "SELECT 1 FROM chunks WHERE id = ? AND staged >= 0"
 
 
@@ -92,6 +93,7 @@ class CollectionStore:
     def __init__(self, connection: sqlite3.Connection, chunk_cache: ChunkCache | None = None) -> None:
         self._db = connection
         self._outlines: OrderedDict[int, tuple[bytes, TrieOutline]] = OrderedDict()
+        self._recent_reads: dict[tuple[bytes, bytes], bytes | None] = {}
         self._known_chunks: dict[int, _KnownChunks] = {}
         self._chunk_cache = ChunkCache() if chunk_cache is None else chunk_cache
 
@@ -104,6 +106,16 @@ class CollectionStore:
 
     def get(self, collection_id: int, key: bytes, root: bytes | None = None) -> bytes | None:
         """Return the value of *key*, or None. Given the collection's committed *root* hash, most reads need no SQL."""
+        if root is None:
+            return self._read_record(collection_id, key, None)
+        # A search reads each result twice, to compare and to show it.
+        if (value := self._recent_reads.get((root, key))) is None:
+            if len(self._recent_reads) >= MAX_RECENT_READS:
+                self._recent_reads.clear()
+            value = self._recent_reads[root, key] = self._read_record(collection_id, key, root)
+        return value
+
+    def _read_record(self, collection_id: int, key: bytes, root: bytes | None) -> bytes | None:
         key_hash = _sha256(key).digest()
         key_hex, known = key_hash.hex(), self._known_chunks.get(collection_id)
         if known is not None and known.root == root:

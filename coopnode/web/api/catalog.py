@@ -31,17 +31,15 @@ from coopnode.common.schemas import (
 )
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.rpc import parse_member_id
-from coopnode.governance.views import GovernanceView
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog import proved_records
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.storage import Transaction
 from coopnode.web.api import endpoints
 from coopnode.web.api.routing import bind_operation, parse_query
-from coopnode.web.middleware import response_cache
 from coopnode.web.middleware.responses import matches_etag, prefers_type
 from coopnode.web.monitoring import peer_status
-from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY
+from coopnode.web.rendering.headers import CACHEABLE_KEY
 from coopnode.web.services import listing_lookup
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.proofs import ProofService
@@ -191,7 +189,7 @@ async def respond_from_snapshot(
     """
     is_linked = to_json_ld is not None and prefers_type(request, endpoints.JSON_LD, endpoints.JSON)
 
-    def read_snapshot(tx: Transaction) -> tuple[str, str | None, str, list[int]]:
+    def read_snapshot(tx: Transaction) -> tuple[str, str | None, str]:
         catalog = CatalogReader(tx, node.context, cache)
         etag = f"{node.context.publisher.instance.hex()}.{catalog.version}.{node.indexer.version}"
         if node.context.scope.replica is not ReplicaMode.FULL:  # another node's answers change independently
@@ -199,20 +197,21 @@ async def respond_from_snapshot(
         if etag_suffix:
             etag = f"{etag}.{etag_suffix}"
         if varies_by_polls:
+            from coopnode.governance.views import GovernanceView
+
             etag = f"{etag}.{GovernanceView(tx, node.context, catalog).count_elapsed_deadlines()}"
         if is_linked:
             etag = f"{etag}.linked"
         if matches_etag(request, etag, allow_wildcard=False):
-            return etag, None, "", []
+            return etag, None, ""
         value = build(tx, catalog)
         if matches_etag(request, etag):  # "*" matches only if the resource exists, which is now known
-            return etag, None, "", []
+            return etag, None, ""
         if to_json_ld is not None and is_linked:
-            return etag, to_json(to_json_ld(value)), "", []
-        text, ages_s = response_cache.insert_age_placeholders(to_json(value)) if cacheable else (to_json(value), [])
-        return etag, text, build_link_header(request, value), ages_s
+            return etag, to_json(to_json_ld(value)), ""
+        return etag, to_json(value), build_link_header(request, value)
 
-    etag, text, link_header, ages_s = await node.read(read_snapshot)
+    etag, text, link_header = await node.read(read_snapshot)
     if text is None:
         response = web.Response(status=304)
     else:
@@ -222,7 +221,7 @@ async def respond_from_snapshot(
         if link_header:
             response.headers["Link"] = link_header
         if cacheable:
-            response[CACHEABLE_AGES_KEY] = ages_s
+            response[CACHEABLE_KEY] = True
     # Weak ETag: ages in the body keep changing while the tag stays the same.
     response.etag = ETag(etag, is_weak=True)
     response.headers["Cache-Control"] = "no-cache"

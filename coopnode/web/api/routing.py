@@ -59,9 +59,8 @@ async def _get_preflight(_: web.Request) -> web.Response:
 def parse_query(request: web.Request, request_type: type[RequestT]) -> RequestT:
     """Parse the query string. Raises InvalidInputError naming the invalid parameter."""
     fields, values = get_query_schemas(request_type), dict[str, object]()
-    for name, field in fields.items():
-        text = request.query.get(name)
-        if text is not None:
+    for name, text in request.query.items():
+        if name not in values and (field := fields.get(name)) is not None:
             values[name] = int(text) if field.get("type") == "integer" and _NUMBER.fullmatch(text) else text
     try:
         return msgspec.convert(values, request_type)

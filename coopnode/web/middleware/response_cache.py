@@ -1,7 +1,7 @@
 """Response cache, keyed by request and invalidated when the database changes.
 
-Only the ages in a response (`age_s`, seconds since the data was last updated) change over time. They are stored as
-placeholders and filled in on each hit, so a cached response never makes data look fresher than it is. Responses for
+Only the ages in a response (`age_s`, seconds since the data was last updated) change over time. They are advanced
+on each hit, so a cached response never makes data look fresher than it is. Responses for
 logged-in users and responses forwarded from other nodes are never cached.
 """
 
@@ -9,9 +9,8 @@ from __future__ import annotations
 
 import re
 from collections import OrderedDict
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable
 from dataclasses import dataclass, field
-from itertools import zip_longest
 
 from aiohttp import ETag, hdrs, web
 from aiohttp.typedefs import Handler, Middleware
@@ -20,7 +19,7 @@ from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.web.middleware import responses
 from coopnode.web.rendering.headers import (
-    CACHEABLE_AGES_KEY,
+    CACHEABLE_KEY,
     DOMAIN_STOREFRONT_KEY,
     LANGUAGE_COOKIE,
     get_request_language,
@@ -32,18 +31,15 @@ API_TTL_MS, PAGE_TTL_MS = 60_000, 10_000
 
 Pages contain text such as "4 min ago", so they expire sooner.
 """
-AGE_PLACEHOLDER = "\0"
-"""Stands in for an `age_s` value in a cached body. Never occurs in JSON or HTML output."""
-_AGE_PATTERN = re.compile(r'"age_s":(?<=[{,]"age_s":)(\d+)')  # Cannot match in a string, where quotes are escaped.
+_AGE_PATTERN = re.compile(rb'"age_s":(?<=[{,]"age_s":)(\d+)')  # Cannot match in a string, where quotes are escaped.
 _CACHED_HEADERS = (hdrs.CONTENT_TYPE, hdrs.LINK, *responses.NOT_MODIFIED_HEADERS)
 
 
 @dataclass(slots=True)
 class CachedResponse:
-    """A cached response with placeholders for its `age_s` values (seconds since the last update)."""
+    """A cached response."""
 
-    pieces: Sequence[bytes]
-    ages_s: Sequence[int]
+    body: bytes
     headers: dict[str, str]
     etag: str
     created_at_ms: int
@@ -65,19 +61,20 @@ class CachedResponse:
         return response
 
     def render_body(self, now_ms: int, *, compressed: bool = False) -> bytes:
-        """Return the cached body with each `age_s` placeholder replaced by the data's current age in seconds."""
+        """Return the cached body with each `age_s` advanced to the present."""
         elapsed_s = now_ms // 1_000 - self.created_at_ms // 1_000
         if elapsed_s != self._elapsed_s:
             self._elapsed_s, self._bodies = elapsed_s, {}
         if compressed not in self._bodies:
             self._bodies[compressed] = (
-                responses.gzip_body(self.render_body(now_ms)) if compressed else self._fill_ages(elapsed_s)
+                responses.gzip_body(self.render_body(now_ms)) if compressed else self._advance_ages(elapsed_s)
             )
         return self._bodies[compressed]
 
-    def _fill_ages(self, elapsed_s: int) -> bytes:
-        ages = (b"%d" % (age_s + elapsed_s) for age_s in self.ages_s)
-        return b"".join(part for pair in zip_longest(self.pieces, ages, fillvalue=b"") for part in pair)
+    def _advance_ages(self, elapsed_s: int) -> bytes:
+        if not elapsed_s or self.body[:1] not in b"{[":  # Only JSON has ages.
+            return self.body
+        return _AGE_PATTERN.sub(lambda match: b'"age_s":%d' % (int(match[1]) + elapsed_s), self.body)
 
 
 class ResponseCache:
@@ -135,7 +132,7 @@ def create_cache_middleware(node: NodeRuntime, cache: ResponseCache) -> Middlewa
         entry = cache.get(key, version, now_ms)
         if entry is None:
             response = await handler(request)
-            if not isinstance(response, web.Response) or CACHEABLE_AGES_KEY not in response:
+            if not isinstance(response, web.Response) or CACHEABLE_KEY not in response:
                 return response
             entry = create_cache_entry(response, now_ms)
             if is_storable and "near" not in request.query:  # buyers are promised that their location is not stored
@@ -166,27 +163,5 @@ def create_cache_entry(response: web.Response, now_ms: int) -> CachedResponse:
     etag = responses.compute_etag(body) if response.etag is None else response.etag.value
     headers = {name: response.headers[name] for name in _CACHED_HEADERS if name in response.headers}
     expires_at_ms = now_ms + (PAGE_TTL_MS if response.content_type == "text/html" else API_TTL_MS)
-    # The size counts three copies: the pieces, the filled body and the compressed body.
-    return CachedResponse(
-        body.split(AGE_PLACEHOLDER.encode()),
-        response[CACHEABLE_AGES_KEY],
-        headers,
-        etag,
-        now_ms,
-        expires_at_ms,
-        3 * len(body),
-    )
-
-
-def fill_age_placeholders(response: web.Response) -> web.Response:
-    """Return a copy of a response with the data ages (`age_s`) filled into its placeholders, without caching it."""
-    entry = create_cache_entry(response, 0)
-    result = web.Response(status=response.status, body=entry.render_body(0), headers=entry.headers)
-    result.etag = ETag(entry.etag, is_weak=True)
-    return result
-
-
-def insert_age_placeholders(json_text: str) -> tuple[str, list[int]]:
-    """Replace each `age_s` (data age in seconds) in compact JSON with a placeholder, and return the replaced values."""
-    parts = _AGE_PATTERN.split(json_text)
-    return f'"age_s":{AGE_PLACEHOLDER}'.join(parts[::2]), list(map(int, parts[1::2]))
+    # The size counts three copies: the original, the current and the compressed body.
+    return CachedResponse(body, headers, etag, now_ms, expires_at_ms, 3 * len(body))

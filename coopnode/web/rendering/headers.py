@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import TypeVar
 
 from aiohttp import web
@@ -13,8 +12,8 @@ DEFAULT_CSP = (
     "default-src 'none'; style-src 'self'; img-src 'self'; script-src 'self'; form-action 'self'; base-uri 'none'; "
     "connect-src 'self'; frame-ancestors 'none'"
 )
-CACHEABLE_AGES_KEY: web.ResponseKey[Sequence[int]] = web.ResponseKey("ages", Sequence)
-"""Response key that marks a response as cacheable and holds the `age_s` values for its placeholders."""
+CACHEABLE_KEY = web.ResponseKey("cacheable", bool)
+"""Set on a response that depends only on the request and the database."""
 DOMAIN_STOREFRONT_KEY = web.RequestKey("storefront", str)
 """Request key for the storefront of this member whose own domain was requested."""
 HOME_PAGE_KEY = web.RequestKey("home_page", str)

@@ -44,7 +44,7 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import colors, filters, governance_filters, order_filters, result_lists, treasury_filters
 from coopnode.web.rendering.flash import get_flash_message
 from coopnode.web.rendering.frames import get_referral
-from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY, mark_no_store, mark_private
+from coopnode.web.rendering.headers import CACHEABLE_KEY, mark_no_store, mark_private
 from coopnode.web.rendering.panels import PanelPage, render_panels
 from coopnode.web.shop import json_ld
 
@@ -292,7 +292,7 @@ async def render_page(
 
     response = await node.read(render)
     if cacheable:
-        response[CACHEABLE_AGES_KEY] = ()
+        response[CACHEABLE_KEY] = True
     return response
 
 

@@ -15,8 +15,8 @@ from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage.trie.collections import CollectionChanges
 
 INIT_MESSAGE, CHANGE_MESSAGE, PROGRESS_MESSAGE = "init", "change", "progress"
-PROGRESS_HEADER, AGES_HEADER = "Coopnode-Progress", "Coopnode-Ages"
-"""Worker response headers: which database state the response reflects, and its `age_s` values for caching."""
+PROGRESS_HEADER = "Coopnode-Progress"
+"""On a worker's cacheable responses: which state of the index and the chain they reflect."""
 _LENGTH_BYTES = 4
 
 

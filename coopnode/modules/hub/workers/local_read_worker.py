@@ -33,7 +33,7 @@ from coopnode.storage.trie.collections import CollectionChanges
 from coopnode.web.api import catalog, products
 from coopnode.web.middleware import responses
 from coopnode.web.middleware.connection_limits import MAX_LINE_BYTES
-from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY
+from coopnode.web.rendering.headers import CACHEABLE_KEY
 from coopnode.web.services.container import WebServices
 from coopnode.web.shop import catalog as catalog_pages
 
@@ -86,16 +86,11 @@ def create_app(node: NodeRuntime) -> web.Application:
 
     @web.middleware
     async def add_cache_headers(request: web.Request, handler: Handler) -> web.StreamResponse:
-        """Add the headers that the main process needs to cache a worker's response.
-
-        They state how up to date the worker's data was, and the values for the body's `age_s` (data age) placeholders.
-        """
+        """Tell the main process how up to date a cacheable response is."""
         progress = f"{node.indexer.version}.{node.context.require_membership().roster.slot}"
         response = await handler(request)
-        response.headers[ipc.PROGRESS_HEADER] = progress
-        if CACHEABLE_AGES_KEY in response:
-            ages_s = response[CACHEABLE_AGES_KEY]
-            response.headers[ipc.AGES_HEADER] = ",".join(map(str, ages_s))
+        if CACHEABLE_KEY in response:
+            response.headers[ipc.PROGRESS_HEADER] = progress
         return response
 
     services = WebServices(node)

@@ -29,7 +29,7 @@ from coopnode.protocol.encoding import encode
 from coopnode.storage import Transaction
 from coopnode.storage.trie.collections import CollectionChanges
 from coopnode.web.middleware import response_cache, responses
-from coopnode.web.rendering.headers import CACHEABLE_AGES_KEY, DOMAIN_STOREFRONT_KEY
+from coopnode.web.rendering.headers import CACHEABLE_KEY, DOMAIN_STOREFRONT_KEY
 
 log = logging.getLogger(__name__)
 WORKER_ROUTES = frozenset(
@@ -185,23 +185,14 @@ class WorkerPool(ModuleService[NodeRuntime]):
             return None
         response_headers = {name: upstream.headers[name] for name in _RESPONSE_HEADERS if name in upstream.headers}
         response = web.Response(status=upstream.status, body=body, headers=response_headers)
-        return self._apply_age_headers(response, upstream.headers)
-
-    def _apply_age_headers(self, response: web.Response, headers: Mapping[str, str]) -> web.Response:
-        """Leave a worker's response cacheable only if the worker's data was as recent as the main process's.
-
-        A response built from older data is not cached, so its `age_s` (data age) placeholders are filled in now.
-        """
-        if ipc.AGES_HEADER not in headers:
-            return response
-        response[CACHEABLE_AGES_KEY] = [int(age) for age in headers[ipc.AGES_HEADER].split(",") if age]
-        index_version, slot = headers[ipc.PROGRESS_HEADER].split(".")
-        if (
-            index_version == self.node.indexer.version
-            and int(slot) >= self.node.context.require_membership().roster.slot
-        ):
-            return response
-        return response_cache.fill_age_placeholders(response)
+        if progress := upstream.headers.get(ipc.PROGRESS_HEADER):  # Do not cache what was built from older data.
+            index_version, slot = progress.split(".")
+            if (
+                index_version == self.node.indexer.version
+                and int(slot) >= self.node.context.require_membership().roster.slot
+            ):
+                response[CACHEABLE_KEY] = True
+        return response
 
     async def _supervise(self, index: int) -> None:
         """Keep one worker running."""

@@ -88,11 +88,9 @@ async def test_requests_with_cookies_bypass_the_cache(node: RunningNode, searche
 
 
 def make_cached(value: object, created_ms: int) -> CachedResponse:
-    text, ages = response_cache.insert_age_placeholders(msgspec.json.encode(value).decode())
-    body = text.encode()
+    body = msgspec.json.encode(value)
     return CachedResponse(
-        body.split(response_cache.AGE_PLACEHOLDER.encode()),
-        ages,
+        body,
         {},
         "tag",
         created_ms,
