@@ -91,6 +91,8 @@ class IndexDocument(msgspec.Struct, omit_defaults=True, gc=False):
     position: int
     terms: str
     digest: int | None = None
+    text_digest: int | None = None
+    """Like `digest`, without the price. Not indexed; see `reprice_documents`."""
     quick_title: str = ""
     quick_text: str = ""
     title: str = ""
@@ -117,8 +119,10 @@ def build_documents(
     *mappings* are the seller's choices of co-op categories. Raises ProtocolError if any listing is invalid.
     """
     entries = _start_documents(member_id, rows)
-    for (document, listing), digest in zip(entries, compute_digests(rows, mappings), strict=True):
-        document.digest = digest
+    for (document, listing), digests in zip(
+        entries, _pair_digests(rows, [entry[1] for entry in entries], mappings), strict=True
+    ):
+        document.digest, document.text_digest = digests
         for fingerprint in compute_fingerprints(listing.title, listing.gtin):
             document.terms += " #" + fingerprint.hex()
     # One stage at a time, which keeps its code and tables in the processor's caches.
@@ -142,19 +146,55 @@ def build_quick_documents(member_id: bytes, rows: Sequence[tuple[bytes, bytes]])
     return [_encode_document(document).decode() for document, _ in entries]
 
 
+def reprice_documents(
+    previous: Iterable[IndexDocument], rows: Sequence[tuple[bytes, bytes]], mappings: CategoryMappings
+) -> list[str | None]:
+    """Like `build_documents`, from a seller's *previous* documents. Gives None for a listing whose text has changed."""
+    by_digest, listings = {document.text_digest: document for document in previous}, _decode_listings(rows)
+    results: list[str | None] = []
+    for (key, _), listing, (digest, text_digest) in zip(
+        rows, listings, _pair_digests(rows, listings, mappings), strict=True
+    ):
+        if (document := by_digest.get(text_digest)) is None or document.key[MEMBER_ID_BYTES:] != key:
+            results.append(None)
+            continue
+        terms = document.terms  # They already have the currency.
+        _add_prices(document, listing)
+        document.digest, document.terms = digest, terms
+        results.append(_encode_document(document).decode())
+    return results
+
+
 def compute_digests(rows: Iterable[tuple[bytes, bytes]], mappings: CategoryMappings) -> list[int]:
     """Return a 64-bit hash of all that each listing's document depends on."""
     salt = sha256(repr(sorted(mappings.items())).encode()).digest()[:8]
     return [int.from_bytes(sha256(b"%b%b\0%b" % (salt, key, value)).digest()[:8]) for key, value in rows]
 
 
+def _pair_digests(
+    rows: Sequence[tuple[bytes, bytes]], listings: Sequence[SearchableListing], mappings: CategoryMappings
+) -> Iterable[tuple[int, int]]:
+    """Return the `digest` and the `text_digest` of each listing."""
+    texts = [
+        (key, _encode_document(msgspec.structs.replace(listing, price_minor=None)))
+        for (key, _), listing in zip(rows, listings, strict=True)
+    ]
+    return zip(compute_digests(rows, mappings), compute_digests(texts, mappings), strict=True)
+
+
+def _decode_listings(rows: Iterable[tuple[bytes, bytes]]) -> list[SearchableListing]:
+    listings = msgspec.convert([decode_record(LISTING, key, value) for key, value in rows], list[SearchableListing])
+    for listing in listings:
+        listing.language = listing.language[:2].lower()
+    return listings
+
+
 def _start_documents(
     member_id: bytes, rows: Sequence[tuple[bytes, bytes]]
 ) -> list[tuple[IndexDocument, SearchableListing]]:
     """Validate listings, and return each with a document that has its codes."""
-    listings = [msgspec.convert(decode_record(LISTING, key, value), SearchableListing) for key, value in rows]
     seller, entries = member_id.hex(), []
-    for (key, _), listing in zip(rows, listings, strict=True):
+    for (key, _), listing in zip(rows, _decode_listings(rows), strict=True):
         listing_hash, position = hash_listing(member_id, key), int.from_bytes(sha256(key).digest()[:8])
         terms = f"{_BUCKET_TERMS[get_bucket(listing_hash)]} x{tokenizer.normalize_sku_key(key)}"
         if listing.gtin:
@@ -162,7 +202,6 @@ def _start_documents(
         if listing.mpn:
             terms += " " + code_term(tokenizer.normalize_code(listing.mpn))
         if listing.language:
-            listing.language = listing.language[:2].lower()
             terms += " " + language_term(listing.language)
         document = IndexDocument(member_id + key, seller, listing_hash, listing_hash, position, terms)
         if listing.variant_of:

@@ -79,6 +79,8 @@ class SearchIndex:
         """
         self._directory, self._format_file = path / "tantivy", path / "format"
         self._writable = writable
+        self.analysis_directory = path / "analysis"
+        """For `analysis_cache`. It is discarded together with the index."""
         self.snapshot_id = b""
         """Changes after searches have begun to see another commit or merge."""
         self.is_dirty = False
@@ -300,7 +302,8 @@ class SearchIndex:
                 raise
         # Remove the format file first and write it last, so that a crash in between leaves an index marked invalid.
         self._format_file.unlink(missing_ok=True)
-        shutil.rmtree(self._directory, ignore_errors=True)
+        for directory in (self._directory, self.analysis_directory):
+            shutil.rmtree(directory, ignore_errors=True)
         self._directory.mkdir(parents=True)
         index = self._open()
         self._format_file.write_text(INDEX_FORMAT)

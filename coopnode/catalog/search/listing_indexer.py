@@ -15,11 +15,12 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from hashlib import sha256
-from itertools import chain
+from itertools import chain, zip_longest
 
 from coopnode.catalog.categories.classifier import NO_MAPPINGS, CategoryMappings
 from coopnode.catalog.categories.mappings import load_mappings
 from coopnode.catalog.search import documents
+from coopnode.catalog.search.analysis_cache import AnalysisCache
 from coopnode.catalog.search.analysis_process import AnalysisProcess
 from coopnode.catalog.search.index import DocumentBuilder, SearchIndex
 from coopnode.catalog.search.stock_indexer import WorkSteps
@@ -37,6 +38,8 @@ STEP_LISTINGS = 500
 MIN_BULK_LISTINGS = 5_000
 """Analyzing fewer listings takes too little time to be worth quick documents or a child process."""
 MAX_URGENT_LISTINGS = 20
+MIN_REPRICED_LISTINGS = 50
+"""With fewer changes in a step, analyzing them is faster than reading the earlier analysis."""
 MAX_REMAP_TIME_SHARE = 0.1
 """Maximum share of time spent reindexing one catalog for new category mappings, which cost its seller one record."""
 
@@ -150,15 +153,25 @@ class ListingIndexer:
     def _sweep_steps(self, stream: StreamId, sweep: _Sweep) -> WorkSteps:
         index, member_id, started_s = self._index, stream.member_id, get_time_s()
         unranked_count = self._database.read(_count_listings, stream)
-        if unranked_count >= MIN_BULK_LISTINGS:
+        cache = AnalysisCache(index.analysis_directory / member_id.hex())
+        if is_large := unranked_count >= MIN_BULK_LISTINGS:
             unranked_count -= index.count_listings(member_id) - index.count_unranked().get(member_id, 0)
+        else:
+            cache.clear()
         is_quick = unranked_count >= MIN_BULK_LISTINGS and sweep.complete_seq < math.inf
         analyzed_count = 0 if is_quick else unranked_count
 
         def build_full(rows: Sequence[tuple[bytes, bytes]]) -> list[str]:
+            nonlocal analyzed_count
             self._database.pause_for_other_threads()
-            is_bulk = analyzed_count >= MIN_BULK_LISTINGS
-            return (self._analysis if is_bulk else documents).build_documents(member_id, rows, mappings)
+            reused = documents.reprice_documents(previous, rows, mappings) if previous else []
+            results = list(filter(None, reused))
+            if rest := [row for row, document in zip_longest(rows, reused) if document is None]:
+                analyzed_count += len(rest) if changed else 0  # New listings were counted in advance.
+                builder = self._analysis if analyzed_count >= MIN_BULK_LISTINGS else documents
+                results += builder.build_documents(member_id, rest, mappings)
+            built.extend(results)
+            return results
 
         def build_quick(rows: Sequence[tuple[bytes, bytes]]) -> list[str]:
             self._database.pause_for_other_threads()
@@ -170,11 +183,13 @@ class ListingIndexer:
                 rows, end = self._database.read(_scan_listings, stream, start, 1 if prefix else STEP_LISTINGS)
                 mappings = self._load_mappings(stream)
                 new, changed = index.retain_listings(member_id, start, end, rows, mappings)
-                start, analyzed_count = end, analyzed_count + len(changed)
+                previous, built = cache.load(start, end) if len(changed) >= MIN_REPRICED_LISTINGS else [], list[str]()
                 self._add(stream, new, mappings, build_quick if is_quick else build_full)
                 self._add(stream, changed, mappings, build_full)
-                del rows, new, changed  # Thousands of sweeps may be waiting for their turn.
-                if start is not None:
+                if is_large and 2 * len(built) > len(rows):
+                    cache.save(start, end, built)
+                rows, new, changed, previous, built = {}, [], [], [], []  # Thousands of sweeps may be waiting.
+                if (start := end) is not None:
                     yield
         if sweep.is_remap:
             self._remap_due_s[stream] = started_s + (get_time_s() - started_s) / MAX_REMAP_TIME_SHARE

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
+import msgspec
 import pytest
 
 from coopnode.catalog.models import SearchQuery, SearchResults
@@ -122,6 +123,44 @@ def test_ranking_resumes_after_a_crash_and_equals_direct_indexing(node: SteppedI
             assert node.search(text) == direct.search_products(SearchQuery(text), RankingContext())
     (offer,) = node.indexer.index.find_offers(quick.product_id, SearchQuery(), RankingContext())
     assert offer.sku == quick.offer.sku, "a link from before the ranking still works"
+
+
+@pytest.mark.parametrize("is_damaged", [False, True])
+def test_new_prices_need_no_analysis(node: SteppedIndexer, is_damaged: bool) -> None:
+    def encode_dearer(number: int, title: str) -> bytes:
+        return encode({"title": title, "price_minor": number + 5_000, "currency": "EUR"})
+
+    node.publish(ANNA, TITLES)
+    node.run()
+    for path in node.path.glob("analysis/*/*") if is_damaged else ():
+        path.write_bytes(path.read_bytes()[:-9])
+    with (
+        patch(f"{__name__}.encode_listing", encode_dearer),
+        patch.object(indexer, "MAX_QUEUED_CHANGES", -1),
+        patch.object(documents, "build_documents", wraps=documents.build_documents) as build,
+    ):
+        node.publish(ANNA, TITLES | {0: "Saw"})
+        node.run()
+    assert (sum(len(call.args[1]) for call in build.call_args_list) == 1) is not is_damaged
+    assert [node.search(text, price_to=5_008).total for text in ("saw", "hammer")] == [1, 2]
+    node.publish(ANNA, dict.fromkeys(TITLES))
+    node.run()
+    assert not list(node.path.glob("analysis/*"))
+
+
+@pytest.mark.parametrize(
+    "change", [{}, {"url": "https://a.example"}, {"currency": "CHF"}, {"pack_milli": 5}, {"tags": ["x"]}]
+)
+def test_repriced_document_equals_a_new_one(change: dict[str, Any]) -> None:
+    listing = {"title": "Müsli", "language": "de-AT", "unit": "KGM", "price_minor": 250, "currency": "EUR"}
+    (old,) = documents.build_documents(ANNA.member_id, [(b"a", encode(listing))])
+    previous, rows = (
+        [msgspec.json.decode(old, type=documents.IndexDocument)],
+        [(b"a", encode(listing | change | {"price_minor": 990}))],
+    )
+    expected = documents.build_documents(ANNA.member_id, rows) if change.keys() <= {"url"} else [None]
+    assert documents.reprice_documents(previous, rows, {}) == expected
+    assert documents.reprice_documents(previous, rows, {("x",): ("tools",)}) == [None]
 
 
 def test_single_change_is_searchable_during_a_sweep(node: SteppedIndexer) -> None:
