@@ -101,13 +101,12 @@ def list_inventory(tx: Transaction, context: NodeContext, request: ListInventory
         request.text, request.is_published, request.stock, request.category, request.after_sku
     )
     limit, offset = max(0, request.limit), max(0, request.offset)
-    keys = [sku.encode() for sku in tx.inventory.search(inventory_filter, request.sort, limit, offset)]
+    skus, total = tx.inventory.search(inventory_filter, request.sort, limit, offset)
     items = [
         _build_item(tx, context, key, records.decode_listing(key, value))
-        for key in keys
+        for key in map(str.encode, skus)
         if (value := _find_listing(tx, context, key)) is not None
     ]
-    total = len(keys) if not offset and len(keys) < limit else tx.inventory.count(inventory_filter)
     return InventoryPage(get_publication_status(tx, context), total, request.offset, items)
 
 

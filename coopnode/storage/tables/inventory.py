@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
 from hashlib import sha256
 from itertools import chain
+from math import isqrt
 from typing import Any, TypeVar
 
 import msgspec
@@ -47,6 +48,7 @@ _UNKNOWN_MILLI, _UNCOUNTED_MILLI = -1, 2**62
 _IN_EVERY_PART = f"part IN {tuple(range(256))}"
 """Always true, but lets SQLite seek in each part of an index, and leave it once its rows are too late for the page."""
 _SORT_CHARS = 60
+_MAX_SORTED_MATCHES, _MIN_SKIPPED_ROWS, _SAMPLE_RATIO = 3_000, 1_000, 16
 _KEYS_PER_QUERY = 250
 _NO_LISTING = (0, 0, "", "", "", "", "", -1)
 _SAVE_LISTING = (
@@ -81,11 +83,44 @@ class InventoryTable(Table):
 
     # Queries
 
-    def search(self, inventory_filter: InventoryFilter, sort: str, limit: int, offset: int = 0) -> list[str]:
-        """Return the SKUs of matching products. *sort* is a key of `SORT_ORDERS`."""
-        condition, values = _build_where(inventory_filter)
-        sql = f"SELECT sku FROM inventory_index WHERE {condition} ORDER BY {SORT_ORDERS[sort]} LIMIT ? OFFSET ?"
-        return [row[0] for row in self._execute(sql, (*values, limit, offset))]
+    def search(
+        self, inventory_filter: InventoryFilter, sort: str, limit: int, offset: int = 0
+    ) -> tuple[list[str], int]:
+        """Return a page of the SKUs of matching products, and their total number. *sort* is a key of `SORT_ORDERS`."""
+        (condition, values), order = _build_where(inventory_filter), SORT_ORDERS[sort]
+        if inventory_filter.text.strip():  # It takes a scan, so let one scan count a modest result too.
+            matches = f"SELECT * FROM inventory_index WHERE {condition} LIMIT {_MAX_SORTED_MATCHES}"
+            skus = self._list(str, f"SELECT sku FROM ({matches}) AS matches ORDER BY {order}", values)
+            if len(skus) < _MAX_SORTED_MATCHES:
+                return skus[offset : offset + limit], len(skus)
+        is_first_page = not offset
+        if offset >= _MIN_SKIPPED_ROWS:
+            condition, values, offset = self._skip_rows(condition, values, order, offset)
+        sql = f"SELECT sku FROM inventory_index WHERE {condition} ORDER BY {order} LIMIT ? OFFSET ?"
+        skus = self._list(str, sql, (*values, limit, offset))
+        return skus, len(skus) if is_first_page and len(skus) < limit else self.count(inventory_filter)
+
+    def _skip_rows(self, condition: str, values: list[Any], order: str, offset: int) -> tuple[str, list[Any], int]:
+        """Return a narrower condition with its values, and a smaller offset that selects the same rows.
+
+        An offset makes the database sort all rows before it, whereas counting them is cheap. A few parts are a random
+        sample, which tells roughly at which row the page begins.
+        """
+        columns, (before, after) = order.replace(" DESC", ""), "><" if "DESC" in order else "<>"
+        sample = condition.replace(_IN_EVERY_PART, "1 = 1") + f" AND part IN {tuple(range(256 // _SAMPLE_RATIO))}"
+        position = offset // _SAMPLE_RATIO
+        while (position := position - isqrt(position) - 1) > 0:  # one standard deviation at a time
+            sql = f"SELECT {columns} FROM inventory_index WHERE {sample} ORDER BY {order} LIMIT 1 OFFSET ?"
+            if (pivot := self._execute(sql, (*values, position)).fetchone()) is None:
+                position = self._get_int(f"SELECT count(*) FROM inventory_index WHERE {sample}", values)
+                continue
+            bound = f"{condition} AND ({columns}) {{}} ({', '.join('?' * len(pivot))})"
+            skipped = self._get_int(
+                f"SELECT count(*) FROM inventory_index WHERE {bound.format(before)}", (*values, *pivot)
+            )
+            if skipped <= offset:
+                return bound.format(f"{after}="), [*values, *pivot], offset - skipped
+        return condition, values, offset
 
     def count(self, inventory_filter: InventoryFilter) -> int:
         """Return the number of matching products."""

@@ -1,0 +1,23 @@
+"""Tests that every page of the inventory index is a slice of the whole order."""
+
+from __future__ import annotations
+
+from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.encoding import encode
+from coopnode.storage import Database, Transaction
+from coopnode.storage.tables.inventory import SORT_ORDERS, InventoryFilter
+
+
+def test_distant_pages_are_exact(database: Database) -> None:
+    def check(tx: Transaction) -> None:
+        listings = (encode({"title": f"Nail {n % 700}", "price_minor": n % 9, "currency": "EUR"}) for n in range(3_200))
+        tx.inventory.apply_edits([(LISTING, b"%d" % n, value) for n, value in enumerate(listings)])
+        tx.inventory.apply_edits([(STOCK, b"%d\0" % n, encode({"quantity_milli": n % 4})) for n in range(3_200)])
+        filters = InventoryFilter(), InventoryFilter("nail"), InventoryFilter("1"), InventoryFilter(stock="in_stock")
+        for criteria, sort in ((criteria, sort) for criteria in filters for sort in SORT_ORDERS):
+            skus, total = tx.inventory.search(criteria, sort, 9_999)
+            assert len(skus) == total > 1_000
+            for offset in (0, 1_000, 1_777, total - 3, total, 10**9):
+                assert tx.inventory.search(criteria, sort, 50, offset) == (skus[offset : offset + 50], total)
+
+    database.write(check)
