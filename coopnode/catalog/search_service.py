@@ -39,10 +39,12 @@ from coopnode.catalog.search.seller_ranking_factors import SellerSignalsCache, c
 from coopnode.catalog.visibility import CatalogVisibility, load_visibility
 from coopnode.core.context import NodeContext
 from coopnode.p2p import remote_catalogs
+from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
 from coopnode.protocol.catalog.moderation import ModerationTarget
 from coopnode.protocol.catalog.records import LISTING
+from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 
@@ -284,6 +286,7 @@ class SearchService:
             hidden_listings=exclusions.hidden_listings,
             own_seller=self._context.member_id.hex(),
             is_in_stock=self._indexer.stock.is_in_stock,
+            get_listing=partial(_get_listing, tx),
         )
 
     def _build_exclusions(self, tx: Transaction) -> RankingContext:
@@ -323,3 +326,12 @@ def _get_identity(tx: Transaction, offer: OfferHit) -> ListingRecord | None:
     else:
         value = tx.catalogs.get(StreamId(offer.member_id, STREAM_PUBLIC), LISTING, offer.sku.encode())
     return None if value is None else product_identity.decode_identity(value)
+
+
+def _get_listing(tx: Transaction, member_id: bytes, sku: str) -> ListingRecord | None:
+    key = sku.encode()
+    value = tx.catalogs.get(StreamId(member_id, STREAM_PUBLIC), LISTING, key)
+    try:
+        return None if value is None else records.decode_listing(key, value)
+    except ProtocolError:
+        return None

@@ -5,6 +5,7 @@ Results depend on the installed Unicode data, so they must never decide whether 
 
 from __future__ import annotations
 
+import re
 import unicodedata
 from functools import cache, lru_cache
 from importlib import resources
@@ -21,6 +22,11 @@ _BLANK_LETTERS = frozenset("\u115f\u1160\u3164\uffa0")
 _SPELLING_MARKS = range(0x0900, 0x1AB0), range(0x3099, 0x309B)
 """Vowel signs of South and Southeast Asian scripts, and kana voicing marks. Other marks are accents or decoration."""
 _INVISIBLE_MARKS = frozenset("\u17b4\u17b5\u180b\u180c\u180d\u180f")
+_COMMON_TEXT = re.compile("[\0-\x7f\u0300-\u0308]*")
+_COMMON_PROTOTYPES = str.maketrans(
+    {'"': "''", "%": "\xba/\u2080", "0": "O", "1": "l", "I": "l", "`": "'", "m": "rn", "|": "l", "\u0305": "\u0304"}
+)
+"""The part of the table for ASCII and the usual accents. Most co-ops never need the rest, which takes 2 MB."""
 
 
 class _Homoglyph(msgspec.Struct, gc=False):
@@ -49,11 +55,14 @@ def clean_name(name: str) -> str:
 
 
 def _compute_skeleton(text: str) -> str:
-    prototypes = _load_prototypes()
-    text = normalize_unicode("NFD", text).translate(prototypes)
-    text = normalize_unicode("NFKD", text).casefold().translate(prototypes).casefold()
+    text = _to_prototypes(normalize_unicode("NFD", text))
+    text = _to_prototypes(normalize_unicode("NFKD", text).casefold()).casefold()
     # The prototype of I is l, so i must equal l once case is ignored.
     return _keep_letters(normalize_unicode("NFKD", text)).replace("i", "l")
+
+
+def _to_prototypes(text: str) -> str:
+    return text.translate(_COMMON_PROTOTYPES if _COMMON_TEXT.fullmatch(text) else _load_prototypes())
 
 
 def _keep_letters(text: str) -> str:

@@ -12,3 +12,11 @@ def reduce_collections() -> None:
     threshold of 700 allocations, the collector would keep scanning them for nothing.
     """
     gc.set_threshold(20_000, 20, 50)
+
+
+def release_free_memory() -> None:
+    """Return freed memory to the operating system. The GNU C library otherwise keeps most of it, for each thread."""
+    import ctypes
+
+    if (trim := getattr(ctypes.pythonapi, "malloc_trim", None)) is not None:
+        trim(0)

@@ -22,6 +22,7 @@ from coopnode.catalog.search.index import CorruptIndexError, SearchIndex
 from coopnode.catalog.search.listing_indexer import ListingIndexer, get_time_s
 from coopnode.catalog.search.ranking_context import RankingContext
 from coopnode.catalog.search.stock_indexer import StockIndexer, WorkSteps, get_chunk_records, run_steps
+from coopnode.common.garbage_collector import release_free_memory
 from coopnode.core.supervision import TaskSupervisor, idle, report_failure, report_progress
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import CATEGORY, LISTING, PROFILE, STOCK, decode_record
@@ -173,6 +174,7 @@ class SearchIndexer:
             if await idle(seconds, self._wakeup):
                 return
             await self._execute(self._refresh_when_idle)
+            await self._execute(release_free_memory)
             await self._save_stock_snapshots()
 
     async def _save_stock_snapshots(self) -> None:
@@ -293,6 +295,8 @@ class SearchIndexer:
             self._commit_count += 1
         self._commit_due_s, self._resume_commits_s = math.inf, get_time_s() + COMMIT_DELAY_S if self._jobs else 0
         self._listings.on_commit()
+        if self.index.unranked_count:  # Each commit starts a new indexing thread, with memory of its own.
+            release_free_memory()
         self._skipped.update_counts(self.index.count_listings, self.index.checkpoint)
         self._report_progress()
 

@@ -13,6 +13,7 @@ from msgspec import Struct
 
 from coopnode.catalog.search import ranking
 from coopnode.catalog.search.ranking import RankingWeights
+from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.moderation import ModerationTarget
 
 
@@ -39,6 +40,8 @@ class RankingContext:
     hidden_listings: frozenset[ModerationTarget] = frozenset()
     is_in_stock: Callable[[int], bool] = bool
     """Returns whether a listing is in stock, given its listing hash."""
+    get_listing: Callable[[bytes, str], ListingRecord | None] = lambda *_: None
+    """Returns a listing by member ID and SKU. Used only for suggestions."""
     own_seller: str = ""
     """The member that runs this site. Decides only a tie between default currencies or measures."""
 

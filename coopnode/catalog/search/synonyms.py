@@ -86,7 +86,7 @@ class ProductThesaurus:
         for concept, (paragraph, _) in enumerate(qualifier_rows, self._first_qualifier):
             paragraphs[paragraph].add(concept)
         for group in paragraphs.values():
-            self._exclusive |= {concept: frozenset(group - {concept}) for concept in group}
+            self._exclusive |= dict.fromkeys(group, frozenset(group))
         for name in chain.from_iterable(self._names.values()):
             key = tuple(stem_word(word, name.language) for word in name.words)
             names_by_stems = self._names_by_stems[name.language]
@@ -145,7 +145,7 @@ class ProductThesaurus:
 
     def get_exclusive_qualifiers(self, qualifiers: Iterable[int]) -> frozenset[int]:
         """Return the qualifiers that contradict the given ones, as "blue" contradicts "red"."""
-        return frozenset().union(*(self._exclusive.get(concept, frozenset()) for concept in qualifiers))
+        return frozenset().union(*(self._exclusive.get(concept, frozenset()) - {concept} for concept in qualifiers))
 
     def _add_concepts(self, rows: Iterable[Sequence[str]]) -> None:
         for columns in rows:

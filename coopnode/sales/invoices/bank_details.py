@@ -7,15 +7,13 @@ from __future__ import annotations
 
 import re
 from decimal import Decimal
-
-import segno.helpers
-from stdnum import bic as bic_format
-from stdnum import iban as iban_format
-from stdnum import iso11649
-from stdnum.exceptions import InvalidChecksum, ValidationError
+from typing import TYPE_CHECKING
 
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.sales.invoices.models import BankAccount, DocumentKind, Invoice
+
+if TYPE_CHECKING:  # Every page imports this module, so its libraries are loaded on first use.
+    import segno
 
 _SEPA_CODES = (
     "AD AL AT BE BG CH CY CZ DE DK EE ES FI FR GB GI GR HR HU IE IS IT LI LT LU LV MC MD ME MK MT NL NO PL PT RO RS SE"
@@ -29,6 +27,9 @@ _MAX_NAME_CHARS, _MAX_REFERENCE_CHARS = 70, 140
 
 def parse_iban(text: str) -> str:
     """Normalize and validate an IBAN (ISO 13616). Raises InvalidInputError."""
+    from stdnum import iban as iban_format
+    from stdnum.exceptions import InvalidChecksum, ValidationError
+
     iban = "".join(text.split()).upper()
     if not _IBAN.fullmatch(iban):
         raise InvalidInputError(
@@ -53,6 +54,8 @@ def parse_iban(text: str) -> str:
 
 def parse_bic(text: str) -> str:
     """Normalize and validate a BIC. Raises InvalidInputError."""
+    from stdnum import bic as bic_format
+
     bic = "".join(text.split()).upper()
     if not (bic.isascii() and bic.isalnum() and bic_format.is_valid(bic)):
         raise InvalidInputError(
@@ -73,6 +76,8 @@ def is_sepa(iban: str, currency: str) -> bool:
 
 def is_creditor_reference(text: str) -> bool:
     """Return whether *text* is a valid ISO 11649 creditor reference in electronic format."""
+    from stdnum import iso11649
+
     return re.fullmatch("RF[0-9]{2}[A-Z0-9]{1,21}", text) is not None and iso11649.is_valid(text)
 
 
@@ -104,6 +109,8 @@ def _make_transfer_qr(account: BankAccount, amount_minor: int, currency: str) ->
 
     Returns None if nothing is due, the transfer is not SEPA, or the account is invalid (it may come from another node).
     """
+    import segno.helpers
+
     if not is_sepa(account.iban, currency) or not 0 < amount_minor <= _MAX_EPC_AMOUNT_MINOR:
         return None
     is_structured = is_creditor_reference(account.reference)

@@ -9,10 +9,6 @@ import re
 from collections.abc import Callable
 
 from msgspec import Struct
-from stdnum import ean, vatin
-from stdnum.eu import vat as eu_vat
-from stdnum.exceptions import InvalidChecksum, ValidationError
-from stdnum.util import get_cc_module
 
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.protocol.orders.totals import TaxCategory
@@ -32,7 +28,7 @@ EXEMPTION_REASONS = {
     TaxCategory.INTRA_COMMUNITY: ExemptionReason("VATEX-EU-IC", "Intra-Community supply"),
     TaxCategory.EXPORT: ExemptionReason("VATEX-EU-G", "Export outside the EU"),
 }
-EU_COUNTRIES = frozenset(code.upper() for code in eu_vat.MEMBER_STATES) - {"XI"}
+EU_COUNTRIES = frozenset("AT BE BG CY CZ DE DK EE ES FI FR GR HR HU IE IT LT LU LV MT NL PL PT RO SE SI SK".split())  # noqa: SIM905
 """ISO codes of the EU member states."""
 _PREFIX_COUNTRIES = {"EL": "GR", "XI": "GB"}
 """VAT IDs of Greece and Northern Ireland do not start with the ISO country code."""
@@ -74,6 +70,10 @@ _EXEMPTION_CODE = re.compile(
 
 def parse_vat_id(text: str) -> str:
     """Normalize and validate a VAT ID, including its check digits. Raises InvalidInputError."""
+    from stdnum import vatin
+    from stdnum.exceptions import InvalidChecksum, ValidationError
+    from stdnum.util import get_cc_module
+
     vat_id, text = re.sub(r"^GR", "EL", re.sub(r"[\s.-]", "", text).upper()), truncate_input(text)
     country = _PREFIX_COUNTRIES.get(vat_id[:2], vat_id[:2])
     if not _ANY_VAT_ID.fullmatch(vat_id) or country not in addresses.list_country_codes():
@@ -159,6 +159,8 @@ def derive_peppol_id(vat_id: str) -> str:
 
 def parse_peppol_id(text: str) -> str:
     """Normalize and validate a Peppol ID, such as 0088:7300010000001. Raises InvalidInputError."""
+    from stdnum import ean
+
     match, text = _PEPPOL.fullmatch("".join(text.split())), truncate_input(text)
     if match is None or match[1] not in _PEPPOL_SCHEMES:
         raise InvalidInputError(
@@ -195,5 +197,7 @@ def parse_exemption_code(text: str) -> str:
 
 def _compact(country: str, module_name: str, number: str) -> str:
     """Return a number without separators or prefix, or "" if it is invalid."""
+    from stdnum.util import get_cc_module
+
     module = get_cc_module(country, module_name)
     return str(module.compact(number)) if module is not None and module.is_valid(number) else ""

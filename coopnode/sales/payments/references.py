@@ -9,8 +9,6 @@ import hashlib
 import re
 from string import ascii_uppercase
 
-from stdnum.iso7064 import mod_97_10
-
 _ALPHABET = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 """Crockford's Base32, which omits the letters that are misread when typed from paper."""
 _BODY_CHARS = 12
@@ -23,6 +21,8 @@ def derive_payment_reference(thread_id: bytes) -> str:
 
     The buyer chooses the order's ID, so it is hashed: taking over another order's reference needs 2**60 attempts.
     """
+    from stdnum.iso7064 import mod_97_10
+
     digest = hashlib.sha256(b"coopnode/payment-reference/v1\0" + thread_id).digest()
     body = "".join(_ALPHABET[byte % len(_ALPHABET)] for byte in digest[:_BODY_CHARS])
     return f"RF{mod_97_10.calc_check_digits(f'{body}RF')}{body}"

@@ -22,7 +22,7 @@ from typing import NamedTuple, TypeVar
 from coopnode.protocol.catalog import chunks, trie
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY, SubtreeSummary
 from coopnode.protocol.limits import CHUNK_ENTRIES, KIB, LEAF_ENTRIES
-from coopnode.storage.trie.chunk_cache import ChunkCache, MissingChunkBodyError
+from coopnode.storage.trie.chunk_cache import ChunkCache, MissingChunkBodyError, decode_chunk_body
 from coopnode.storage.trie.chunk_rows import (
     HashedEdit,
     HashedRow,
@@ -174,7 +174,7 @@ class CollectionStore:
     def get_chunk_records(self, chunk_id: int) -> dict[bytes, bytes] | None:
         """Return a chunk's records as first written, without later edits, or None if the chunk no longer exists."""
         row = self._db.execute(_CHUNK_EXISTS, (chunk_id,)).fetchone()
-        return None if row is None else self._load_body(chunk_id)
+        return None if row is None else self._load_body(chunk_id, is_scan=True)
 
     def get_outline(self, collection_id: int, root: bytes) -> TrieOutline:
         """Return the trie structure (chunks and inner nodes) of a collection whose current root hash is *root*."""
@@ -539,14 +539,14 @@ class CollectionStore:
             raise StaleOutlineError
         return bytes(row[0])
 
-    def _load_body(self, chunk_id: int) -> dict[bytes, bytes]:
+    def _load_body(self, chunk_id: int, *, is_scan: bool = False) -> dict[bytes, bytes]:
         cached = self._chunk_cache.get(chunk_id)
         if cached is not None:
             return cached
         row = self._db.execute("SELECT body FROM chunk_bodies WHERE chunk_id = ?", (chunk_id,)).fetchone()
         if row is None:
             raise MissingChunkBodyError
-        return self._chunk_cache.decode_and_put(chunk_id, row[0])
+        return decode_chunk_body(row[0])[0] if is_scan else self._chunk_cache.decode_and_put(chunk_id, row[0])
 
     def _cache_outline(self, collection_id: int, outline: TrieOutline) -> None:
         self._outlines[collection_id] = (outline.root.hash, outline)

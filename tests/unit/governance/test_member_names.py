@@ -8,6 +8,7 @@ import pytest
 
 from coopnode.catalog.member_names import resolve_member
 from coopnode.catalog.queries import CatalogReader
+from coopnode.common import confusables
 from coopnode.common.confusables import get_skeletons
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.trading_names import TradingNames
@@ -200,3 +201,10 @@ def test_distinct_names_stay_distinct() -> None:
     names = ("Valley Shop", "Volley Shop", "Shop 1", "Shop 2", "Лавка", "店", "バン", "ハン", "काम", "कम", "🍎", "🍐")
     skeletons = [skeleton for name in names for skeleton in get_skeletons(name)]
     assert len(skeletons) == len(set(skeletons))
+
+
+def test_common_prototypes_equal_the_full_table() -> None:
+    table = confusables._load_prototypes()
+    assert [confusables._to_prototypes(chr(code)) for code in range(0x400)] == [
+        table.get(code, chr(code)) for code in range(0x400)
+    ]

@@ -12,6 +12,7 @@ SQLITE_ONLY = {
     "test_sqlite_utils.py",
     "test_versions.py",
     "test_due_notifications_query_uses_index",
+    "test_query_cache.py",
 }
 """Files and tests that check SQLite-specific behavior."""
 SLOW_ON_POSTGRES = {"test_frontier_is_independent_of_arrival_order", "test_small_collections_match_dict_model"}

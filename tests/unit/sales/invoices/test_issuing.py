@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from stdnum.eu.vat import MEMBER_STATES
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core.publisher import PublisherPhase
@@ -18,6 +19,7 @@ from coopnode.sales.invoices.rpc_schemas import (
     SetInvoiceSettings,
     VoidInvoice,
 )
+from coopnode.sales.invoices.tax_ids import EU_COUNTRIES
 from coopnode.sales.orders import numbering
 from coopnode.sales.orders.rpc_schemas import (
     EraseCustomerData,
@@ -350,3 +352,7 @@ def test_invalid_ids_from_the_buyers_node_do_not_block_the_invoice(
         order = order_env.buy(customer=order_environment.CUSTOMER | {"vat_id": "DE123456789", "peppol": "0000:1"})
     order_env.send_event("anna", order, "invoice")
     assert "DE123456789" not in export_document(order_env, "anna", order, "invoice")
+
+
+def test_eu_countries_are_those_of_stdnum() -> None:
+    assert set(map(str.upper, MEMBER_STATES)) == EU_COUNTRIES | {"XI"}

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from contextlib import closing
+from pathlib import Path
+
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.encoding import encode
-from coopnode.storage import Database, Transaction
+from coopnode.storage import Transaction, open_database
 from coopnode.storage.tables.inventory import SORT_ORDERS, InventoryFilter
 
 
-def test_distant_pages_are_exact(database: Database) -> None:
+def test_distant_pages_are_exact(tmp_path: Path) -> None:
     def check(tx: Transaction) -> None:
         listings = (encode({"title": f"Nail {n % 700}", "price_minor": n % 9, "currency": "EUR"}) for n in range(3_200))
         tx.inventory.apply_edits([(LISTING, b"%d" % n, value) for n, value in enumerate(listings)])
@@ -20,4 +23,5 @@ def test_distant_pages_are_exact(database: Database) -> None:
             for offset in (0, 1_000, 1_777, total - 3, total, 10**9):
                 assert tx.inventory.search(criteria, sort, 50, offset) == (skus[offset : offset + 50], total)
 
-    database.write(check)
+    with closing(open_database(tmp_path / "node.db")) as database:
+        database.write(check)
