@@ -362,7 +362,7 @@ CREATE TABLE unpublished_listings (
 
 -- The contents of pending_blocks, and the batches of the import journal. Unused ones are deleted in the background.
 CREATE TABLE import_blobs (
-    id INTEGER PRIMARY KEY AUTOINCREMENT,
+    id INTEGER PRIMARY KEY,
     data BLOB NOT NULL
 ) STRICT;
 

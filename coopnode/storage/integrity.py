@@ -93,7 +93,7 @@ def check_structure(tx: Transaction, is_expired: DeadlineCheck) -> tuple[str, ..
                 if is_expired():
                     break
                 results = []
-            except sqlite3.DatabaseError:
+            except (sqlite3.DatabaseError, TypeError):
                 results = []
             if results != [("ok",)] and name not in corrupt_tables:
                 corrupt_tables.append(name)

@@ -64,6 +64,8 @@ def salvage_database(source: Path, target: Path) -> Counter[str]:
 def delete_orphans(tx: Transaction) -> None:
     """Delete catalog rows whose parent row is missing, so that a new parent that reuses the ID cannot adopt them."""
     tx.connection.execute("PRAGMA defer_foreign_keys = ON")  # Until the orphans' own children are deleted too.
+    for blob_id in tx.imports.list_damaged_blobs():  # They count as missing.
+        tx.connection.execute("DELETE FROM import_blobs WHERE id = ?", (blob_id,))
     for foreign_key, parent_table in PARENT_TABLES:
         table, column = foreign_key.split(".")
         tx.connection.execute(f"DELETE FROM {table} WHERE {column} NOT IN (SELECT id FROM {parent_table})")

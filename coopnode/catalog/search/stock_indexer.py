@@ -124,13 +124,16 @@ class StockIndexer:
         if stock.is_reset:
             run_steps(self._rescan_steps(stream))
             return
-        self.stock.remove(stream.member_id, stock.removed)
+        self.stock.remove(stream.member_id, removed := set(stock.removed))
         for chunk_id in (*stock.new_chunks, *stock.replaced_chunks):
             self._database.pause_for_other_threads()
             if (rows := self._database.read(get_chunk_records, chunk_id)) is None:
                 run_steps(self._rescan_steps(stream))
                 return
             self._index_rows(stream, rows)
+            # Only the database knows whether such a record was deleted before or after the chunk was written.
+            if disputed := removed.intersection(rows):
+                self.stock.remove(stream.member_id, self._database.read(_list_absent_stock, stream, disputed))
         self._index_rows(stream, stock.put)
 
     def _rescan_steps(self, stream: StreamId) -> WorkSteps:
@@ -223,6 +226,10 @@ def _read_snapshot_file(path: Path) -> StockSnapshot | None:
 def _compute_checksum(path: Path, payload: bytes) -> bytes:
     """Return the checksum of a saved stock file. It covers the payload, file name, index format and byte order."""
     return sha256(f"{INDEX_FORMAT} {sys.byteorder} {path.name} ".encode() + payload).digest()
+
+
+def _list_absent_stock(tx: Transaction, stream: StreamId, keys: set[bytes]) -> list[bytes]:
+    return [key for key in keys if tx.catalogs.get(stream, STOCK, key) is None]
 
 
 def _scan_stock(tx: Transaction, stream: StreamId, start: str) -> ScanBatch:

@@ -187,6 +187,8 @@ def undo_import(tx: Transaction, context: NodeContext, request: UndoImport) -> I
         raise NotFoundError(
             "There is no import to undo. Only the last one can be undone, within {days} days.", days=UNDO_DAYS
         )
+    if not tx.imports.has_blobs(state.undo_batches):
+        raise NodeError("The previous values were lost when the database was damaged. Import an earlier file instead.")
     if request.imported_at_ms not in (None, state.last.imported_at_ms):
         raise NodeError("Another file has been imported since. Nothing was undone.")
     if not context.publisher.is_intact:

@@ -2,25 +2,53 @@
 
 from __future__ import annotations
 
+import sqlite3
 from collections.abc import Container, Iterable
+from zlib import crc32
 
 from coopnode.storage.table import Table
 from coopnode.storage.tables.inventory import select_by_keys
 
 GARBAGE_KEY = "import_garbage"
 """Key in `meta`: set while blobs or chunks that an import has replaced may be waiting to be deleted."""
+_CHECKSUM_BITS = 24
+
+
+def verify_blob(blob_id: int, data: bytes) -> bytes:
+    """Return *data*. Raises sqlite3.DatabaseError, which asks the operator for a repair, if it fails its checksum."""
+    if _is_damaged(blob_id, data):
+        raise sqlite3.DatabaseError("an import's data is malformed")
+    return data
+
+
+def _is_damaged(blob_id: int, data: bytes) -> bool:
+    return (blob_id ^ crc32(data)) % 2**_CHECKSUM_BITS != 0
 
 
 class ImportTable(Table):
     """Access to the `import_blobs` and `price_schedules` tables. Their values are opaque here."""
 
     def add_blob(self, data: bytes) -> int:
-        """Store a blob and return its ID."""
-        return self._execute("INSERT INTO import_blobs (data) VALUES (?)", (data,)).lastrowid or 0
+        """Store a blob and return its ID, which is higher than all others.
+
+        The low bits are a checksum. They reveal damage, and keep a new blob from taking the ID of a lost one.
+        """
+        number = (self._get_int("SELECT coalesce(max(id), 0) FROM import_blobs") >> _CHECKSUM_BITS) + 1
+        blob_id = number << _CHECKSUM_BITS | crc32(data) % 2**_CHECKSUM_BITS
+        self._execute("INSERT INTO import_blobs VALUES (?, ?)", (blob_id, data))
+        return blob_id
 
     def get_blob(self, blob_id: int) -> bytes | None:
-        """Return a blob, or None if it was lost with a damaged database."""
-        return self._get(bytes, "SELECT data FROM import_blobs WHERE id = ?", (blob_id,))
+        """Return a blob, or None if a repair of the database has deleted it. Raises as `verify_blob` does."""
+        return self._get(verify_blob, "SELECT id, data FROM import_blobs WHERE id = ?", (blob_id,))
+
+    def has_blobs(self, blob_ids: Iterable[int]) -> bool:
+        """Return whether all of these blobs exist."""
+        return set(self._list(int, "SELECT id FROM import_blobs")).issuperset(blob_ids)
+
+    def list_damaged_blobs(self) -> list[int]:
+        """Return the IDs of the blobs that fail their checksum."""
+        return [row[0] for row in self._execute("SELECT /* many */ id, data FROM import_blobs") if _is_damaged(*row)]
 
     def delete_unused_blobs(self, used_ids: Container[int], max_bytes: int) -> bool:
         """Delete about *max_bytes* of blobs that neither *used_ids* nor a pending block has. Return False if none."""

@@ -19,7 +19,7 @@ import msgspec
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.storage.meta import MetaTable
 from coopnode.storage.table import Table, delete_without_erasing
-from coopnode.storage.tables.imports import GARBAGE_KEY, ImportTable
+from coopnode.storage.tables.imports import GARBAGE_KEY, ImportTable, verify_blob
 from coopnode.storage.tables.inventory import InventoryTable
 from coopnode.storage.trie.chunk_rows import HashedEdit, get_hash_range, split_key_space
 
@@ -31,8 +31,8 @@ BATCH_ROWS = 16_384
 BUCKET_COUNT = 1_024
 DRAFT_STEP_ROWS = 40_000
 _BULK_COLLECTIONS = (LISTING, STOCK)
-_SELECT_BLOCKS = "SELECT data FROM pending_blocks JOIN import_blobs ON id = blob_id WHERE collection = ?"
-_decode_block = msgspec.msgpack.Decoder(list[HashedEdit]).decode
+_SELECT_BLOCKS = "SELECT id, data FROM pending_blocks JOIN import_blobs ON id = blob_id WHERE collection = ?"
+_BLOCK_DECODER = msgspec.msgpack.Decoder(list[HashedEdit])
 
 
 class PendingEditTable(Table):
@@ -113,6 +113,7 @@ class PendingEditTable(Table):
         if older := {row[0] for row in self._list_rows(collection, edits[0][0], edits[-1][0])}:
             sql = "DELETE FROM pending_edits WHERE collection = ? AND key_hash = ?"
             self._execute_many(sql, [(collection, edit[0]) for edit in edits if edit[0] in older])
+        MetaTable(self._db).set(GARBAGE_KEY, b"1")  # for the blocks that these replace
         while start < len(edits):
             bucket = _get_bucket(edits[start][0])
             end = bisect_right(edits, bucket, start, key=lambda edit: _get_bucket(edit[0]))
@@ -134,10 +135,10 @@ class PendingEditTable(Table):
         )
         values: tuple[object, ...] = collection, key_hash
         if collection in _BULK_COLLECTIONS:
-            sql += f" UNION ALL SELECT 1, data FROM ({_SELECT_BLOCKS} AND bucket = ?) AS block"
+            sql += f" UNION ALL {_SELECT_BLOCKS} AND bucket = ?"
             values += collection, _get_bucket(key_hash)
-        for is_block, data in sorted(self._execute(sql, values)):
-            for _, edited_key, value in _decode_block(data) if is_block else [(key_hash, key, data)]:
+        for blob_id, data in sorted(self._execute(sql, values)):
+            for _, edited_key, value in _decode_block(blob_id, data) if blob_id else [(key_hash, key, data)]:
                 if edited_key == key:
                     return True, value
         return False, None
@@ -224,6 +225,10 @@ class PendingEditTable(Table):
             " WHERE name IS NOT NULL) SELECT name FROM names WHERE name IS NOT NULL"
         )
         return self._list(str, sql)
+
+
+def _decode_block(blob_id: int, data: bytes) -> list[HashedEdit]:
+    return _BLOCK_DECODER.decode(verify_blob(blob_id, data))
 
 
 def _get_bucket(key_hash: bytes) -> int:

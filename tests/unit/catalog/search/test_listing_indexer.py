@@ -22,7 +22,7 @@ from coopnode.catalog.search.ranking_context import RankingContext
 from coopnode.catalog.search.stock_indexer import run_steps
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.moderation import ModerationTarget, compute_fingerprints
-from coopnode.protocol.catalog.records import LISTING
+from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import Transaction, open_database
@@ -161,6 +161,18 @@ def test_repriced_document_equals_a_new_one(change: dict[str, Any]) -> None:
     expected = documents.build_documents(ANNA.member_id, rows) if change.keys() <= {"url"} else [None]
     assert documents.reprice_documents(previous, rows, {}) == expected
     assert documents.reprice_documents(previous, rows, {("x",): ("tools",)}) == [None]
+
+
+def test_stock_that_is_deleted_on_top_of_an_import_is_not_in_stock(node: SteppedIndexer) -> None:
+    def write(tx: Transaction) -> tuple[StreamId, Any, int]:
+        rows = {b"S-%d\0" % number: encode({"available": True, "updated_at_ms": 1}) for number in range(100)}
+        state, changed = tx.catalogs.apply_deltas(tx.catalogs.get_or_create_stream(ANNA), {STOCK: rows})
+        state, later = tx.catalogs.apply_deltas(state, {STOCK: {b"S-7\0": None}})
+        changed[STOCK].merge(later[STOCK])
+        return ANNA, changed, tx.catalogs.set_head(state, b"head")
+
+    node.indexer._apply_change(*node.database.write(write))
+    assert len(node.indexer.stock) == 99
 
 
 def test_single_change_is_searchable_during_a_sweep(node: SteppedIndexer) -> None:

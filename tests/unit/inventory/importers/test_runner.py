@@ -12,6 +12,7 @@ from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.common.rpc import RpcRequest
 from coopnode.core.own_records import rebuild_inventory_index
+from coopnode.core.publisher import PublisherPhase
 from coopnode.inventory import periodic_tasks
 from coopnode.inventory.importers import journal, plan, runner
 from coopnode.inventory.importers.models import PRICE_FIELDS, ImportedListing, WithdrawnRow
@@ -21,10 +22,12 @@ from coopnode.inventory.rpc_schemas import (
     CommitImport,
     ContinueImport,
     GetInventoryItem,
+    PrepareImport,
     StockChange,
     UpdateProducts,
 )
 from coopnode.protocol.catalog.listings import ListingRecord
+from coopnode.storage import StorageError, salvage
 from tests.support.members import InMemoryCoop
 from tests.unit.inventory.importers.importing_shop import ImportingShop
 
@@ -318,7 +321,49 @@ def test_inventory_index_is_right_whatever_happens_between_steps(
         assert rows == read_index()
 
 
+def test_large_plan_is_stored_in_steps_that_change_nothing(
+    shop: ImportingShop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(plan, "BATCH_RECORDS", 5)
+    monkeypatch.setattr("coopnode.inventory.importers.operations.STORE_STEP_BYTES", 1)
+    monkeypatch.setattr("coopnode.storage.tables.pending_edits.DRAFT_STEP_ROWS", 4)
+    counts = []
+
+    def observe(request: RpcRequest[Any]) -> None:
+        if isinstance(request, PrepareImport):
+            shop.context.write(journal.collect_garbage)
+            counts.append(len(shop.get_listings()))
+
+    shop.before_request = observe
+    shop.import_text(make_range(20))
+    assert counts == [2] * (7 + 12), "the steps for the draft and for the batches"
+    assert len(shop.get_listings()) == len(shop.get_stock()) == 22
+
+
+def test_replaced_blocks_are_deleted_while_publishing_waits(shop: ImportingShop) -> None:
+    shop.context.publisher.phase, counts = PublisherPhase.WAITING, set()
+    for _ in range(3):
+        shop.context.write(lambda tx: tx.pending_edits.add_in_bulk([("stock", b"A1\0", None)]))
+        periodic_tasks.catch_up(shop.context)
+        counts.add(
+            shop.context.write(lambda tx: tx.connection.execute("SELECT count(*) FROM import_blobs").fetchone()[0])
+        )
+    assert len(counts) == 1
+
+
 # Undo
+
+
+def test_damaged_or_lost_undo_values_are_reported(shop: ImportingShop) -> None:
+    listings = shop.get_listings()
+    shop.context.write(lambda tx: tx.connection.execute("UPDATE import_blobs SET data = ?", (b"x",)))
+    with pytest.raises(StorageError, match="doctor --repair"):
+        runner.undo_import(shop.execute)
+    shop.context.write(salvage.delete_orphans)
+    shop.context.write(lambda tx: [tx.imports.add_blob(b"new") for _ in range(9)])
+    with pytest.raises(NodeError, match="were lost"):
+        runner.undo_import(shop.execute)
+    assert shop.get_listings() == listings
 
 
 def test_undo_keeps_later_sales_and_edits(shop: ImportingShop) -> None:

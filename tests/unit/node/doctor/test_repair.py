@@ -66,6 +66,7 @@ def test_healthy_data_directory_is_not_modified(scenario: CoopSnapshot, data_dir
         ("chain", "UPDATE blocks SET data = CAST(substr(data, 1, 200) AS BLOB) WHERE slot = 1"),
         ("catalogs", "UPDATE chunk_entries SET entries = CAST(x'00' || substr(entries, 2) AS BLOB)"),
         ("catalogs", "DELETE FROM chunk_bodies"),
+        ("database", "INSERT INTO import_blobs VALUES (1, x'00')"),
     ],
 )
 def test_logical_corruption_is_found_by_signatures_and_hashes(

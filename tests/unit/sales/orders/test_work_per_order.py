@@ -6,6 +6,8 @@ import sqlite3
 from pathlib import Path
 from unittest.mock import patch
 
+from coopnode.inventory.rpc_schemas import ChangeStock, StockChange
+from coopnode.inventory.stock import change_stock
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders import models, reducer, totals
 from coopnode.sales.manifest import MANIFEST
@@ -56,3 +58,15 @@ def test_manifest_names_every_table_that_the_periodic_tasks_purge(tmp_path: Path
 
     context.database.write(run)
     assert purged - set(MANIFEST.maintained_tables) == {"jobs"}  # which every node has
+
+
+def test_changes_in_one_batch_share_a_catalog_version(tmp_path: Path) -> None:
+    context = create_environment(tmp_path).net["anna"].context
+
+    def sell(tx: Transaction) -> None:
+        with context.publish_together(tx):
+            for sku in ("flour", "flour", "salt"):
+                change_stock(tx, context, ChangeStock([StockChange(sku, delta_milli=-1_000)]))
+
+    (published,) = context.commit(sell)[1].published
+    assert published.changed["stock"].put.keys() == {b"flour\0", b"salt\0"}
