@@ -17,7 +17,7 @@ from benchmarks.csv_import import benchmark_csv_import
 from benchmarks.databases import benchmark_databases
 from benchmarks.governance import benchmark_governance
 from benchmarks.hosting import benchmark_hosting
-from benchmarks.http_search import benchmark_change_propagation, benchmark_http_search, benchmark_in_process_search
+from benchmarks.http_search import benchmark_change_propagation, benchmark_http_search
 from benchmarks.invoices import benchmark_invoices
 from benchmarks.key_generation import benchmark_key_generation
 from benchmarks.large_hub import benchmark_large_hub
@@ -27,18 +27,16 @@ from benchmarks.propagation import benchmark_propagation, benchmark_quota_flood
 from benchmarks.reconnect import benchmark_reconnect
 from benchmarks.relevance import benchmark_relevance
 from benchmarks.replication import measure_replication
-from benchmarks.resource_usage import benchmark_resource_usage
 from benchmarks.results import BenchmarkResult, format_table, save_json
-from benchmarks.search import benchmark_search
 from benchmarks.search_page import benchmark_search_page
+from benchmarks.search_speed import benchmark_search_speed
 from benchmarks.secret_ballots import benchmark_secret_ballots
 from benchmarks.shopping_lists import benchmark_shopping_lists
 from benchmarks.startup import benchmark_startup
-from benchmarks.transport import UNENCRYPTED_REVISION, benchmark_transport
 from benchmarks.treasury import benchmark_treasury
 from benchmarks.trip_planning import benchmark_trip_planning
 
-SUMMARY_SUITES = ("replication", "import", "orders", "startup")
+SUMMARY_SUITES = ("replication", "import", "search", "change-propagation", "orders", "startup")
 """Run by default. Their main rows make up docs/development/benchmarks.md."""
 
 
@@ -154,20 +152,15 @@ def build_suites(
         "matching": benchmark_matching,
         "shopping-lists": benchmark_shopping_lists,
         "trips": benchmark_trip_planning,
-        "search": lambda: benchmark_search(count),
+        "search": benchmark_search_speed,
         "http-search": lambda: benchmark_http_search(count, directory, workers=workers),
-        "in-process-search": lambda: benchmark_in_process_search(count, directory),
         "change-propagation": benchmark_change_propagation,
-        "resource-usage": lambda: benchmark_resource_usage(count, directory),
         "startup": benchmark_startup,
         "hosting": benchmark_hosting,
         "databases": lambda: benchmark_databases(count, directory, workers),
         "hub": lambda: benchmark_large_hub(count, directory),
         "hub-sqlite": lambda: benchmark_large_hub(count, directory, use_sqlite=True),
         "reads": lambda: microbenchmarks.benchmark_reads(min(count, 100_000)),
-        "http": lambda: iter(
-            [BenchmarkResult("bare aiohttp JSON", microbenchmarks.measure_bare_http_rate(), "requests/s", None, "", {})]
-        ),
     }
 
 
@@ -188,14 +181,11 @@ def main() -> None:
         "--cache-dir", type=Path, help="directory in which `http-search` caches its populated node between runs"
     )
     parser.add_argument("--workers", type=int, default=0, help="number of worker processes for `http-search`")
-    parser.add_argument("--repetitions", type=int, default=7, help="runs of each variant for `transport`")
-    parser.add_argument("--baseline", default=UNENCRYPTED_REVISION, help="git revision that `transport` compares with")
     parser.add_argument("--out", type=Path, default=Path("build/bench"))
     arguments = parser.parse_args()
     suites = build_suites(
         arguments.listings, arguments.large, arguments.heads, arguments.years, arguments.cache_dir, arguments.workers
     )
-    suites["transport"] = lambda: benchmark_transport(arguments.listings, arguments.repetitions, arguments.baseline)
     unknown = set(arguments.only or ()) - set(suites)
     if unknown:
         parser.error(f"unknown benchmark: {', '.join(sorted(unknown))}; available: {', '.join(suites)}")
@@ -205,9 +195,12 @@ def main() -> None:
             continue
         print(f"running {name} ...", file=sys.stderr, flush=True)
         results: list[BenchmarkResult] = []
-        for result in run():
-            results.append(result)
-            save_json(results, arguments.out / f"{name}.json")  # Save as we go; some suites take an hour.
+        try:
+            for result in run():
+                results.append(result)
+                save_json(results, arguments.out / f"{name}.json")  # Save as we go; some suites take an hour.
+        except FileNotFoundError as error:
+            print(f"skipped {name}: {error}", file=sys.stderr)
         all_results += [row for row in results if arguments.only or (row.baseline and not row.name.startswith(" "))]
     print(f"Python {platform.python_version()}, {platform.machine()}")
     print(format_table(all_results))

@@ -85,7 +85,7 @@ async def _run_imports(directory: Path, count: int) -> list[ImportRun]:
     async def work(node: NodeRuntime) -> None:
         await node.execute(AddListing("sold", {"title": "Sold during the import"}, 10**9))
         for is_first in (True, False, False):
-            _write_csv(directory / "stock.csv", count, changed=not is_first)
+            write_csv(directory / "stock.csv", count, changed=not is_first)
             runs.append(await _measure_import(node, directory, with_sales=is_first))
         raise asyncio.CancelledError
 
@@ -147,7 +147,7 @@ def _measure_meilisearch(path: Path) -> list[float]:
     return [seconds, sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK")]
 
 
-def _write_csv(path: Path, count: int, *, changed: bool) -> None:
+def write_csv(path: Path, count: int, *, changed: bool) -> None:
     """Write *count* deterministic rows. With *changed*, every 100th quantity is one higher."""
     rng = random.Random(SEED)
     with path.open("w", encoding="utf-8", newline="") as file:

@@ -17,6 +17,7 @@ import tempfile
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
+from itertools import chain, takewhile
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
@@ -24,24 +25,18 @@ from urllib.parse import urlencode
 import aiohttp
 import tantivy
 
-from benchmarks.coop_builder import ENV, create_coop
+from benchmarks.coop_builder import create_coop
+from benchmarks.csv_import import write_csv
 from benchmarks.hub import SEED, populate_hub
 from benchmarks.listing_generator import ListingGenerator
 from benchmarks.propagation import NodeProcess, quantile
+from benchmarks.query_mixes import build_query_mixes
 from benchmarks.results import BenchmarkResult
-from benchmarks.search import build_query_mixes
 from coopnode.catalog.models import SearchQuery, SearchSort
-from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search.documents import CATEGORY_SEPARATOR
 from coopnode.catalog.search.engine import SCHEMA
-from coopnode.catalog.search.indexer import SearchIndexer
-from coopnode.catalog.search_service import SearchService
 from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
-from coopnode.common.schemas import to_json
-from coopnode.core.context import open_context
-from coopnode.storage import Transaction
-from coopnode.web.api import products
 
 CHANGES = 40
 _BARE_SERVER_SCRIPT = """
@@ -169,39 +164,6 @@ def benchmark_http_search(
         yield from _benchmark_single_word(node, url, words, bare_ms, size, params)
 
 
-def benchmark_in_process_search(count: int, directory: Path | None = None) -> Iterator[BenchmarkResult]:
-    """Run the same queries without HTTP and measure the CPU time of the thread that handles each."""
-    with ExitStack() as stack:
-        path = directory or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="coopnode-bench-"))) / "hub"
-        if not path.exists():
-            populate_hub(path, count)
-        context, lock = open_context(DataDirectory(path), ENV, None)
-        stack.callback(lock.release)
-        stack.callback(context.database.close)
-        indexer = SearchIndexer(context.data_dir.index, context.database)
-        stack.callback(indexer.index.close)
-        indexer.catch_up_sync()
-        search_service, cache = SearchService(indexer, context), CatalogCache()
-
-        def time_query(tx: Transaction, query: SearchQuery) -> float:
-            started = time.thread_time()
-            catalog = CatalogReader(tx, context, cache)
-            to_json(products.format_results(catalog, search_service.search(tx, query)))
-            return (time.thread_time() - started) * 1_000
-
-        generator, rng = ListingGenerator(SEED), random.Random(13)
-        for name in ("words", "words and filters", "by price and distance", "prefixes and typos", ""):
-            queries = build_query_mixes(generator, rng, [generator.random_words(1) for _ in range(100)])
-            selected = queries.get(name) or [query for mix in queries.values() for query in mix]
-            times = sorted(context.database.read(time_query, query) for query in selected)
-            result_params = {"listings": count, "load": round(os.getloadavg()[0], 1)}
-            yield BenchmarkResult(
-                f"{name or 'all of these, mixed'}: p50", quantile(times, 0.5), "ms", None, "", result_params
-            )
-            for fraction in (0.95, 0.99):
-                yield BenchmarkResult(f"  p{round(fraction * 100)}", quantile(times, fraction), "ms", None, "", {})
-
-
 def _benchmark_single_word(
     node: ServerProcess, url: str, words: Sequence[str], engine_ms: float, size: float, params: dict[str, Any]
 ) -> Iterator[BenchmarkResult]:
@@ -248,16 +210,20 @@ def benchmark_change_propagation(changes: int = CHANGES) -> Iterator[BenchmarkRe
             stack.callback(members[-1].kill)
         for member in members:
             member.wait_until_started()
-        times = asyncio.run(_time_changes(members, changes))
-    params = {"changes": changes, "load": round(os.getloadavg()[0], 1)}
-    for fraction in (0.5, 0.95):
-        value = quantile(times, fraction) * 1_000
-        yield BenchmarkResult(
-            f"change searchable on another node, p{round(fraction * 100)}", value, "ms", None, "", params
-        )
+        quiet = asyncio.run(_time_changes(members, range(changes)))
+        write_csv(file := Path(base) / "stock.csv", 50_000, changed=False)
+        command = [sys.executable, "-m", "coopnode", "--home", str(members[1].path), "stock", "import", str(file)]
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as importer:
+            # The last changes coincide with the indexing of the import.
+            iterations = chain(takewhile(lambda _: importer.poll() is None, range(10**6)), range(changes // 2))
+            busy = asyncio.run(_time_changes(members, iterations))
+        assert importer.returncode == 0
+    for name, fraction in (("change searchable on a peer that is importing", 0.5), ("  p95", 0.95)):
+        value, baseline = (quantile(times, fraction) * 1_000 for times in (busy, quiet))
+        yield BenchmarkResult(name, value, "ms", baseline, "ms on an idle peer", {"changes": len(busy)})
 
 
-async def _time_changes(members: Sequence[NodeProcess], changes: int) -> list[float]:
+async def _time_changes(members: Sequence[NodeProcess], iterations: Iterable[int]) -> list[float]:
     author, reader = members
     url = f"http://127.0.0.1:{config.load_config(reader.path / 'config.toml').port}/api/v1/products"
     rng, times = random.Random(3), []
@@ -266,7 +232,8 @@ async def _time_changes(members: Sequence[NodeProcess], changes: int) -> list[fl
             await member.connect()
             while (await member.call("status"))["publication"]["state"] != "ready":
                 await asyncio.sleep(0.1)
-        for iteration in range(changes):
+        for iteration in iterations:
+            await asyncio.sleep(0.15)  # or the seller's quota would delay the changes
             word = "".join(rng.choices("bcdfghklmnprstvwz", k=12))
             started = time.perf_counter()
             await author.call("stock.add", sku=f"S{iteration % 5}", listing={"title": word})

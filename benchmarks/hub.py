@@ -29,6 +29,7 @@ from coopnode.protocol.crypto import signing
 from coopnode.protocol.limits import MAX_FOUNDERS, STREAM_PUBLIC
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
+from coopnode.storage.trie.collections import CollectionChanges
 
 SEED = 5
 
@@ -73,10 +74,10 @@ def store_catalog(
     keys: keystore.MemberKeys,
     coop_id: bytes,
     deltas: dict[str, dict[bytes, bytes]],
-) -> None:
-    """Store a member's catalog as if it had been replicated."""
+) -> tuple[StreamId, dict[str, CollectionChanges], int]:
+    """Store a member's records as if they had been replicated, and return the change for the indexer."""
     stream = StreamId(keys.identity.member_id, STREAM_PUBLIC)
-    stream_state, _ = tx.catalogs.apply_deltas(tx.catalogs.get_or_create_stream(stream), deltas)
+    stream_state, changed = tx.catalogs.apply_deltas(tx.catalogs.get_or_create_stream(stream), deltas)
     summaries = stream_state.local_summaries.values()
     body = catalog_head.encode_head_body(
         stream=stream,
@@ -94,19 +95,40 @@ def store_catalog(
     data = signing.sign_object(catalog_head.HEAD_DOMAIN, coop_id, body, keys.signing_seed).to_bytes()
     head = catalog_head.decode_head(data)
     tx.gossip_items.save(ItemKind.HEAD, get_head_slot(head), head.head_id, stream.member_id, data, ENV.now_ms())
-    tx.catalogs.set_head(stream_state, data)
+    return stream, changed, tx.catalogs.set_head(stream_state, data)
+
+
+async def change_stock_forever(node: NodeRuntime) -> None:
+    """Change the stock of one seller ten times a second. Every third change sells a product out."""
+    context, rng = node.context, random.Random(SEED)
+    keys = list((await node.read(lambda tx: tx.catalogs.scan(context.publisher.stream, STOCK, "", 100))).records)
+    while True:
+        key, pause = rng.choice(keys), asyncio.create_task(asyncio.sleep(0.1))
+        stock = {key: records.encode_record(STOCK, key, {"updated_at_ms": 2, "quantity_milli": rng.randrange(3)})}
+        change = await node.write(
+            store_catalog, context, context.keys, context.require_membership().coop_id, {STOCK: stock}
+        )
+        node.indexer.submit_change(*change)
+        await pause
 
 
 def serve(context: NodeContext, lock: DirectoryLock) -> None:
-    """Run a populated node, print its URL once everything is searchable, and stop when stdin closes."""
+    """Run a populated node, print its URL once everything is searchable, and stop when stdin closes.
+
+    A line on stdin starts `change_stock_forever`.
+    """
 
     async def serve_until_eof(node: NodeRuntime) -> None:
-        while node.indexer.searchable_seq < 0:
+        while node.indexer.searchable_seq < 0 or node.get_worker_count() < context.config.workers:
             await asyncio.sleep(0.05)
         await wait_until_indexed(node)
         await wait_until_ranked(node)
         report_to_parent(url=node.url, memory_mb=get_peak_memory_mb())
-        await asyncio.to_thread(sys.stdin.read)
+        if await asyncio.to_thread(sys.stdin.readline):
+            async with asyncio.TaskGroup() as tasks:
+                changes = tasks.create_task(change_stock_forever(node))
+                await asyncio.to_thread(sys.stdin.read)
+                changes.cancel()
         raise asyncio.CancelledError
 
     asyncio.run(serve_while(context, serve_until_eof))

@@ -28,8 +28,8 @@ from benchmarks.hub import SEED, store_catalog
 from benchmarks.listing_generator import ListingGenerator
 from benchmarks.microbenchmarks import measure_bare_replication_rate, time_bare_sqlite_insert
 from benchmarks.propagation import quantile
+from benchmarks.query_mixes import build_query_mixes
 from benchmarks.results import BenchmarkResult
-from benchmarks.search import build_query_mixes
 from benchmarks.worker import get_peak_memory_mb, report_to_parent, serve_while, wait_until_indexed, wait_until_ranked
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.common import config

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
 import hashlib
-import json
 import random
 import sqlite3
 import tempfile
@@ -14,7 +12,6 @@ from pathlib import Path
 from typing import Any
 
 import tantivy
-from aiohttp import ClientSession, web
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from benchmarks.listing_generator import ListingGenerator
@@ -319,32 +316,6 @@ def measure_bare_tantivy(decoded: list[tuple[bytes, dict[str, Any]]], queries: l
         query_rate = measure_rate(search_all, len(queries))
         writer.wait_merging_threads()
         return indexing_rate, query_rate
-
-
-def measure_bare_http_rate(seconds: float = 1.0) -> float:
-    """Return requests per second for a bare aiohttp JSON response, with one client in the same process."""
-
-    async def measure() -> float:
-        async def handle(request: web.Request) -> web.Response:
-            return web.Response(text=json.dumps({"total": 0, "listings": []}), content_type="application/json")
-
-        app = web.Application()
-        app.router.add_get("/", handle)
-        runner = web.AppRunner(app, access_log=None)
-        await runner.setup()
-        await web.TCPSite(runner, "127.0.0.1", 0).start()
-        url = f"http://127.0.0.1:{runner.addresses[0][1]}/"
-        completed = 0
-        async with ClientSession() as client:
-            started = time.perf_counter()
-            while time.perf_counter() - started < seconds:
-                async with client.get(url) as response:
-                    await response.read()
-                completed += 1
-        await runner.cleanup()
-        return completed / seconds
-
-    return asyncio.run(measure())
 
 
 def time_bare_sqlite_insert(rows: list[tuple[bytes, bytes]]) -> float:
