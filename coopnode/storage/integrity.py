@@ -89,6 +89,7 @@ def check_structure(tx: Transaction, is_expired: DeadlineCheck) -> tuple[str, ..
         for name in sorted(names, key=lambda table: LARGE_TABLES.index(table) if table in LARGE_TABLES else -1):
             try:
                 results = connection.execute(f'PRAGMA integrity_check("{name}")').fetchall()
+                results += tx.imports.list_damaged_blobs() if name == "import_blobs" else ()
             except sqlite3.OperationalError:
                 if is_expired():
                     break

@@ -247,7 +247,7 @@ def _store_batches(tx: Transaction, path: Path, plan_id: str) -> list[int] | Non
     with path.open("rb") as file:
         end = file.seek(stored.offset) + STORE_STEP_BYTES
         while len(stored.blob_ids) < batch_count and file.tell() < end:
-            stored.blob_ids.append(tx.imports.add_blob(file.read(int.from_bytes(file.read(_SIZE_BYTES), "big"))))
+            stored.blob_ids += tx.imports.add_blobs([file.read(int.from_bytes(file.read(_SIZE_BYTES), "big"))])
         stored.offset = file.tell()
     journal.save_journal(tx, state)
     return stored.blob_ids if len(stored.blob_ids) == batch_count else None

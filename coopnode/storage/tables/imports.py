@@ -11,7 +11,7 @@ from coopnode.storage.tables.inventory import select_by_keys
 
 GARBAGE_KEY = "import_garbage"
 """Key in `meta`: set while blobs or chunks that an import has replaced may be waiting to be deleted."""
-_CHECKSUM_BITS = 24
+_CHECKSUM_RANGE = 1 << 24
 
 
 def verify_blob(blob_id: int, data: bytes) -> bytes:
@@ -22,21 +22,21 @@ def verify_blob(blob_id: int, data: bytes) -> bytes:
 
 
 def _is_damaged(blob_id: int, data: bytes) -> bool:
-    return (blob_id ^ crc32(data)) % 2**_CHECKSUM_BITS != 0
+    return (blob_id ^ crc32(data)) % _CHECKSUM_RANGE != 0
 
 
 class ImportTable(Table):
     """Access to the `import_blobs` and `price_schedules` tables. Their values are opaque here."""
 
-    def add_blob(self, data: bytes) -> int:
-        """Store a blob and return its ID, which is higher than all others.
+    def add_blobs(self, blobs: list[bytes]) -> list[int]:
+        """Store blobs and return their IDs, which are higher than all others.
 
         The low bits are a checksum. They reveal damage, and keep a new blob from taking the ID of a lost one.
         """
-        number = (self._get_int("SELECT coalesce(max(id), 0) FROM import_blobs") >> _CHECKSUM_BITS) + 1
-        blob_id = number << _CHECKSUM_BITS | crc32(data) % 2**_CHECKSUM_BITS
-        self._execute("INSERT INTO import_blobs VALUES (?, ?)", (blob_id, data))
-        return blob_id
+        first = self._get_int("SELECT coalesce(max(id), 0) FROM import_blobs") // _CHECKSUM_RANGE + 1
+        ids = [number * _CHECKSUM_RANGE + crc32(data) % _CHECKSUM_RANGE for number, data in enumerate(blobs, first)]
+        self._execute_many("INSERT INTO import_blobs VALUES (?, ?)", zip(ids, blobs, strict=True))
+        return ids
 
     def get_blob(self, blob_id: int) -> bytes | None:
         """Return a blob, or None if a repair of the database has deleted it. Raises as `verify_blob` does."""

@@ -109,17 +109,26 @@ class PendingEditTable(Table):
             edits := sorted([(_sha256(key).digest(), key, value) for _, key, value in rows if key not in withheld])
         ):
             return
-        collection, start, imports = rows[0][0], 0, ImportTable(self._db)
+        collection, start, blocks = rows[0][0], 0, {}
         if older := {row[0] for row in self._list_rows(collection, edits[0][0], edits[-1][0])}:
             sql = "DELETE FROM pending_edits WHERE collection = ? AND key_hash = ?"
             self._execute_many(sql, [(collection, edit[0]) for edit in edits if edit[0] in older])
-        MetaTable(self._db).set(GARBAGE_KEY, b"1")  # for the blocks that these replace
         while start < len(edits):
             bucket = _get_bucket(edits[start][0])
-            end = bisect_right(edits, bucket, start, key=lambda edit: _get_bucket(edit[0]))
-            block, start = _override(self._read_blocks(collection, bucket, bucket), edits[start:end]), end
-            header = collection, bucket, len(block), imports.add_blob(msgspec.msgpack.encode(block))
-            self._execute("INSERT OR REPLACE INTO pending_blocks VALUES (?, ?, ?, ?)", header)
+            end = bisect_right(edits, _get_last_hash(bucket), start, key=itemgetter(0))
+            blocks[bucket], start = edits[start:end], end
+        sql = "SELECT bucket FROM pending_blocks WHERE collection = ? AND bucket BETWEEN ? AND ?"
+        for bucket in blocks.keys() & self._list(int, sql, (collection, min(blocks), max(blocks))):
+            blocks[bucket] = _override(self._read_blocks(collection, bucket, bucket), blocks[bucket])
+        blob_ids = ImportTable(self._db).add_blobs(list(map(msgspec.msgpack.encode, blocks.values())))
+        self._execute_many(
+            "INSERT OR REPLACE INTO pending_blocks VALUES (?, ?, ?, ?)",
+            [
+                (collection, bucket, len(blocks[bucket]), blob_id)
+                for bucket, blob_id in zip(blocks, blob_ids, strict=True)
+            ],
+        )
+        MetaTable(self._db).set(GARBAGE_KEY, b"1")  # for the blocks that these replace
 
     def count(self) -> int:
         """Return the number of catalog edits waiting to be published."""
@@ -233,6 +242,10 @@ def _decode_block(blob_id: int, data: bytes) -> list[HashedEdit]:
 
 def _get_bucket(key_hash: bytes) -> int:
     return int.from_bytes(key_hash[:2]) * BUCKET_COUNT >> 16
+
+
+def _get_last_hash(bucket: int) -> bytes:
+    return (((bucket + 1) << 256) // BUCKET_COUNT - 1).to_bytes(32)
 
 
 def _override(older: list[HashedEdit], newer: list[HashedEdit]) -> list[HashedEdit]:

@@ -27,7 +27,7 @@ from coopnode.inventory.rpc_schemas import (
     UpdateProducts,
 )
 from coopnode.protocol.catalog.listings import ListingRecord
-from coopnode.storage import StorageError, salvage
+from coopnode.storage import StorageError
 from tests.support.members import InMemoryCoop
 from tests.unit.inventory.importers.importing_shop import ImportingShop
 
@@ -359,8 +359,8 @@ def test_damaged_or_lost_undo_values_are_reported(shop: ImportingShop) -> None:
     shop.context.write(lambda tx: tx.connection.execute("UPDATE import_blobs SET data = ?", (b"x",)))
     with pytest.raises(StorageError, match="doctor --repair"):
         runner.undo_import(shop.execute)
-    shop.context.write(salvage.delete_orphans)
-    shop.context.write(lambda tx: [tx.imports.add_blob(b"new") for _ in range(9)])
+    shop.context.write(lambda tx: tx.connection.execute("DELETE FROM import_blobs"))
+    shop.context.write(lambda tx: tx.imports.add_blobs([b"new"] * 9))
     with pytest.raises(NodeError, match="were lost"):
         runner.undo_import(shop.execute)
     assert shop.get_listings() == listings

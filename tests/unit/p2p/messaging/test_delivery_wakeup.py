@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
-from coopnode.p2p.messaging import outbox
+from coopnode.p2p.messaging import delivery
 from coopnode.p2p.messaging.delivery import MessageDeliveryService
 from tests.support.members import InMemoryCoop
 
 
-@pytest.mark.parametrize(("woken_after_read", "passes"), [(None, 1), (1, 2), (2, 2)])
+@pytest.mark.parametrize(("woken_after_read", "passes"), [(None, 1), (1, 2)])
 async def test_wakeup_during_a_read_is_not_lost(net: InMemoryCoop, woken_after_read: int | None, passes: int) -> None:
     net.create_coop("anna")
     context, reads = net["anna"].context, list[object]()
@@ -30,4 +30,4 @@ async def test_wakeup_during_a_read_is_not_lost(net: InMemoryCoop, woken_after_r
     for _ in range(3):
         service._wake.clear()
         await service._start_due_deliveries()
-    assert reads.count(outbox.build_due_batches) == passes
+    assert reads.count(delivery._read_outbox) == passes
