@@ -82,6 +82,8 @@ T = TypeVar("T")
 log = logging.getLogger(__name__)
 READER_THREADS = 2
 TICK_INTERVAL_S = 5.0
+BULK_PAUSE_S = 0.05
+"""How long a step of bulk work waits after another write. An order or a peer's change takes several in a row."""
 LOG_TRUNCATION_INTERVAL_MS = 30_000
 """How long deleted data can remain in the database's files, unless a long read such as a backup is under way."""
 
@@ -129,6 +131,7 @@ class NodeRuntime:
         self.failed: asyncio.Future[None] | None = None
         self._writer = ThreadPoolExecutor(1, "writer")
         self._readers = ThreadPoolExecutor(READER_THREADS, "reader")
+        self._write_count = self._last_bulk_write = 0
         self._incoming: list[_IngestBatch] = []
         self._batch_due = asyncio.Event()
         self._log_truncation_due_ms = 0
@@ -289,6 +292,10 @@ class NodeRuntime:
         if operation.is_read_only:
             result = await self.read(operation.run, self.context, request)
         else:
+            if request.is_long_running:
+                if self._write_count != self._last_bulk_write:
+                    await asyncio.sleep(BULK_PAUSE_S)
+                self._last_bulk_write = self._write_count + 1
             result = await self.run_action(lambda tx: operation.run(tx, self.context, request))
         return result
 
@@ -453,6 +460,7 @@ class NodeRuntime:
 
     async def _run_on_writer(self, function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Run `function` on the writer thread, outside a transaction."""
+        self._write_count += 1
         run, call_context = asyncio.get_running_loop().run_in_executor, copy_context()
         return await run(self._writer, lambda: call_context.run(lambda: function(*args, **kwargs)))
 
