@@ -42,8 +42,8 @@ FINISHED_COMMIT_DELAY_S = 0.2
 """How long a finished sweep may wait for others, to share a commit."""
 SWEEP_COMMIT_DELAY_S = 10.0
 """How long the progress of an unfinished sweep may stay invisible. Each commit adds a segment to search or merge."""
-REFRESH_DELAYS_S = (5.0, 30.0)
-"""Delays after the last commit at which to pick up background merges.
+REFRESH_DELAYS_S = (2.0, 3.0, 30.0)
+"""Delays after the last commit at which to pick up background merges, and to return the memory that indexing took.
 
 Until then, searches keep the old segment files open. The last value also bounds the lag of the on-disk checkpoint.
 """
