@@ -248,8 +248,8 @@ class NodeRuntime:
         return result
 
     async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run `function` in a read snapshot on a reader thread, with the current locale."""
-        work = partial(self.context.database.read, function, *args, **kwargs)
+        """Run `function` in a read snapshot on a reader thread, with the current locale. It may be run again."""
+        work = partial(self.context.database.read_with_retry, function, *args, **kwargs)
         if self.scope.replica is not ReplicaMode.FULL:
             return await self.remote_catalogs.read(self._readers, work)
         return await asyncio.get_running_loop().run_in_executor(self._readers, copy_context().run, work)

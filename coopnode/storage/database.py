@@ -51,13 +51,14 @@ from coopnode.storage.tables.sessions import SessionTable
 from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
 from coopnode.storage.tables.users import UserTable
 from coopnode.storage.tables.webhooks import WebhookTable
-from coopnode.storage.trie.chunk_cache import ChunkCache
+from coopnode.storage.trie.chunk_cache import ChunkCache, MissingChunkBodyError
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 BUSY_TIMEOUT_S = 10
 MAX_PAUSE_S = 0.02
+MAX_READ_ATTEMPTS = 3
 WRITER_CACHE_KB = 16_000
 READER_CACHE_KB = 4_000
 """Page cache per reader thread. Small, because readers mostly read each chunk once and the OS caches those."""
@@ -293,6 +294,18 @@ class Database:
             tx.catalogs.clear_prefetched()
             if tx.connection.in_transaction:
                 tx.connection.execute("ROLLBACK")
+
+    def read_with_retry(
+        self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs
+    ) -> T:
+        """Like `read`, but start over if a chunk was replaced meanwhile. Citus has no snapshot across its servers."""
+        for _ in range(MAX_READ_ATTEMPTS - 1):
+            try:
+                return self.read(function, *args, **kwargs)
+            except StorageError as error:
+                if not isinstance(error.__cause__, MissingChunkBodyError):
+                    raise
+        return self.read(function, *args, **kwargs)
 
     def pause_for_other_threads(self) -> None:
         """Wait up to `MAX_PAUSE_S` while other threads run transactions. Bulk work calls this between batches.

@@ -111,3 +111,16 @@ def test_chunk_missing_on_shard_raises_error(store: Database, read: Callable[[Tr
     with pytest.raises(StorageError, match="part of a catalog is missing"):
         store.read(read_after_concurrent_write)
     assert store.read(read)[b"7"] == b"saw 7"
+
+
+def test_read_that_a_write_overtakes_starts_over(store: Database) -> None:
+    store.write(write_records, make_records(20, b"hammer"))
+    snapshots = []
+
+    def read(tx: Transaction) -> Records:
+        snapshots.append(tx.catalogs.get_last_change_seq())
+        if len(snapshots) == 1:
+            store.write(write_records, make_records(20, b"saw"))
+        return read_by_iteration(tx)
+
+    assert (store.read_with_retry(read), snapshots) == (make_records(20, b"saw"), [1, 2])
