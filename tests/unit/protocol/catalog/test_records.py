@@ -290,3 +290,9 @@ def test_nested_values_must_be_canonical(collection: str, raw: bytes, reason: Re
     else:
         with raises_rejection(reason):
             records.decode_record(collection, key, raw)
+
+
+@pytest.mark.parametrize("value", [2**64, "\ud800"], ids=["huge number", "lone surrogate"])
+def test_unknown_field_that_cannot_be_encoded_is_an_internal_error(value: object) -> None:
+    with pytest.raises(InternalError):
+        records.encode_record("listing", b"a", {"title": "Apple", "extra": value})
