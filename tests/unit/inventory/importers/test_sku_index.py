@@ -10,12 +10,8 @@ from coopnode.inventory.importers import sku_index
 from coopnode.inventory.importers.sku_index import CompactIndex
 
 
-@pytest.fixture(autouse=True)
-def _few_plain_keys(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_first_value_for_a_key_is_kept(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sku_index, "MAX_PLAIN_KEYS", 1_000)
-
-
-def test_first_value_for_a_key_is_kept() -> None:
     index = CompactIndex()
     for number in range(5_000):
         assert index.add(f"name {number}", number) is None
