@@ -24,7 +24,7 @@ BUDGET_SECONDS = 150
 def test_killed_node_keeps_acknowledged_data_and_recovers(tmp_path: Path) -> None:
     result = run_in_process(SuiteBudget(BUDGET_SECONDS, 1, tmp_path), max_points=8)
     assert (result.is_held, result.values["killed"]) == (True, 8), result.failures
-    assert result.values["points"] > 160
+    assert result.values["points"] > 200
 
 
 def test_acknowledging_before_commit_is_detected(tmp_path: Path) -> None:

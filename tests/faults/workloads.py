@@ -8,14 +8,19 @@ from __future__ import annotations
 from collections.abc import Callable
 from io import BytesIO
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
 from PIL import Image
 
+from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
+from coopnode.inventory.importers.runner import ImportOptions, run_import
+from coopnode.inventory.periodic_tasks import run_due_work
 from coopnode.inventory.rpc_schemas import AddImportRows, AddListing, BeginImport, FinishImport
+from coopnode.node.registry import get_operation
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, STOCK
@@ -106,6 +111,20 @@ def import_catalog(market: OrderEnvironment) -> None:
     market.net.run_operation("anna", rpc(FinishImport))
 
 
+def import_file(market: OrderEnvironment) -> None:
+    """Import a file with a preview and a journal, and delete what the import leaves behind."""
+
+    def execute(request: RpcRequest[Any]) -> Any:
+        operation = get_operation(get_operation_name(type(request)))
+        return market.net.run_operation("anna", lambda tx, context: operation.run(tx, context, request))
+
+    with TemporaryDirectory() as directory:
+        file = Path(directory) / "stock.csv"
+        file.write_text("sku,title,price,quantity\n" + "".join(f"N{n},Nail {n},2.00,9\n" for n in range(20)))
+        assert run_import(execute, market.net.get_data_dir("anna"), file, ImportOptions("EUR"), bool).is_imported
+    market.net.run_operation("anna", run_due_work)
+
+
 def rotate_key(market: OrderEnvironment) -> None:
     """Rotate anna's key and publish with the new one."""
     market.net.run_operation("anna", rpc(RotateKey))
@@ -127,6 +146,7 @@ WORKLOADS: dict[str, Callable[[OrderEnvironment], None]] = {
         order_and_return,
         use_goal_room,
         import_catalog,
+        import_file,
         rotate_key,
         restart_nodes,
     )
