@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import gc
 
 
@@ -12,6 +13,8 @@ def reduce_collections() -> None:
     threshold of 700 allocations, the collector would keep scanning them for nothing.
     """
     gc.set_threshold(20_000, 20, 50)
+    atexit.unregister(gc.freeze)
+    atexit.register(gc.freeze)  # Scanning everything once more would delay the end of each command.
 
 
 def release_free_memory() -> None:

@@ -51,6 +51,7 @@ from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import MAX_DELTA_OPS
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from coopnode.storage import Database, Transaction, disk_reserve, open_database
+from coopnode.storage.import_draft import ImportDraft
 from coopnode.storage.post_commit import PostCommit
 
 P = ParamSpec("P")
@@ -75,6 +76,7 @@ class NodeContext:
         database: Database,
     ) -> None:
         self.data_dir = data_dir
+        self.import_draft = ImportDraft(data_dir.path / "import.draft")
         self.keys = keys
         self.config = config
         self.env = env
@@ -119,7 +121,7 @@ class NodeContext:
             tx.meta.set(DEFERRED_KEY, None)
             tx.meta.set(LAST_VERSION_KEY, version)
             tx.peers.clear_cursors()
-        tx.pending_edits.begin_draft()
+        self.import_draft.clear()
         self.resolve_scope(tx)
         self._was_member = self.is_member
 

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Mapping
-from hashlib import sha256
 from itertools import chain
 
 from coopnode.common.errors import InvalidInputError, NodeError
@@ -17,7 +15,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 from coopnode.storage.tables.inventory import InventoryFilter
-from coopnode.storage.trie.chunk_rows import get_hash_range
+from coopnode.storage.trie.chunk_rows import find_hash_range, get_hash_range, hash_key
 
 INDEX_REBUILT_KEY = "inventory_index_rebuilt"
 """Key in `meta`: tells a running import that the stock levels that it indexed in advance are gone."""
@@ -125,21 +123,21 @@ def get_own_records(tx: Transaction, context: NodeContext, collection: str) -> d
     return {key: value for key, value in sorted(rows.items()) if value is not None}
 
 
-def load_own_records(tx: Transaction, stream: StreamId, collection: str, keys: list[bytes]) -> dict[bytes, bytes]:
+def load_own_records(
+    tx: Transaction, stream: StreamId, collection: str, keys: list[bytes], *, is_sorted: bool = False
+) -> dict[bytes, bytes]:
     """Return those of the local member's records that exist, including edits that are not published yet.
 
-    Reads each chunk that holds one of the keys once, so it is fastest if they are neighbors in key hash order.
+    Reads each chunk that holds one of the keys once, so it is fastest if they are neighbors in key hash order. Set
+    *is_sorted* if they are in that order.
     """
     if not keys:
         return {}
-    prefixes = tx.catalogs.list_chunk_prefixes(stream, collection)
-    hashes, wanted = sorted([sha256(key).digest() for key in keys]), set(keys)
-    values: dict[bytes, bytes | None] = {}
-    first, last = (bisect_right(prefixes, key_hash.hex()) for key_hash in (hashes[0], hashes[-1]))
-    for prefix in prefixes[max(0, first - 1) : last]:
-        low, high = get_hash_range(prefix)
-        if bisect_left(hashes, low) < bisect_right(hashes, high):
+    keys, values = keys if is_sorted else sorted(keys, key=hash_key), dict[bytes, bytes | None]()
+    first, last, wanted = hash_key(keys[0]), hash_key(keys[-1]), set(keys)
+    for prefix in tx.catalogs.list_chunk_prefixes(stream, collection, first.hex(), last.hex()):
+        if keys[find_hash_range(keys, *get_hash_range(prefix))]:
             rows = tx.catalogs.get_records_by_prefix(stream, collection, prefix)
             values.update([row for row in rows if row[0] in wanted])
-    values.update(row[1:] for row in tx.pending_edits.list_range(collection, hashes[0], hashes[-1]) if row[1] in wanted)
+    values.update(row[1:] for row in tx.pending_edits.list_range(collection, first, last) if row[1] in wanted)
     return {key: value for key, value in values.items() if value is not None}

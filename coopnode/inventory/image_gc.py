@@ -12,6 +12,7 @@ import os
 import re
 from collections.abc import Iterator
 from contextlib import suppress
+from itertools import chain
 
 from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
@@ -82,8 +83,10 @@ def collect_unused_images(tx: Transaction, image_store: ImageStore, context: Nod
             _touch(image, now_s)
     if not candidates:
         return 0
-    for _, _, value in iter_records_with_hashes(tx, context.member_id):
-        for match in _HASHES.finditer(value):  # any 32-byte value counts; a false match only keeps an extra image
+    for _, _, value in chain(
+        context.import_draft.iter_records(LISTING), iter_records_with_hashes(tx, context.member_id)
+    ):
+        for match in _HASHES.finditer(value or b""):  # any 32-byte value counts; a false match keeps an extra image
             image = candidates.pop(match[1].hex(), None)
             if image is not None:
                 _touch(image, now_s)

@@ -60,9 +60,11 @@ ProductChange = tuple[bytes, ProductState | None, ProductState | None]
 """(record key, state before, state after). None means that the product does not exist."""
 
 
-def load_products(tx: Transaction, context: NodeContext, keys: list[bytes], now_ms: int) -> dict[bytes, ProductState]:
-    """Return those of the products that exist, by record key. Fastest if the keys are neighbors in key hash order."""
-    values = load_own_records(tx, StreamId(context.member_id, STREAM_PUBLIC), LISTING, keys)
+def load_products(
+    tx: Transaction, context: NodeContext, keys: list[bytes], now_ms: int, *, is_sorted: bool = False
+) -> dict[bytes, ProductState]:
+    """Return those of the products that exist, by record key. See `load_own_records` for the order of *keys*."""
+    values = load_own_records(tx, StreamId(context.member_id, STREAM_PUBLIC), LISTING, keys, is_sorted=is_sorted)
     states = {key: ProductState(value) for key, value in values.items()}
     for key, value, is_withdrawn in tx.inventory.list_unpublished(keys):
         states[key] = ProductState(value, (), Visibility.WITHDRAWN if is_withdrawn else Visibility.UNPUBLISHED)
@@ -75,9 +77,14 @@ def load_products(tx: Transaction, context: NodeContext, keys: list[bytes], now_
     return states
 
 
-def save_products(tx: Transaction, changes: Iterable[ProductChange], now_ms: int, *, in_bulk: bool = False) -> None:
-    """Queue changes whose first state is the current one. The caller publishes them. *in_bulk* is for imports."""
-    rows: list[tuple[str, bytes, bytes | None]] = []
+def save_products(tx: Transaction, changes: Iterable[ProductChange], now_ms: int) -> None:
+    """Queue changes whose first state is the current one. The caller publishes them."""
+    tx.pending_edits.add((LISTING, key, value) for key, value in save_private_state(tx, changes, now_ms).items())
+
+
+def save_private_state(tx: Transaction, changes: Iterable[ProductChange], now_ms: int) -> dict[bytes, bytes | None]:
+    """Save the dated prices and the visibility of changed products, and return the listings for the caller to queue."""
+    listings: dict[bytes, bytes | None] = {}
     unscheduled = []
     for key, current, state in changes:
         value = None if state is None else state.get_record(now_ms)
@@ -93,9 +100,9 @@ def save_products(tx: Transaction, changes: Iterable[ProductChange], now_ms: int
             value = None
         elif current is not None and current.visibility:
             tx.inventory.delete_unpublished(key)
-        rows.append((LISTING, key, value))
+        listings[key] = value
     tx.imports.delete_schedules(unscheduled)
-    (tx.pending_edits.add_in_bulk if in_bulk else tx.pending_edits.add)(rows)
+    return listings
 
 
 def apply_due_prices(tx: Transaction, context: NodeContext) -> None:

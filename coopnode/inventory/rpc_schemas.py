@@ -368,7 +368,7 @@ class AddImportRows(RpcRequest[ImportProgress], tag="import.add_rows"):
 
 
 class PreviewImport(RpcRequest[ImportPreview], tag="import.preview"):
-    """Compare the staged import with the inventory, and prepare it for `CommitImport`."""
+    """Compare the staged import with the inventory, and turn it into a plan for `CommitImport`."""
 
     permission = Permission.PRODUCTS_WRITE
     is_long_running = True
@@ -384,12 +384,12 @@ class ImportPrepared(Struct):
 
 
 class PrepareImport(RpcRequest[ImportPrepared], tag="import.prepare"):
-    """Do part of the work of `CommitImport` or, without a plan, of `BeginImport`, so that no sale waits for them."""
+    """Do part of the work of `CommitImport`, so that no sale waits for it."""
 
     permission = Permission.PRODUCTS_WRITE
     is_audited = False
     is_long_running = True
-    plan_id: str = ""
+    plan_id: str
 
 
 class CommitImport(RpcRequest[ImportStatus], tag="import.commit"):

@@ -151,22 +151,15 @@ CREATE TABLE pending_edits (
     PRIMARY KEY (collection, key_hash)
 ) STRICT, WITHOUT ROWID;
 
--- The pending edits of imports, in blocks by the start of the key hash. A row in pending_edits overrides them.
+-- The pending edits of imports, in blocks with a range of key hashes. A row in pending_edits overrides them.
 CREATE TABLE pending_blocks (
     collection TEXT NOT NULL,
-    bucket INTEGER NOT NULL,
+    last_hash BLOB NOT NULL,
+    first_hash BLOB NOT NULL,
     count INTEGER NOT NULL,
     blob_id INTEGER NOT NULL,
-    PRIMARY KEY (collection, bucket)
+    PRIMARY KEY (collection, last_hash)
 ) STRICT, WITHOUT ROWID;
-
--- An import in progress. A listing's value may be a patch (inventory.importers.patches).
-CREATE TABLE draft_edits (
-    collection TEXT NOT NULL,
-    key_hash BLOB NOT NULL,
-    key BLOB NOT NULL,
-    value BLOB
-) STRICT;
 
 -- Permanent archive of the signed items of each poll.
 CREATE TABLE poll_archive (

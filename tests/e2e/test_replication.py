@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.storage.import_draft import ImportDraft
 from tests.e2e.shop_process import (
     ShopProcess,
     count_yes_no,
@@ -86,15 +87,14 @@ def test_kill_during_import_is_atomic(start_shop: StartShop, tmp_path: Path) -> 
     victim = shops[1]
     stock = write_stock_csv(tmp_path / "large.csv", 30_000)
     command = [sys.executable, "-m", "coopnode", "--home", str(victim.home), "stock", "import", str(stock)]
+    draft = ImportDraft(victim.home / "import.draft")
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as import_process:
-        wait_until(
-            lambda: victim.query_count("SELECT count(*) FROM draft_edits") > 2_000, "the import to be in progress"
-        )
+        wait_until(lambda: draft.count("listing") > 1_000, "the import to be in progress")
         victim.kill()
         assert import_process.wait(60) != 0
     victim.start()
     assert victim.cli_json("stock", "list")["total"] == 0
-    assert victim.query_count("SELECT count(*) FROM draft_edits") == 0
+    assert draft.count("listing") == 0
     victim.cli("stock", "import", str(stock))
     assert victim.cli_json("stock", "list", "--limit", "1")["total"] == 30_000
     member = victim.get_status()["member"]

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from enum import Enum, auto
 from fractions import Fraction
+from itertools import islice
 
 import msgspec
 
@@ -18,6 +19,7 @@ from coopnode.inventory.price_schedules import get_basis
 from coopnode.inventory.rpc_schemas import ImportPreview, ListingChange, ListingChangeKind
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.encoding import unpack
+from coopnode.storage.tables.inventory import to_level
 
 MAX_PRICE_FACTOR = 3
 """A single price that rises or falls by this factor or more is implausible."""
@@ -147,6 +149,21 @@ class ImportDiff:
         # With several locations, show the first that differs.
         if example is not None and example.quantity is None:
             example.quantity, example.quantity_before = (str(stock) if stock else None for stock in (after, before))
+
+    def add_new_listings(self, listings: Mapping[bytes, bytes]) -> None:
+        """Like `add_listing`, but faster, for encoded listings by key that do not exist yet."""
+        self._counts["new"] += len(listings)
+        for key, record in listings.items():
+            self._check_new_unit(key, record)
+            self._products.add(key, 0)
+        for key, record in islice(listings.items(), self._max_examples - len(self._examples["new"])):
+            self._examples["new"][key] = _describe_change(RecordDiff(key, None, record), "new")
+
+    def needs_first_stock(self, sku: bytes, value: bytes) -> bool:
+        """Return whether `add_stock` could make a difference for a record that replaces none. It rarely does."""
+        return (
+            self._products.get(sku) != 0 or sku in self._examples["new"] or to_level(value) >= MAX_PLAUSIBLE_STOCK_MILLI
+        )
 
     def add_extra_location(self, sku: bytes) -> None:
         """Record that a product with stock only at named locations gets a quantity at the default location."""

@@ -9,7 +9,6 @@ when applying and when undoing.
 
 from __future__ import annotations
 
-import zlib
 from hashlib import sha256
 
 import msgspec
@@ -19,9 +18,15 @@ from coopnode.core.own_records import INDEX_REBUILT_KEY, load_own_records
 from coopnode.core.publisher import PublisherPhase
 from coopnode.inventory.importers.diff import decode_stock
 from coopnode.inventory.importers.models import PRICE_FIELDS
-from coopnode.inventory.importers.plan import BATCH_RECORDS, ChangeBatch, StockChange
+from coopnode.inventory.importers.plan import BATCH_RECORDS, BLOCKS_PER_BATCH, ChangeBlock, StockChange
 from coopnode.inventory.price_schedules import drop_ended
-from coopnode.inventory.product_states import ProductChange, ProductState, Visibility, load_products, save_products
+from coopnode.inventory.product_states import (
+    ProductChange,
+    ProductState,
+    Visibility,
+    load_products,
+    save_private_state,
+)
 from coopnode.inventory.rpc_schemas import ImportPreview, ImportReport, LastImport
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
@@ -32,7 +37,8 @@ from coopnode.protocol.limits import MIB, STREAM_PUBLIC
 from coopnode.storage import Transaction
 from coopnode.storage.table import delete_without_erasing
 from coopnode.storage.tables.imports import GARBAGE_KEY
-from coopnode.storage.tables.pending_edits import PendingEditRow
+from coopnode.storage.tables.inventory import to_levels
+from coopnode.storage.tables.pending_edits import EditBlock
 from coopnode.storage.trie.staged_edits import stage_next_edits
 
 JOURNAL_KEY = "import_journal"
@@ -67,7 +73,7 @@ class ImportJournal(msgspec.Struct):
     undo_batches: list[int] = []
     """The blob IDs of the changes of `last`."""
     remaining: list[int] = []
-    """Blob IDs, applied from the end. See `ChangeBatch.levels`."""
+    """Blob IDs, each of a `ChangeBlock`."""
     stored_plan: StoredPlan | None = None
     remaining_subtrees: int = 0
     """After the batches, the parts of the catalog that are yet to be prepared for publishing."""
@@ -99,16 +105,6 @@ def is_applying(tx: Transaction) -> bool:
     return tx.meta.get(PUBLISHING_PAUSED_KEY) is not None
 
 
-def encode_batch(batch: ChangeBatch) -> bytes:
-    """Encode a batch for the plan file and the journal."""
-    return zlib.compress(msgspec.msgpack.encode(batch), 1)
-
-
-def decode_batch(encoded: bytes) -> ChangeBatch:
-    """Decode the result of `encode_batch`."""
-    return msgspec.msgpack.decode(zlib.decompress(encoded), type=ChangeBatch)
-
-
 def commit_batches(
     tx: Transaction, blob_ids: list[int], summary: LastImport | None, known_file: KnownFile | None
 ) -> None:
@@ -123,12 +119,13 @@ def apply_next_batches(tx: Transaction, context: NodeContext) -> None:
     journal, applied_count = load_journal(tx), 0
     undo_since_ms = journal.last.imported_at_ms if journal.is_undoing and journal.last else None
     while journal.remaining and applied_count < BATCH_RECORDS:
-        if (encoded := tx.imports.get_blob(journal.remaining.pop())) is not None:
-            batch = decode_batch(encoded)
-            kept_count = apply_batch(tx, context, batch, undo_since_ms)
+        if (encoded := tx.imports.get_blob(blob_id := journal.remaining.pop(0))) is not None:
+            block = ChangeBlock.decode(encoded)
+            kept_count = apply_block(tx, context, block, blob_id, undo_since_ms)
             if journal.is_undoing and journal.last:
                 journal.last.kept += kept_count
-            applied_count += len(batch.products) + len(batch.stock) + len(batch.levels)
+            # Even a block with few changes may need many chunks to be read.
+            applied_count += max(len(block.keys), len(block.levels), BATCH_RECORDS // BLOCKS_PER_BATCH // 2)
     if not journal.remaining and journal.is_undoing:
         journal.undo_batches = []
     if applied_count >= BATCH_RECORDS:  # enough for one transaction
@@ -181,41 +178,81 @@ def get_inventory_version(tx: Transaction, context: NodeContext) -> bytes | None
 # Three-way merge
 
 
-def apply_batch(tx: Transaction, context: NodeContext, batch: ChangeBatch, undo_since_ms: int | None = None) -> int:
-    """Queue a batch of changes, or their reverse if *undo_since_ms* is the time of their import.
+def apply_block(
+    tx: Transaction,
+    context: NodeContext,
+    block: ChangeBlock,
+    blob_id: int,
+    undo_since_ms: int | None = None,
+) -> int:
+    """Queue changes, or their reverse if *undo_since_ms* is the time of their import. They are stored as *blob_id*.
 
     Returns the number of records in which a later sale or edit was kept.
     """
+    edits = dict(zip(block.keys, block.values if undo_since_ms is None else block.previous, strict=True))
+    reconcile = _reconcile_products if block.collection == LISTING else _reconcile_stock
+    kept_count = reconcile(tx, context, block, edits, undo_since_ms)
+    queued = EditBlock(list(edits), list(edits.values()))
+    tx.pending_edits.add_block(
+        block.collection, queued, blob_id if queued == EditBlock(block.keys, block.values) else None
+    )
+    return kept_count
+
+
+def _reconcile_products(
+    tx: Transaction,
+    context: NodeContext,
+    block: ChangeBlock,
+    edits: dict[bytes, bytes | None],
+    undo_since_ms: int | None,
+) -> int:
+    """Adjust a block's *edits* to the products as they are now, and index them. Returns as `apply_block` does."""
     now_ms, is_undo, kept_count = context.env.now_ms(), undo_since_ms is not None, 0
-    states = load_products(tx, context, [key for key, _, _ in batch.products], now_ms)
-    products: list[ProductChange] = []
-    for key, before, after in batch.products:
-        if is_undo and before == after:
+    states, products = load_products(tx, context, block.keys, now_ms, is_sorted=True), list[ProductChange]()
+    for position, (key, previous) in enumerate(zip(block.keys, block.previous, strict=True)):
+        current = states.get(key)
+        if not is_undo and key not in block.states and current == (previous and ProductState(previous)):
             continue
+        _, before, after = block.get_product_change(position)
         base, target = (after, before) if is_undo else (before, after)
-        if (current := states.get(key)) != base:
+        if is_undo and before == after:
+            current = target = None
+        elif current != base:
             merged = _merge_product(key, _drop_ended(base, now_ms), _drop_ended(target, now_ms), current)
             kept_count += merged != _drop_ended(target, now_ms)
             target = merged
-        if target is not None or current is not None:
+        if target is None and current is None:
+            del edits[key]
+        else:
             products.append((key, current, target))
-    save_products(tx, products, now_ms, in_bulk=True)
+    tx.imports.delete_schedules(edits)
+    edits |= save_private_state(tx, products, now_ms)
+    tx.inventory.save_products(
+        edits, {key: before if is_undo else after for key, (before, after) in block.levels.items()}
+    )
+    return kept_count
 
-    stream = StreamId(context.member_id, STREAM_PUBLIC)
-    values = load_own_records(tx, stream, STOCK, [key for key, _, _ in batch.stock])
-    tx.inventory.save_levels((key, before if is_undo else after) for key, before, after in batch.levels)
-    planned, merged_rows = list[PendingEditRow](), list[PendingEditRow]()
-    for key, old, new in batch.stock:
-        if is_undo and _get_level(old) == _get_level(new):
-            continue
-        change = (key, new, old) if is_undo else (key, old, new)
-        value, is_untouched = change[2], values.get(key) == change[1]
-        if is_undo or not is_untouched:
-            value = _merge_stock(tx, change, values.get(key), undo_since_ms, now_ms)
-            kept_count += _get_level(value) != _get_level(change[2])
-        (planned if is_untouched and value == change[2] else merged_rows).append((STOCK, key, value))
-    tx.pending_edits.add_in_bulk(planned, is_indexed=tx.meta.get(INDEX_REBUILT_KEY) is None)
-    tx.pending_edits.add_in_bulk(merged_rows)
+
+def _reconcile_stock(
+    tx: Transaction,
+    context: NodeContext,
+    block: ChangeBlock,
+    edits: dict[bytes, bytes | None],
+    undo_since_ms: int | None,
+) -> int:
+    """Like `_reconcile_products`. Stock that ends up as planned was indexed with the listings."""
+    now_ms, is_undo, kept_count, unplanned = context.env.now_ms(), undo_since_ms is not None, 0, {}
+    values = load_own_records(tx, StreamId(context.member_id, STREAM_PUBLIC), STOCK, block.keys, is_sorted=True)
+    for key, base in zip(block.keys, block.values if is_undo else block.previous, strict=True):
+        target, current = edits[key], values.get(key)
+        if is_undo and _get_level(base) == _get_level(target):
+            del edits[key]
+        elif is_undo or current != base:
+            edits[key] = _merge_stock(tx, (key, base, target), current, undo_since_ms, now_ms)
+            kept_count += _get_level(edits[key]) != _get_level(target)
+            if (current, edits[key]) != (base, target):
+                unplanned[key] = edits[key]
+    tx.inventory.save_products({}, to_levels((edits if tx.meta.get(INDEX_REBUILT_KEY) else unplanned).items()))
     return kept_count
 
 

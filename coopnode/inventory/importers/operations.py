@@ -16,7 +16,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.inventory.importers import journal, patches, reimport_protection
 from coopnode.inventory.importers.journal import KnownFile
-from coopnode.inventory.importers.plan import ImportPlanner
+from coopnode.inventory.importers.plan import ChangeBlock, ImportPlanner
 from coopnode.inventory.rpc_schemas import (
     AddImportRows,
     BeginImport,
@@ -61,7 +61,7 @@ class _PlanSummary(msgspec.Struct):
 def begin_import(tx: Transaction, context: NodeContext, request: BeginImport) -> ImportStarted:
     """Start an import. An uncommitted one is discarded, and an interrupted one is completed."""
     journal.complete_import(tx, context)
-    tx.pending_edits.begin_draft()
+    context.import_draft.clear()
     for path in context.data_dir.path.glob(_get_plan_path(context, "*").name):
         path.unlink(missing_ok=True)
     known = journal.load_journal(tx).known_file
@@ -96,7 +96,7 @@ def add_import_rows(tx: Transaction, context: NodeContext, request: AddImportRow
             raise InvalidInputError("Record {row} is invalid: {detail}.", row=row, detail=error.detail) from error
         valid_values[collection].add(value)
     own_records.check_disk_quota(context)
-    tx.pending_edits.add_to_draft(request.rows)
+    context.import_draft.add(request.rows)
     return ImportProgress(len(request.rows))
 
 
@@ -110,12 +110,9 @@ def preview_import(tx: Transaction, context: NodeContext, request: PreviewImport
     plan_id, batch_count, record_count = context.env.random_bytes(8).hex(), 0, 0
     try:
         with _get_plan_path(context, plan_id).open("wb") as file:
-            for batch in planner.iter_batches():
-                context.database.pause_for_other_threads()
-                if (size := len(batch.products) + len(batch.stock)) or batch.levels:
-                    batch_count, record_count = batch_count + 1, record_count + size
-                    encoded = journal.encode_batch(batch)
-                    file.write(len(encoded).to_bytes(_SIZE_BYTES, "big") + encoded)
+            for block in planner.iter_blocks():
+                batch_count, record_count, encoded = batch_count + 1, record_count + len(block.keys), block.encode()
+                file.write(len(encoded).to_bytes(_SIZE_BYTES, "big") + encoded)
             preview = msgspec.structs.replace(planner.build_preview(), plan_id=plan_id, published_records=record_count)
             version = journal.get_inventory_version(tx, context)
             summary = msgspec.msgpack.encode(_PlanSummary(preview, batch_count, planner.refresh_due_ms, version))
@@ -127,11 +124,9 @@ def preview_import(tx: Transaction, context: NodeContext, request: PreviewImport
 
 
 def prepare_import(tx: Transaction, context: NodeContext, request: PrepareImport) -> ImportPrepared:
-    """Do a short part of the work of committing a plan or, without one, of discarding the draft."""
-    path = _require_plan(tx, context, request.plan_id) if request.plan_id else None
-    if tx.pending_edits.shrink_draft():
-        return ImportPrepared(is_ready=False)
-    return ImportPrepared(path is None or _store_batches(tx, path, request.plan_id) is not None)
+    """Do a short part of the work of committing a plan."""
+    path = _require_plan(tx, context, request.plan_id)
+    return ImportPrepared(_store_batches(tx, path, request.plan_id) is not None)
 
 
 def commit_import(tx: Transaction, context: NodeContext, request: CommitImport) -> ImportStatus:
@@ -149,7 +144,7 @@ def commit_import(tx: Transaction, context: NodeContext, request: CommitImport) 
         repeated = ImportPreview(unchanged=unchanged, missing=preview.missing, scheduled=preview.scheduled)
         known_file = KnownFile(request.fingerprint, request.report, repeated, plan.refresh_due_ms)
     journal.commit_batches(tx, blob_ids, summary, known_file)
-    tx.pending_edits.begin_draft()
+    context.import_draft.clear()
     path.unlink()
     return _apply_next(tx, context)
 
@@ -164,13 +159,13 @@ def finish_import(tx: Transaction, context: NodeContext, request: FinishImport) 
     journal.complete_import(tx, context)
     planner, published_count = ImportPlanner(tx, context), 0
     # Planned first, because the planner reads what the changes write.
-    for encoded in reversed([journal.encode_batch(batch) for batch in planner.iter_batches()]):
-        batch = journal.decode_batch(encoded)
-        journal.apply_batch(tx, context, batch)
-        published_count += len(batch.products) + len(batch.stock)
-    tx.pending_edits.begin_draft()
+    for encoded in [block.encode() for block in planner.iter_blocks()]:
+        block = ChangeBlock.decode(encoded)
+        journal.apply_block(tx, context, block, *tx.imports.add_blobs([encoded]))
+        published_count += len(block.keys)
     own_records.check_listing_quota(tx, context)
     context.publish(tx)
+    context.import_draft.clear()
     return ImportPublished(get_publication_status(tx, context), published_count, planner.unknown_count)
 
 

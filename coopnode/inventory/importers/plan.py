@@ -5,8 +5,7 @@ Both sides are read in key hash order, one batch at a time.
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Container, Iterator
 from datetime import tzinfo
 from functools import cache, cached_property
 from itertools import chain, islice
@@ -23,6 +22,7 @@ from coopnode.core.publisher import PublisherPhase
 from coopnode.inventory.hooks import find_stock_source
 from coopnode.inventory.importers import patches
 from coopnode.inventory.importers.diff import ImportDiff, RecordDiff, decode_stock
+from coopnode.inventory.importers.patch_merging import apply_patch
 from coopnode.inventory.importers.sku_index import CompactIndex
 from coopnode.inventory.price_schedules import FOREVER_MS, find_next_change_ms
 from coopnode.inventory.product_states import ProductChange, ProductState, Visibility, load_products
@@ -33,11 +33,16 @@ from coopnode.protocol.encoding import unpack
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
-from coopnode.storage.tables.inventory import InventoryFilter, get_part, to_level
+from coopnode.storage.import_draft import LEVEL, PART_COUNT
+from coopnode.storage.tables.inventory import IndexEntry, InventoryFilter, to_level
+from coopnode.storage.tables.pending_edits import EditBlock
+from coopnode.storage.trie.chunk_rows import hash_key
 
 T = TypeVar("T")
 BATCH_RECORDS = 2_000
 """The number of records that are compared at once, and later changed in one transaction."""
+BLOCKS_PER_BATCH, MAX_BLOCK_BYTES = 4, 200_000
+"""Changes are stored in smaller blocks, because a sale has to decode the one with its product."""
 STOCK_REFRESH_MS = 24 * 60 * 60 * 1000
 """The age after which an import republishes an unchanged quantity, so that buyers see that it is current."""
 MAX_UNKNOWN_EXAMPLES = 10
@@ -47,20 +52,31 @@ StockChange = tuple[bytes, bytes | None, bytes | None]
 """(record key, value before, value after)."""
 
 
-class ChangeBatch(msgspec.Struct, array_like=True):
-    """Changes with the values that they replace, so that they can be reversed."""
+_Records = dict[bytes, bytes | None]
 
-    products: list[ProductChange] = []
-    stock: list[StockChange] = []
-    levels: list[tuple[bytes, int, int]] = []
-    """The stock changes of other batches for the inventory index, in its order: (listing key, before, after).
+
+class ChangeBlock(EditBlock):
+    """Edits with the values that they replace, so that they can be reversed."""
+
+    collection: str
+    previous: list[bytes | None]
+    states: dict[bytes, tuple[ProductState | None, ProductState | None]] = msgspec.field(default_factory=dict)
+    """Before and after, for products with dated prices or that are not on sale. It overrides the other fields."""
+    levels: dict[bytes, tuple[int, int]] = msgspec.field(default_factory=dict)
+    """The stock changes of later blocks for the inventory index, before and after, by listing key.
 
     Stock records are ordered by another hash. Indexing them as they come would rewrite a page for each.
     """
 
+    def get_product_change(self, position: int) -> ProductChange:
+        """Return one change of a block of listings."""
+        key, before, after = self.keys[position], self.previous[position], self.values[position]
+        plain = ProductState(before) if before else None, ProductState(after) if after else None
+        return key, *self.states.get(key, plain)
+
 
 class ImportPlanner:
-    """Plans the import whose records are in the draft. Exhaust `iter_batches`, then call `build_preview`."""
+    """Plans the import whose records are in the draft. Exhaust `iter_blocks`, then call `build_preview`."""
 
     def __init__(
         self,
@@ -80,7 +96,8 @@ class ImportPlanner:
         self._is_current = context.publisher.phase is PublisherPhase.READY
         self._diff = ImportDiff(MAX_EXAMPLES)
         self._product_count = tx.inventory.count(InventoryFilter(is_published=True))
-        self._has_products = bool(self._product_count or tx.inventory.count(InventoryFilter()))
+        record_count = max(self._product_count, *map(context.import_draft.count, (LISTING, STOCK)), 1)
+        self._parts_per_batch = max(1, PART_COUNT * BATCH_RECORDS // record_count)
         self._matched_count = self._scheduled_count = 0
         self._has_titles = False
         self._unknown_index = CompactIndex()
@@ -88,26 +105,32 @@ class ImportPlanner:
         self.refresh_due_ms = self._now_ms + STOCK_REFRESH_MS
         """When importing the same file again would republish a quantity."""
 
-    def iter_batches(self) -> Iterator[ChangeBatch]:
-        """Yield the changes: first to listings, then to stock, then the withdrawals of missing products.
-
-        The batches with `levels` come last, and must be applied first.
+    def iter_blocks(self) -> Iterator[ChangeBlock]:
+        """Yield the changes in the order to apply them: listings, stock, then the withdrawals of missing products.
 
         Raises InvalidInputError if a product would become invalid.
         """
-        for products in self.iter_products():
-            yield ChangeBatch(products=[change for change in products if self._record_product(*change)])
-        levels = defaultdict[int, bytearray](bytearray)  # Packed, a million take 30 MB.
-        for rows in _batched(_iter_draft(self._tx, STOCK)):
-            stock = self._plan_stock(rows)
-            for key, before, after in stock:
-                if key.endswith(b"\0") and (old := to_level(before)) != (new := to_level(after)):
-                    levels[get_part(key[:-1])] += msgspec.json.encode((key[:-1], old, new)) + b"\n"
-            yield ChangeBatch(stock=stock)
+        for listings, stock in zip(self._iter_draft(LISTING), self._iter_draft(LEVEL), strict=True):
+            changes = self._plan_products(listings)
+            yield from _pack_products(changes, self._plan_levels(stock, {change[0] for change in changes}))
+        for stock in self._iter_draft(STOCK):
+            for block in _split(self._plan_stock(stock)):
+                keys, previous, values = zip(*block, strict=True)
+                yield ChangeBlock(list(keys), list(values), STOCK, list(previous))
         if self._is_complete or self._has_titles:
             yield from self._plan_missing()
-        parts = (msgspec.json.Decoder(tuple[bytes, int, int]).decode_lines(levels.pop(part)) for part in sorted(levels))
-        yield from (ChangeBatch(levels=batch) for batch in _batched(chain.from_iterable(parts)))
+
+    def diff_listings(self) -> Iterator[RecordDiff]:
+        """Yield each listing in the draft as it is now and as the import would leave it."""
+        for key, before, after in chain.from_iterable(map(self._merge_products, self._iter_draft(LISTING))):
+            if before is not None or after is not None:
+                yield to_record_diff(key, before, after, self._now_ms)
+
+    def diff_stock(self) -> Iterator[RecordDiff]:
+        """Yield each stock record in the draft with its current value."""
+        for rows in self._iter_draft(STOCK):
+            current = load_own_records(self._tx, self._stream, STOCK, list(rows), is_sorted=True)
+            yield from (RecordDiff(key, current.get(key), value) for key, value in rows.items())
 
     @property
     def unknown_count(self) -> int:
@@ -129,11 +152,15 @@ class ImportPlanner:
 
     # Listings
 
-    def iter_products(self) -> Iterator[list[ProductChange]]:
-        """Yield batches of all products in the draft, changed or not."""
-        for rows in _batched(_iter_draft(self._tx, LISTING)):
-            states = load_products(self._tx, self._context, [key for key, _ in rows], self._now_ms)
-            yield [(key, (state := states.get(key)), self._merge(key, state, value)) for key, value in rows]
+    def _plan_products(self, rows: _Records) -> list[ProductChange]:
+        products = self._merge_products(rows)
+        new = {key: after.listing for key, before, after in products if after and not before and not after.periods}
+        self._diff.add_new_listings(new)
+        return [change for change in products if change[0] in new or self._record_product(*change)]
+
+    def _merge_products(self, rows: _Records) -> list[ProductChange]:
+        states = load_products(self._tx, self._context, list(rows), self._now_ms, is_sorted=True)
+        return [(key, (state := states.get(key)), self._merge(key, state, value)) for key, value in rows.items()]
 
     def _merge(self, key: bytes, state: ProductState | None, value: bytes | None) -> ProductState | None:
         if value is None:
@@ -145,7 +172,7 @@ class ImportPlanner:
         if (LISTING, key) in self._ignored:
             return state
         try:
-            return patches.apply_patch(key, state, patch, self._now_ms, self._get_zone)
+            return apply_patch(key, state, patch, self._now_ms, self._get_zone)
         except ProtocolError as error:
             raise InvalidInputError(
                 "Product '{sku}' would become invalid: {detail}.", sku=key.decode(), detail=error.detail
@@ -162,13 +189,14 @@ class ImportPlanner:
         self._diff.add_listing(to_record_diff(key, before, after, self._now_ms), is_changed=is_changed)
         return is_changed or not self._is_current
 
-    def _plan_missing(self) -> Iterator[ChangeBatch]:
+    def _plan_missing(self) -> Iterator[ChangeBlock]:
         published = (key for key, _ in self._tx.catalogs.iter_records(self._stream, LISTING))
         pending = (changes for collection, changes in self._tx.pending_edits.iter_batches() if collection == LISTING)
         candidates = chain(published, chain.from_iterable(pending))
         if self._matched_count == self._product_count:
             return
-        for keys in _batched(key for key in candidates if key not in self._diff):
+        while batch := list(islice(candidates, BATCH_RECORDS)):
+            keys = [key for key in batch if key not in self._diff]
             changes: list[ProductChange] = []
             for key, state in load_products(self._tx, self._context, keys, self._now_ms).items():
                 if state.visibility:
@@ -179,36 +207,49 @@ class ImportPlanner:
                     self._record_product(*changes[-1])
                 else:
                     self._diff.add_listing(RecordDiff(key, state.get_record(self._now_ms), None, is_in_draft=False))
-            yield ChangeBatch(products=changes)
+            yield from _pack_products(sorted(changes, key=lambda change: hash_key(change[0])), {})
             if not self._is_complete and self._diff.has_all_missing_examples:
                 return
 
     # Stock
 
-    def _plan_stock(self, rows: list[tuple[bytes, bytes | None]]) -> list[StockChange]:
-        current = load_own_records(self._tx, self._stream, STOCK, [key for key, _ in rows])
-        skus = [key.partition(b"\0")[0] for key, _ in rows]
-        unseen = {sku for sku in skus if sku not in self._diff}
-        is_published = self._tx.inventory.find_products([sku.decode() for sku in unseen])
-        self._matched_count += sum(is_published.values())
-        added = (key[:-1].decode() for key, value in rows if value and key.endswith(b"\0") and key not in current)
-        for existing in sorted(self._tx.inventory.find_products(list(added)) if self._has_products else ()):
-            if existing.encode() in self._skus_at_named_locations:
-                self._diff.add_extra_location(existing.encode())
-        changes: list[StockChange] = []
-        for sku, (key, value) in zip(skus, rows, strict=True):
-            before = current.get(key)
-            if sku in unseen and sku.decode() not in is_published:
-                if value is None:  # left behind by a product that no longer exists
-                    changes.append((key, before, value))
-                else:
+    def _plan_levels(self, rows: _Records, changed: Container[bytes]) -> dict[bytes, tuple[int, int]]:
+        """Return `ChangeBlock.levels` for stock by listing key. *changed* has the keys of the planned listings."""
+        entries, absent, levels = self._tx.inventory.find_entries(rows), IndexEntry(), {}
+        for key, value in rows.items():
+            exists, _, before = entries.get(key, absent)
+            if exists and value and before == absent.level and key in self._skus_at_named_locations:
+                self._diff.add_extra_location(key)
+            is_planned = (exists or key in changed or value is None) and (STOCK, key + b"\0") not in self._ignored
+            if is_planned and before != (after := to_level(value)):
+                levels[key] = before, after
+        return levels
+
+    def _plan_stock(self, rows: _Records) -> list[StockChange]:
+        current, diff = load_own_records(self._tx, self._stream, STOCK, list(rows), is_sorted=True), self._diff
+        changes = {key: (key, current.get(key), value) for key, value in rows.items()}
+        skus = {
+            key: sku
+            for key, before, value in changes.values()
+            for sku in [key.partition(b"\0")[0]]
+            if before or not value or self._ignored or diff.needs_first_stock(sku, value)
+        }
+        unseen = {sku for sku in skus.values() if sku not in diff}
+        entries = self._tx.inventory.find_entries(unseen)
+        self._matched_count += sum(entry.is_published for entry in entries.values())
+        for key, sku in skus.items():
+            _, before, after = changes[key]
+            if sku in unseen and not (sku in entries and entries[sku].has_listing):
+                if after is not None:  # A deletion may be for what a product has left behind.
                     self._record_unknown(sku)
+                    del changes[key]
                 continue
-            after = before if (STOCK, key) in self._ignored else value
-            self._diff.add_stock(RecordDiff(key, before, after))
-            if not self._is_current or not self._is_up_to_date(before, after):
-                changes.append((key, before, after))
-        return changes
+            if (STOCK, key) in self._ignored:
+                changes[key] = key, before, (after := before)
+            diff.add_stock(RecordDiff(key, before, after))
+            if self._is_current and self._is_up_to_date(before, after):
+                del changes[key]
+        return list(changes.values())
 
     @cached_property
     def _skus_at_named_locations(self) -> set[bytes]:
@@ -227,6 +268,15 @@ class ImportPlanner:
 
     # Helpers
 
+    def _iter_draft(self, collection: str) -> Iterator[_Records]:
+        """Yield batches in key hash order. Of a key's values the last counts, but a withdrawal never wins."""
+        for rows in self._context.import_draft.iter_parts(collection, self._parts_per_batch):
+            self._context.database.pause_for_other_threads()
+            batch = {key: value for _, key, value in rows}
+            if len(batch) < len(rows):
+                batch |= {key: value for _, key, value in rows if value != patches.WITHDRAWAL}
+            yield batch
+
     def _record_unknown(self, sku: bytes) -> None:
         if self._unknown_index.add(sku, 0) is None:
             self._diff.unknown_skus += 1
@@ -241,20 +291,6 @@ class ImportPlanner:
         return None if place is None else get_time_zone(SearchLocation(place["lat_e7"], place["lon_e7"]))
 
 
-def diff_listings(tx: Transaction, context: NodeContext) -> Iterator[RecordDiff]:
-    """Yield each listing in the draft as it is now and as the import would leave it."""
-    for key, before, after in chain.from_iterable(ImportPlanner(tx, context).iter_products()):
-        if before is not None or after is not None:
-            yield to_record_diff(key, before, after, context.env.now_ms())
-
-
-def diff_stock(tx: Transaction, stream: StreamId) -> Iterator[RecordDiff]:
-    """Yield each stock record in the draft with its current value."""
-    for rows in _batched(_iter_draft(tx, STOCK)):
-        current = load_own_records(tx, stream, STOCK, [key for key, _ in rows])
-        yield from (RecordDiff(key, current.get(key), value) for key, value in rows)
-
-
 def to_record_diff(key: bytes, before: ProductState | None, after: ProductState | None, now_ms: int) -> RecordDiff:
     """Describe a change as buyers see it: a product that goes on or off sale appears or disappears."""
     old = None if before is None else before.get_record(now_ms)
@@ -264,20 +300,28 @@ def to_record_diff(key: bytes, before: ProductState | None, after: ProductState 
     return RecordDiff(key, old, new)
 
 
-def _iter_draft(tx: Transaction, collection: str) -> Iterator[tuple[bytes, bytes | None]]:
-    """Yield (key, value) in key hash order. Of a key's values the last counts, but a withdrawal never wins."""
-    last: tuple[bytes, bytes | None] | None = None
-    for _, key, value in tx.pending_edits.iter_draft(collection):
-        if last is not None and key != last[0]:
-            yield last
-        elif last is not None and value == patches.WITHDRAWAL:
-            continue
-        last = key, value
-    if last is not None:
-        yield last
+def _pack_products(changes: list[ProductChange], levels: dict[bytes, tuple[int, int]]) -> Iterator[ChangeBlock]:
+    """Yield blocks for changes in key hash order. A level goes with its listing, so that both are indexed at once."""
+    for part in _split(changes):
+        block = ChangeBlock([], [], LISTING, [])
+        for key, before, after in part:
+            is_plain = not (
+                (before and (before.periods or before.visibility)) or (after and (after.periods or after.visibility))
+            )
+            block.keys.append(key)
+            block.previous.append(before.listing if before and is_plain else None)
+            block.values.append(after.listing if after and is_plain else None)
+            if not is_plain:
+                block.states[key] = before, after
+        block.levels = {key: levels.pop(key) for key in block.keys if key in levels}
+        yield block
+    yield from (ChangeBlock([], [], LISTING, [], levels=dict(part)) for part in _split(list(levels.items())))
 
 
-def _batched(items: Iterable[T]) -> Iterator[list[T]]:
-    iterator = iter(items)
-    while batch := list(islice(iterator, BATCH_RECORDS)):
-        yield batch
+def _split(changes: list[T]) -> Iterator[list[T]]:
+    """Divide changes evenly into blocks."""
+    count = 1 + max(
+        len(changes) * BLOCKS_PER_BATCH // BATCH_RECORDS, len(msgspec.msgpack.encode(changes)) // MAX_BLOCK_BYTES
+    )
+    size = len(changes) // count + 1
+    return (changes[start : start + size] for start in range(0, len(changes), size))

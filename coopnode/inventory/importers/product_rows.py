@@ -41,6 +41,8 @@ _MINUS = "-\u2212"
 """Minus signs, which mark negative (oversold) stock. Such stock is imported as zero."""
 _ROUNDED_SKU = re.compile(r"\d[.,]\d+E\+\d\d")
 _MAX_CACHE_ENTRIES = 20_000
+_STATUS_FIELDS = frozenset({"published", "archived"})
+_STOCK_TERMS = frozenset({"available", "tracked", "backorder", "location"})
 _LISTING_FIELDS = {
     "pack": "pack_milli",
     "image_hashes": "images",
@@ -96,6 +98,7 @@ class ProductRowParser:
         cache = lru_cache(_MAX_CACHE_ENTRIES)
         self._parse_size = cache(partial(parse_size, context=context, decimal=".," if rules.is_export else decimal))
         self._parse_quantity = cache(partial(parse_quantity, decimal=decimal))
+        self._parse_plain_stock = cache(lambda cell: self._parse_stock(TableRow(0, 0, {"quantity": cell})))
         self._parsers = self._build_parsers()
         self._families = {
             family: [name for name in names if name.startswith(f"{family}:")]
@@ -112,8 +115,8 @@ class ProductRowParser:
     def parse(self, row: TableRow) -> RowResult:
         """Return the row's listing, or why it has none."""
         try:
-            sku = row.get("sku")
-            if not (sku and row.get("title")) or sku == self._names.get("sku"):
+            sku = row.cells.get("sku", "")
+            if not (sku and row.cells.get("title")) or sku == self._names.get("sku"):
                 if reason := self._describe_layout_row(row):
                     return row.to_skipped_row(reason)
                 sku = sku or self._derive_sku(row)
@@ -122,7 +125,9 @@ class ProductRowParser:
             for name, pattern, reason in self._withdrawals:
                 if pattern.fullmatch(row.get(name)):
                     return row.to_withdrawn_row(sku, reason)
-            if self._parse_flag(row, "published") is False or self._parse_flag(row, "archived"):
+            if not _STATUS_FIELDS.isdisjoint(row.cells) and (
+                self._parse_flag(row, "published") is False or self._parse_flag(row, "archived")
+            ):
                 return row.to_withdrawn_row(sku, NOT_PUBLISHED)
             return self._parse_listing(row, sku)
         except ParseError as error:
@@ -162,7 +167,8 @@ class ProductRowParser:
                     listing[key] = value  # type: ignore[literal-required]
         if self._has_families:
             self._add_numbered_fields(row, listing)
-        self._add_size(row, listing)
+        if "unit" in cells or "pack" in cells or self._price_column.measure:
+            self._add_size(row, listing)
         if barcode := cells.get("gtin"):
             if not self._rules.is_export and "e" in barcode.casefold():
                 self._parse_cell("gtin", fields.reject_rounded_number, barcode)
@@ -173,7 +179,8 @@ class ProductRowParser:
             complete = self._complete_with_unit if "unit" in listing else self._complete_with_price
         elif self._rules.is_export and "price" in cells:  # the shop no longer has a price, so neither must we
             complete |= {"price_minor"}
-        stock = self._parse_stock(row)
+        is_plain = _STOCK_TERMS.isdisjoint(cells) and not self._families["quantity"]
+        stock = self._parse_plain_stock(cells.get("quantity", "")) if is_plain else self._parse_stock(row)
         return ImportedListing(sku, listing, stock, row.number, row.get_reported_line(), dated_prices, complete)
 
     def _build_parsers(self) -> dict[str, tuple[str, Callable[[str], Any]]]:

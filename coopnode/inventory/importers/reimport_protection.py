@@ -34,7 +34,7 @@ def find_unchanged_records(tx: Transaction, context: NodeContext, format_name: s
     return [
         (collection, key)
         for collection in (LISTING, STOCK)
-        for _, key, value in tx.pending_edits.iter_draft(collection)
+        for _, key, value in context.import_draft.iter_records(collection)
         if value is not None
         and any(
             round_trip.get((collection, key)) == _without_timestamp(collection, key, value)
@@ -51,7 +51,7 @@ def keep_published_records(tx: Transaction, context: NodeContext, keys: list[tup
         is_pending, pending_value = tx.pending_edits.get(collection, key)
         rows.append((collection, key, pending_value if is_pending else tx.catalogs.get(stream, collection, key)))
     # In a draft, the last value for a key wins.
-    tx.pending_edits.add_to_draft(rows)
+    context.import_draft.add(rows)
 
 
 def _round_trip(

@@ -49,9 +49,22 @@ class RowPriceParser:
         stated = {*names, "fulfillment"} if "type" in names else names  # some formats derive it from the product type
         self._terms = [(name, field) for name, field in DETAIL_FIELDS.items() if name in stated]
         self._has_sales = any(name in names for name in _SALE_FIELDS)
+        self._is_plain = not (self._terms or self._has_sales or is_export or column.tax_included is not None)
+        self._plain_prices: dict[object, ListingRecord] = {}
 
     def add_prices(self, row: TableRow, listing: ListingRecord) -> tuple[DatedPrice, ...] | None:
         """Add the price and its terms to `listing` and return the dated prices. Raises ParseError."""
+        if not self._is_plain:
+            return self._add_prices(row, listing)
+        cells = row.cells.get("price"), row.cells.get("currency"), row.cells.get("price_tiers")
+        if (price := self._plain_prices.get(cells)) is None:  # Nothing else matters, and prices repeat.
+            self._add_prices(row, price := ListingRecord())
+            if len(self._plain_prices) < _MAX_CACHE_ENTRIES:
+                self._plain_prices[cells] = price
+        listing |= price
+        return None
+
+    def _add_prices(self, row: TableRow, listing: ListingRecord) -> tuple[DatedPrice, ...] | None:
         currency = self._parse_currency(row)
         for name, field in self._terms:
             if (

@@ -94,7 +94,8 @@ def run_import(
         has_rows = outcome.report.imported or (outcome.preview is not None and outcome.preview.withdrawn)
         if outcome.preview and has_rows and not options.dry_run and (not outcome.questions or confirm(outcome)):
             name = "".join(filter(str.isprintable, file.name))
-            _prepare_next_step(execute, outcome.preview.plan_id)
+            while not execute(rpc_schemas.PrepareImport(outcome.preview.plan_id)).is_ready:
+                pass
             status = execute(rpc_schemas.CommitImport(outcome.preview.plan_id, name, outcome.report, fingerprint))
             outcome.status = _wait_until_applied(execute, status)
             return outcome
@@ -103,7 +104,6 @@ def run_import(
         with suppress(Exception):
             execute(rpc_schemas.BeginImport())
         raise
-    _prepare_next_step(execute)
     execute(rpc_schemas.BeginImport())
     return outcome
 
@@ -149,11 +149,6 @@ def _preview(
     outcome.preview = execute(rpc_schemas.PreviewImport(reading.format_name, is_complete))
     outcome.questions = questions + outcome.preview.warnings
     return outcome
-
-
-def _prepare_next_step(execute: RpcExecutor, plan_id: str = "") -> None:
-    while not execute(rpc_schemas.PrepareImport(plan_id)).is_ready:
-        pass
 
 
 def _wait_until_applied(execute: RpcExecutor, status: rpc_schemas.ImportStatus) -> rpc_schemas.ImportStatus:

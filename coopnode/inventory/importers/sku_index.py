@@ -37,19 +37,23 @@ class CompactIndex:
 
     def add(self, name: str | bytes, number: int) -> int | None:
         """Store `number` under `name` and return None. If `name` is already stored, keep its value and return that."""
-        if (previous := self.get(name)) is None:
-            self.set(name, number)
-        return previous
-
-    def set(self, name: str | bytes, number: int) -> None:
-        """Store `number` under `name`, replacing any earlier value."""
-        if len(self._plain) < MAX_PLAIN_KEYS or name in self._plain:
+        if (previous := self._plain.get(name)) is not None:
+            return previous
+        if len(self._plain) < MAX_PLAIN_KEYS:
             self._plain[name] = number
-            return
+            return None
         hashes, numbers = self._shards[(digest := hash(name)) % _SHARD_COUNT]
         position = bisect_left(hashes, digest)
         if position < len(hashes) and hashes[position] == digest:
-            numbers[position] = number
-        else:
-            hashes.insert(position, digest)
-            numbers.insert(position, number)
+            return numbers[position]
+        hashes.insert(position, digest)
+        numbers.insert(position, number)
+        return None
+
+    def set(self, name: str | bytes, number: int) -> None:
+        """Store `number` under `name`, replacing any earlier value."""
+        if name in self._plain:
+            self._plain[name] = number
+        elif self.add(name, number) is not None:
+            hashes, numbers = self._shards[(digest := hash(name)) % _SHARD_COUNT]
+            numbers[bisect_left(hashes, digest)] = number

@@ -105,29 +105,27 @@ class TableSource(ABC):
 
     def iter_rows(self) -> Iterator[TableRow | BadRow]:
         """Yield the non-empty rows below the header. Each call starts from the beginning."""
+        header_row, columns = self.header_row, self.columns[::-1]  # Of two with the same name, the first wins.
         for row in self.iter_raw_rows():
             if isinstance(row, BadRow):
                 yield row
-            elif row.number > self.header_row and any(row.cells):
-                yield self._build_row(row.number, row.line, row.last_line, row.cells)
+            elif row.number > header_row and (text := "".join(cells := row.cells)):
+                if len(cells) != len(columns) or "\ufffd" in text or "\0" in text:
+                    cells = self._pad_cells(row)
+                    if cause := self._validate_cells(cells, row.last_line - row.line):
+                        yield BadRow(row.number, cause, line_if_different(row.number, row.line))
+                        continue
+                values = map(str.strip, cells[len(columns) - 1 :: -1])
+                if "'" in text or '="' in text:
+                    values = map(unescape_formula, values)
+                yield TableRow(row.number, row.line, dict(zip(columns, values, strict=True)))
 
-    def _build_row(self, number: int, line: int, last_line: int, cells: list[str]) -> TableRow | BadRow:
-        columns = self.columns
-        if len(cells) == 1 and line == last_line and len(columns) > 2 and not set(cells[0]) & set(",;\t|"):
-            cells = cells + [""] * (len(columns) - 1)  # a heading
-        elif len(cells) >= (self.parsed_header.min_cells or len(columns)):
-            cells = cells + [""] * (len(columns) - len(cells))
-        text = "".join(cells)
-        if len(cells) != len(columns) or "\ufffd" in text or "\0" in text:
-            cause = self._validate_cells(cells, last_line - line)
-            if cause:
-                return BadRow(number, cause, line_if_different(number, line))
-            cells = cells[: len(columns)]
-        # Reversed, so that the first of two columns with the same name wins.
-        values = map(str.strip, reversed(cells))
-        if "'" in text or '="' in text:
-            values = map(unescape_formula, values)
-        return TableRow(number, line, dict(zip(reversed(columns), values, strict=True)))
+    def _pad_cells(self, row: RawRow) -> list[str]:
+        """Add the empty cells that a row may leave out."""
+        cells, width = row.cells, len(self.columns)
+        is_heading = len(cells) == 1 and row.line == row.last_line and width > 2 and not set(cells[0]) & set(",;\t|")
+        may_end = is_heading or len(cells) >= (self.parsed_header.min_cells or width)
+        return cells + [""] * (width - len(cells)) if may_end else cells
 
     def _validate_cells(self, cells: list[str], line_breaks: int) -> Message | None:
         expected, actual = len(self.columns), len(cells)

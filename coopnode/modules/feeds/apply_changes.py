@@ -22,7 +22,7 @@ from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers.diff import ImportDiff, RecordDiff
 from coopnode.inventory.importers.patches import WITHDRAWAL, decode_patch
 from coopnode.inventory.importers.pipeline import ImportReport
-from coopnode.inventory.importers.plan import diff_listings, diff_stock
+from coopnode.inventory.importers.plan import ImportPlanner
 from coopnode.inventory.rpc_schemas import FinishImport
 from coopnode.modules.feeds.download import FetchResult
 from coopnode.modules.feeds.models import CONFIRMED_DOUBTS_PREFIX, FeedConfig, MissingProductPolicy
@@ -35,6 +35,7 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
+from coopnode.storage.import_draft import ImportDraft
 
 RemovedKeys = list[tuple[str, bytes]]
 """(collection, key) of records that are no longer in the source."""
@@ -72,7 +73,11 @@ def plan_feed_run(
     """Compare a feed's staged records with the published catalog and run the safety checks. Writes nothing."""
     report = source.report
     is_incremental = source.shop_sync is not None and source.shop_sync.is_incremental
-    removed = [] if feed.missing_policy is MissingProductPolicy.KEEP else _find_removed(tx, feed, source)
+    removed = (
+        []
+        if feed.missing_policy is MissingProductPolicy.KEEP
+        else _find_removed(tx, context.import_draft, feed, source)
+    )
     removed_listings = [key for collection, key in removed if collection == LISTING]
     removed_skus = set(removed_listings)
     removed_locations = [
@@ -128,13 +133,13 @@ def apply_feed_plan(
     tx.meta.set(CONFIRMED_DOUBTS_PREFIX + feed.name, json.dumps(confirmed).encode() if confirmed else None)
     tx.table(FeedTable).release_records(feed.name, plan.removed)
     tx.table(FeedTable).claim_draft(
-        feed.name, is_incremental=source.shop_sync is not None and source.shop_sync.is_incremental
+        feed.name, context.import_draft, is_incremental=source.shop_sync is not None and source.shop_sync.is_incremental
     )
     tx.table(FeedTable).set_remote_ids(feed.name, {} if source.shop_sync is None else source.shop_sync.remote_ids)
-    if plan.removed and source.shop_sync is None and _lacks_titles(tx):
+    if plan.removed and source.shop_sync is None and _lacks_titles(context.import_draft):
         feed = structs.replace(feed, missing_policy=MissingProductPolicy.SOLD_OUT)
-    tx.pending_edits.add_to_draft(list(_removal_records(context, feed, plan.removed)))
-    tx.pending_edits.add_to_draft([(LISTING, key, WITHDRAWAL) for key in plan.paused])
+    context.import_draft.add(list(_removal_records(context, feed, plan.removed)))
+    context.import_draft.add([(LISTING, key, WITHDRAWAL) for key in plan.paused])
     import_operations.finish_import(tx, context, FinishImport())
 
 
@@ -151,12 +156,14 @@ def _join(first: Message, second: Message) -> Message:
     return Message("{first} {second}", first=first, second=second)
 
 
-def _find_removed(tx: Transaction, feed: FeedConfig, source: FetchResult) -> RemovedKeys:
+def _find_removed(tx: Transaction, draft: ImportDraft, feed: FeedConfig, source: FetchResult) -> RemovedKeys:
     """Return the keys of previously imported records that are definitely no longer in the feed's source."""
     shop = source.shop_sync
     if shop is None:
-        is_kept = source.report.invalid or (feed.missing_policy is MissingProductPolicy.REMOVE and _is_price_list(tx))
-        return [] if is_kept else tx.table(FeedTable).list_missing_from_draft(feed.name)
+        is_kept = source.report.invalid or (
+            feed.missing_policy is MissingProductPolicy.REMOVE and _is_price_list(draft)
+        )
+        return [] if is_kept else tx.table(FeedTable).list_missing_from_draft(feed.name, draft)
     if not shop.is_complete:
         return []
     # A product that cannot be parsed still exists.
@@ -167,7 +174,7 @@ def _find_removed(tx: Transaction, feed: FeedConfig, source: FetchResult) -> Rem
     )
     removed = [
         owned
-        for owned in tx.table(FeedTable).list_missing_from_draft(feed.name)
+        for owned in tx.table(FeedTable).list_missing_from_draft(feed.name, draft)
         if _sku_from_key(owned[1]) not in protected_skus
     ]
     if not shop.is_incremental:
@@ -176,15 +183,15 @@ def _find_removed(tx: Transaction, feed: FeedConfig, source: FetchResult) -> Rem
     return [entry for entry in removed if _sku_from_key(entry[1]) in synced_skus]
 
 
-def _is_price_list(tx: Transaction) -> bool:
+def _is_price_list(draft: ImportDraft) -> bool:
     """Return whether the draft has neither names nor stock, so that it says nothing about what is missing from it."""
-    return _lacks_titles(tx) and next(tx.pending_edits.iter_draft(STOCK), None) is None
+    return _lacks_titles(draft) and not draft.count(STOCK)
 
 
-def _lacks_titles(tx: Transaction) -> bool:
+def _lacks_titles(draft: ImportDraft) -> bool:
     """Return whether the draft has listings, but no names. Such a source could not restore a product it deleted."""
     has_rows = False
-    for _, _, value in tx.pending_edits.iter_draft(LISTING):
+    for _, _, value in draft.iter_records(LISTING):
         if value is None or decode_patch(value).has_title:
             return False
         has_rows = True
@@ -200,7 +207,9 @@ def _find_paused(
         return []
     # An unreadable row of a file has no reliable SKU, so it may be any of the missing products.
     missing = {
-        key for collection, key in tx.table(FeedTable).list_missing_from_draft(feed.name) if collection == LISTING
+        key
+        for collection, key in tx.table(FeedTable).list_missing_from_draft(feed.name, context.import_draft)
+        if collection == LISTING
     } - removed
     if missing and shop is not None:
         missing &= tx.table(FeedTable).get_keys_for_products(feed.name, shop.product_ids)
@@ -245,7 +254,8 @@ def _compare_draft(
     """
     stream = StreamId(context.member_id, STREAM_PUBLIC)
     diff, priced, price_drops, price_rises = ImportDiff(MAX_LOGGED_DETAILS), 0, 0, 0
-    for pair in diff_listings(tx, context):
+    planner = ImportPlanner(tx, context)
+    for pair in planner.diff_listings():
         diff.add_listing(pair)
         if pair.published == pair.drafted:
             priced += pair.drafted is not None and _PRICE_KEY in pair.drafted
@@ -261,7 +271,7 @@ def _compare_draft(
             diff.add_listing(RecordDiff(key, published, None, is_in_draft=False))
     stocked = sold_out = 0
     quantities = (RecordDiff(key, tx.catalogs.get(stream, STOCK, key), None) for key in removed_locations)
-    for pair in chain(diff_stock(tx, stream), quantities):
+    for pair in chain(planner.diff_stock(), quantities):
         diff.add_stock(pair)
         if _has_stock(pair.key, pair.published):
             stocked += 1

@@ -267,7 +267,7 @@ class FeedScheduler:
         context = self._host.context
         await self._clear_draft()
         try:
-            doubts = await self._stage(fetched, currency)
+            doubts, foreign_count = await self._stage(config.name, fetched, currency)
             check_unchanged(config, fetched)
             export_format = (
                 ""
@@ -277,10 +277,9 @@ class FeedScheduler:
             if export_format:
                 unchanged = await self._host.read(reimport_protection.find_unchanged_records, context, export_format)
                 await self._host.write(lambda tx: reimport_protection.keep_published_records(tx, context, unchanged))
-            foreign_count = await self._host.write(
-                lambda tx: tx.table(FeedTable).remove_foreign_from_draft(config.name)
+            await self._host.write(
+                lambda tx: deduct_pending_sales(tx, context.import_draft, config.name, run.started_at_ms)
             )
-            await self._host.write(lambda tx: deduct_pending_sales(tx, config.name, run.started_at_ms))
             plan = await self._host.read(
                 lambda tx: plan_feed_run(tx, context, config, run, fetched, doubts, accepted=accepted, dry_run=dry_run)
             )
@@ -293,9 +292,14 @@ class FeedScheduler:
             await self._clear_draft()
             raise
 
-    async def _stage(self, fetched: FetchResult, currency: str) -> list[Message]:
-        """Add the source's records to the draft, and return what the seller must confirm about a file."""
-        context, reading = self._host.context, None
+    async def _stage(self, name: str, fetched: FetchResult, currency: str) -> tuple[list[Message], int]:
+        """Add the source's records to the draft. Return what the seller must confirm, and how many other feeds own."""
+        context, reading, foreign_count = self._host.context, None, 0
+
+        def add_rows(tx: Transaction, rows: list[import_pipeline.EncodedRecord]) -> int:
+            own_rows = tx.table(FeedTable).drop_foreign_records(name, rows)
+            return len(rows) - import_operations.add_import_rows(tx, context, AddImportRows(own_rows)).records
+
         if fetched.shop_sync is None:
             country = await self._host.read(lambda tx: import_operations.get_seller_country(tx, context))
             reading = await asyncio.to_thread(
@@ -309,11 +313,11 @@ class FeedScheduler:
             )
         batches = import_pipeline.batch_records(read_shop_records(fetched.file) if reading is None else reading.records)
         while batch := await asyncio.to_thread(next, batches, None):
-            await self._host.write(import_operations.add_import_rows, context, AddImportRows(batch))
-        return [] if reading is None else await asyncio.to_thread(reading.ask)
+            foreign_count += await self._host.write(add_rows, batch)
+        return [] if reading is None else await asyncio.to_thread(reading.ask), foreign_count
 
     async def _clear_draft(self) -> None:
-        await self._host.write(lambda tx: tx.pending_edits.begin_draft())
+        await self._host.write(lambda _: self._host.context.import_draft.clear())  # after any batch being added
 
 
 def _describe_failure(name: str, error: Exception) -> Message:

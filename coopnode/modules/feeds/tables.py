@@ -6,16 +6,22 @@ never overwrite each other and deletions at the source can be detected.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
 from coopnode.common.i18n import Message
+from coopnode.inventory.importers.sku_index import CompactIndex
+from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.storage.import_draft import ImportDraft
 from coopnode.storage.module_table import ModuleTable
 from coopnode.storage.tables.jobs import decode_error, encode_error
+from coopnode.storage.tables.pending_edits import PendingEditRow
 
 MAX_RUNS_PER_FEED = 200
 """Number of run reports retained per feed."""
+
+_KEYS_PER_QUERY = 250
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,43 +92,43 @@ class FeedTable(ModuleTable):
         ).fetchone()
         return int(row[0])
 
-    def remove_foreign_from_draft(self, name: str) -> int:
-        """Drop the catalog records that other feeds own from the running import, and return how many were dropped."""
-        if self._execute("SELECT 1 FROM feed_records WHERE feed <> ? LIMIT 1", (name,)).fetchone() is None:
-            return 0  # Fast path for a single feed.
-        return self._execute(
-            "DELETE FROM draft_edits WHERE rowid IN (SELECT d.rowid FROM draft_edits d JOIN feed_records r"
-            " ON r.collection = d.collection AND r.key = d.key WHERE r.feed <> ?)",
-            (name,),
-        ).rowcount
+    def drop_foreign_records(self, name: str, rows: Sequence[PendingEditRow]) -> Sequence[PendingEditRow]:
+        """Return those of the catalog records that no other feed owns."""
+        if not self._exists("SELECT 1 FROM feeds WHERE name <> ?", (name,)):
+            return rows
+        foreign: set[tuple[str, bytes]] = set()
+        for start in range(0, len(rows), _KEYS_PER_QUERY):
+            keys = [key for _, key, _ in rows[start : start + _KEYS_PER_QUERY]]
+            sql = "SELECT collection, key FROM feed_records WHERE feed <> ? AND collection IN (?, ?) AND key IN"
+            foreign.update(
+                map(tuple, self._execute(f"{sql} ({', '.join('?' * len(keys))})", (name, LISTING, STOCK, *keys)))
+            )
+        return [row for row in rows if row[:2] not in foreign]
 
-    def list_missing_from_draft(self, name: str) -> list[tuple[str, bytes]]:
+    def list_missing_from_draft(self, name: str, draft: ImportDraft) -> list[tuple[str, bytes]]:
         """Return (collection, key) for records that a feed imported earlier but that its current import lacks."""
         missing: list[tuple[str, bytes]] = []
-        for (collection,) in self._execute("SELECT DISTINCT collection FROM feed_records ORDER BY 1").fetchall():
-            rows = self._execute(
-                "SELECT key FROM feed_records WHERE feed = ? AND collection = ?"
-                " AND key NOT IN (SELECT key FROM draft_edits WHERE collection = ?) ORDER BY key",
-                (name, collection, collection),
+        for collection in (LISTING, STOCK):
+            drafted = CompactIndex()
+            for _, key, _ in draft.iter_records(collection):
+                drafted.add(key, 0)
+            sql = "SELECT /* many */ key FROM feed_records WHERE feed = ? AND collection = ? ORDER BY key"
+            missing += (
+                (collection, key) for (key,) in self._execute(sql, (name, collection)) if drafted.get(key) is None
             )
-            missing.extend((collection, row[0]) for row in rows)
         return missing
 
-    def claim_draft(self, name: str, *, is_incremental: bool = False) -> None:
+    def claim_draft(self, name: str, draft: ImportDraft, *, is_incremental: bool = False) -> None:
         """Record that a feed owns the catalog records of its current import, except those that already have an owner.
 
         First call `release_records` for the records that the import no longer contains. *is_incremental* means that the
         import contains only changed records.
         """
-        sql = "SELECT (SELECT count(*) FROM draft_edits), (SELECT count(*) FROM feed_records WHERE feed = ?)"
-        drafted, owned = self._execute(sql, (name,)).fetchone()
-        if drafted == owned and not is_incremental:
-            return  # Nothing is new, so skip the scan.
-        self._execute(
-            "INSERT OR IGNORE INTO feed_records (collection, key, feed)"
-            " SELECT DISTINCT collection, key, ? FROM draft_edits WHERE value IS NOT NULL ORDER BY collection, key",
-            (name,),
-        )
+        for collection in (LISTING, STOCK):
+            if is_incremental or draft.count(collection) != self.count_owned_records(name, collection):
+                keys = sorted(key for _, key, value in draft.iter_records(collection) if value is not None)
+                sql = "INSERT OR IGNORE INTO feed_records (collection, key, feed) VALUES (?, ?, ?)"
+                self._execute_many(sql, ((collection, key, name) for key in keys))
 
     def set_remote_ids(self, name: str, remote_ids: Mapping[str, str]) -> None:
         """Store the IDs that imported listings have in the external system, given as {SKU: external ID}."""

@@ -219,7 +219,8 @@ def check_record_value(collection: str, value: Any) -> None:
 
 def encode_record(collection: str, key: bytes, value: Mapping[str, Any]) -> bytes:
     """Validate and encode a record. Raises ProtocolError as `decode_record` does."""
-    check_collection(collection)
+    if collection != LISTING:  # which imports encode by the million
+        check_collection(collection)
     check_record_key(collection, key)
     if _is_valid_fast(collection, ordered := dict(sorted(value.items()))):
         encoded = encode_checked(ordered)

@@ -153,12 +153,12 @@ class CatalogTable:
         )
         return [(StreamId(member_id, number), changed_seq) for member_id, number, changed_seq in rows]
 
-    def list_chunk_prefixes(self, stream: StreamId, collection: str) -> list[str]:
-        """Return the sorted key hash prefixes of the chunks in which a catalog collection's records are stored."""
+    def list_chunk_prefixes(self, stream: StreamId, collection: str, first: str = "", last: str = "g") -> list[str]:
+        """Return the sorted prefixes of a collection's chunks that may hold hex key hashes from *first* to *last*."""
         state = self.get_stream(stream)
         if state is None or collection not in state.collections:
             return []
-        return self._tries.list_chunk_prefixes(state.collections[collection].collection_id)
+        return self._tries.list_chunk_prefixes(state.collections[collection].collection_id, first, last)
 
     def get_records_by_prefix(self, stream: StreamId, collection: str, prefix: str) -> list[tuple[bytes, bytes]]:
         """Return the catalog records in the storage chunk for the key hash *prefix*, as (key, value) pairs, or []."""

@@ -7,12 +7,12 @@ The catalog stores records by key hash, so it cannot answer such queries. The in
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable, Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from hashlib import sha256
-from itertools import chain
 from math import isqrt
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 import msgspec
 
@@ -51,18 +51,22 @@ _SORT_CHARS = 60
 _MAX_SORTED_MATCHES, _MIN_SKIPPED_ROWS, _SAMPLE_RATIO = 3_000, 1_000, 16
 _KEYS_PER_QUERY = 250
 _NO_LISTING = (0, 0, "", "", "", "", "", -1)
-_SAVE_LISTING = (
-    "INSERT INTO inventory_index (part, sku, has_listing, is_published, sort_title, search_text, category,"
-    " variant_of, currency, price_minor) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
-    " ON CONFLICT (part, sku) DO UPDATE SET"
-    " has_listing = excluded.has_listing, is_published = excluded.is_published, sort_title = excluded.sort_title,"
-    " search_text = excluded.search_text, category = excluded.category, variant_of = excluded.variant_of,"
-    " currency = excluded.currency, price_minor = excluded.price_minor"
+_LISTING_COLUMNS = (
+    *("has_listing", "is_published", "sort_title", "search_text", "category", "variant_of", "currency", "price_minor"),
 )
-_SAVE_STOCK = (
-    "INSERT INTO inventory_index (part, sku, quantity_milli) VALUES (?, ?, ?)"
-    " ON CONFLICT (part, sku) DO UPDATE SET quantity_milli = excluded.quantity_milli"
+_SAVE_LISTING, _SAVE_STOCK, _SAVE_PRODUCT = (
+    f"INSERT INTO inventory_index (part, sku, {', '.join(columns)}) VALUES (?, ?{', ?' * len(columns)})"
+    f" ON CONFLICT (part, sku) DO UPDATE SET {', '.join(f'{name} = excluded.{name}' for name in columns)}"
+    for columns in (_LISTING_COLUMNS, ["quantity_milli"], [*_LISTING_COLUMNS, "quantity_milli"])
 )
+
+
+class IndexEntry(NamedTuple):
+    """What the index knows about a SKU, by default nothing. The level is a result of `to_level`."""
+
+    has_listing: bool = False
+    is_published: bool = False
+    level: int = _UNKNOWN_MILLI
 
 
 class InventoryFilter(msgspec.Struct, frozen=True):
@@ -145,17 +149,19 @@ class InventoryTable(Table):
         )
         return [row[0] for row in self._execute(sql, (variant_of,))]
 
-    def find_products(self, skus: list[str]) -> dict[str, bool]:
-        """Return whether each of these products is published. Those that do not exist are left out."""
-        keys, products = sorted((get_part(sku.encode()), sku) for sku in skus), dict[str, bool]()
-        for start in range(0, len(keys), _KEYS_PER_QUERY):
-            batch = keys[start : start + _KEYS_PER_QUERY]
-            matches = " OR ".join(["part = ? AND sku = ?"] * len(batch))
-            rows = self._execute(
-                f"SELECT sku, is_published, has_listing FROM inventory_index WHERE {matches}", [*chain(*batch)]
-            )
-            products |= {sku: bool(is_published) for sku, is_published, has_listing in rows if has_listing}
-        return products
+    def find_entries(self, keys: Collection[bytes]) -> dict[bytes, IndexEntry]:
+        """Return the entries for those of the listing keys that have a listing or stock at the default location."""
+        if not keys or not self._exists("SELECT 1 FROM inventory_index LIMIT 1"):
+            return {}
+        skus_by_part, entries = defaultdict[int, list[str]](list), {}
+        for key in keys:
+            skus_by_part[get_part(key)].append(_to_sku(key))
+        sql = "SELECT sku, has_listing, is_published, quantity_milli FROM inventory_index WHERE part = ? AND sku IN"
+        for part, skus in skus_by_part.items():
+            for batch in (skus[start : start + _KEYS_PER_QUERY] for start in range(0, len(skus), _KEYS_PER_QUERY)):
+                rows = self._execute(f"{sql} ({', '.join('?' * len(batch))})", (part, *batch))
+                entries.update({row[0].encode(): IndexEntry(row[1] > 0, row[2] > 0, row[3]) for row in rows})
+        return entries
 
     # Unpublished listings
 
@@ -196,37 +202,38 @@ class InventoryTable(Table):
         An unpublished listing takes new values, so that an import or a feed updates it without publishing it.
         """
         listings = {key: value for collection, key, value in edits if collection == LISTING}
+        return self.save_products(listings, to_levels(edit[1:] for edit in edits if edit[0] == STOCK))
+
+    def save_products(self, listings: Mapping[bytes, bytes | None], levels: Mapping[bytes, int]) -> set[bytes]:
+        """Like `apply_edits`, for encoded listings and results of `to_level`, both by listing key."""
+        listings = dict(listings)
         unpublished = [row[0] for row in self.list_unpublished(list(listings))]
         withheld = set()
         for key in unpublished:
             if (value := listings.pop(key)) is not None:
                 self.save_unpublished(key, value)
                 withheld.add(key)
-        stock = {key: value for collection, key, value in edits if collection == STOCK}
-        self._index(listings.items(), stock.items())
+        self._index(listings, levels)
         return withheld
-
-    def save_levels(self, levels: Iterable[tuple[bytes, int]]) -> None:
-        """Index stock ahead of its edits, given as (listing key, result of `to_level`)."""
-        self._save(_SAVE_STOCK, [(get_part(key), _to_sku(key), level) for key, level in levels], _UNKNOWN_MILLI)
 
     def rebuild(
         self, listings: Iterable[tuple[bytes, bytes | None]], stock: Iterable[tuple[bytes, bytes | None]]
     ) -> None:
         """Replace the index with the given (key, value) records. Of two with the same key, the later one counts."""
         self._execute("DELETE FROM inventory_index")
-        self._index(listings, stock)
+        self._index(dict(listings), to_levels(stock))
         for key, value in self.iter_unpublished():
-            if self.find_products([_to_sku(key)]):
+            if self.find_entries([key]).get(key, IndexEntry()).has_listing:
                 self.delete_unpublished(key)  # it was published after the backup that this node was restored from
             else:
                 self.save_unpublished(key, value)
 
-    def _index(
-        self, listings: Iterable[tuple[bytes, bytes | None]], stock: Iterable[tuple[bytes, bytes | None]]
-    ) -> None:
-        self._save(_SAVE_LISTING, [_to_listing_row(key, value, is_published=True) for key, value in listings], 0)
-        self.save_levels((key[:-1], to_level(value)) for key, value in stock if key.endswith(b"\0"))
+    def _index(self, listings: Mapping[bytes, bytes | None], levels: Mapping[bytes, int]) -> None:
+        rows = {key: _to_listing_row(key, value, is_published=True) for key, value in listings.items()}
+        self._save(_SAVE_PRODUCT, [(*row, levels[key]) for key, row in rows.items() if key in levels], 0)
+        self._save(_SAVE_LISTING, [row for key, row in rows.items() if key not in levels], 0)
+        stock = [(get_part(key), _to_sku(key), level) for key, level in levels.items() if key not in rows]
+        self._save(_SAVE_STOCK, stock, _UNKNOWN_MILLI)
 
     def _save(self, sql: str, rows: list[tuple[Any, ...]], absent: int) -> None:
         """Write rows that start with (part, SKU, a column that is *absent* for a deleted record)."""
@@ -249,6 +256,11 @@ def to_level(value: bytes | None) -> int:
     if stock.quantity_milli is not None:
         return stock.quantity_milli
     return {True: _UNCOUNTED_MILLI, False: 0, None: _UNKNOWN_MILLI}[stock.available]
+
+
+def to_levels(stock: Iterable[tuple[bytes, bytes | None]]) -> dict[bytes, int]:
+    """Return `to_level` by listing key, for those (key, value) stock records that are at the default location."""
+    return {key[:-1]: to_level(value) for key, value in stock if key.endswith(b"\0")}
 
 
 def select_by_keys(db: sqlite3.Connection, columns: str, table: str, keys: Sequence[bytes]) -> Iterator[Any]:

@@ -1,86 +1,63 @@
-"""The local member's unpublished catalog records: the draft of a running import, and pending edits.
+"""The local member's unpublished catalog records.
 
 The publisher applies pending edits to the member's catalog and then clears them. A single edit is a row. An import's
-listings and stock are stored in *blocks*, one for each *bucket* of key hashes, so that the number of statements does
-not grow with the file. A row is always newer than a block's edit of the same record.
+listings and stock are in *blocks*, which are normally the very blobs that its journal keeps for undoing it. No two
+blocks hold the same record, and a row is always newer than a block's edit of it.
 """
 
 from __future__ import annotations
 
 import hashlib
 import sqlite3
-from bisect import bisect_left, bisect_right
+import zlib
+from bisect import bisect_left
 from collections.abc import Container, Iterable, Iterator
 from itertools import chain, filterfalse, islice
-from operator import itemgetter
+from typing import Self
 
 import msgspec
 
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.storage.meta import MetaTable
-from coopnode.storage.table import Table, delete_without_erasing
+from coopnode.storage.table import Table
 from coopnode.storage.tables.imports import GARBAGE_KEY, ImportTable, verify_blob
 from coopnode.storage.tables.inventory import InventoryTable
-from coopnode.storage.trie.chunk_rows import HashedEdit, get_hash_range, split_key_space
+from coopnode.storage.trie.chunk_rows import HashedEdit, find_hash_range, get_hash_range, hash_key, split_key_space
 
 PendingEditRow = tuple[str, bytes, bytes | None]
 """(collection, key, value); a value of None deletes the record."""
 
 _sha256 = hashlib.sha256
 BATCH_ROWS = 16_384
-BUCKET_COUNT = 1_024
-DRAFT_STEP_ROWS = 40_000
 _BULK_COLLECTIONS = (LISTING, STOCK)
-_SELECT_BLOCKS = "SELECT id, data FROM pending_blocks JOIN import_blobs ON id = blob_id WHERE collection = ?"
-_BLOCK_DECODER = msgspec.msgpack.Decoder(list[HashedEdit])
+_SELECT_BLOCKS = (
+    "SELECT id, data FROM pending_blocks JOIN import_blobs ON id = blob_id"
+    " WHERE collection = ? AND last_hash >= ? AND first_hash <= ?"
+)
+
+
+class EditBlock(msgspec.Struct, array_like=True):
+    """Edits of one collection in key hash order. A subclass may add fields, which are ignored here."""
+
+    keys: list[bytes]
+    values: list[bytes | None]
+
+    def encode(self) -> bytes:
+        """Return the blob."""
+        return zlib.compress(msgspec.msgpack.encode(self), 1)
+
+    @classmethod
+    def decode(cls, blob: bytes) -> Self:
+        """Decode the result of `encode`."""
+        return msgspec.msgpack.decode(zlib.decompress(blob), type=cls)
 
 
 class PendingEditTable(Table):
-    """Access to the `draft_edits`, `pending_edits` and `pending_blocks` tables."""
+    """Access to the `pending_edits` and `pending_blocks` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         super().__init__(connection)
         self._inventory = InventoryTable(connection)
-
-    def begin_draft(self) -> None:
-        """Start collecting the catalog records of a new import, discarding any left by an interrupted one."""
-        if self._exists("SELECT 1 FROM draft_edits LIMIT 1"):
-            with delete_without_erasing(self._db):
-                self._execute("DELETE FROM draft_edits")
-
-    def shrink_draft(self) -> bool:
-        """Delete a part of a draft that is too large for `begin_draft` to be quick. Return False if it is not."""
-        sql = "SELECT (SELECT min(rowid) FROM draft_edits), (SELECT max(rowid) FROM draft_edits)"
-        first, last = self._execute(sql).fetchone()
-        if first is None or last - first < 3 * DRAFT_STEP_ROWS:  # Emptying a table costs less for each row.
-            return False
-        with delete_without_erasing(self._db):
-            self._execute("DELETE FROM draft_edits WHERE rowid > ?", (last - DRAFT_STEP_ROWS,))
-        return True
-
-    def add_to_draft(self, rows: Iterable[PendingEditRow]) -> None:
-        """Append catalog records to those collected by the running import."""
-        self._execute_many(
-            "INSERT INTO draft_edits VALUES (?, ?, ?, ?)",
-            [(collection, _sha256(key).digest(), key, value) for collection, key, value in rows],
-        )
-
-    def iter_draft(self, collection: str) -> Iterator[tuple[bytes, bytes, bytes | None]]:
-        """Yield (key hash, key, value) for the running import's records in *collection*, ordered by key hash.
-
-        Rows with the same key are in insertion order.
-        """
-        yield from self._execute(
-            "SELECT /* many */ key_hash, key, value FROM draft_edits WHERE collection = ? ORDER BY key_hash, rowid",
-            (collection,),
-        )
-
-    def get_draft_values(self, collection: str, keys: Container[bytes]) -> dict[bytes, bytes]:
-        """Return the values that the running import has produced for the catalog records in *keys*."""
-        rows = self._execute(
-            "SELECT /* many */ key, value FROM draft_edits WHERE collection = ? ORDER BY rowid", (collection,)
-        )
-        return {key: value for key, value in rows if key in keys and value is not None}
 
     def add(self, rows: Iterable[PendingEditRow]) -> None:
         """Queue catalog edits for publication, replacing earlier edits of the same records.
@@ -99,36 +76,28 @@ class PendingEditTable(Table):
                 ],
             )
 
-    def add_in_bulk(self, rows: list[PendingEditRow], *, is_indexed: bool = False) -> None:
-        """Like `add`, for either listings or stock with distinct keys. Fastest for neighbors in key hash order.
-
-        If *is_indexed*, the inventory index already has them.
-        """
-        withheld = () if is_indexed else self._inventory.apply_edits(rows)
-        if not (
-            edits := sorted([(_sha256(key).digest(), key, value) for _, key, value in rows if key not in withheld])
-        ):
+    def add_block(self, collection: str, block: EditBlock, blob_id: int | None = None) -> None:
+        """Like `add`, for listings or stock that the caller has indexed. *blob_id* is a blob that has these edits."""
+        if not block.keys:
             return
-        collection, start, blocks = rows[0][0], 0, {}
-        if older := {row[0] for row in self._list_rows(collection, edits[0][0], edits[-1][0])}:
-            sql = "DELETE FROM pending_edits WHERE collection = ? AND key_hash = ?"
-            self._execute_many(sql, [(collection, edit[0]) for edit in edits if edit[0] in older])
-        while start < len(edits):
-            bucket = _get_bucket(edits[start][0])
-            end = bisect_right(edits, _get_last_hash(bucket), start, key=itemgetter(0))
-            blocks[bucket], start = edits[start:end], end
-        sql = "SELECT bucket FROM pending_blocks WHERE collection = ? AND bucket BETWEEN ? AND ?"
-        for bucket in blocks.keys() & self._list(int, sql, (collection, min(blocks), max(blocks))):
-            blocks[bucket] = _override(self._read_blocks(collection, bucket, bucket), blocks[bucket])
-        blob_ids = ImportTable(self._db).add_blobs(list(map(msgspec.msgpack.encode, blocks.values())))
-        self._execute_many(
-            "INSERT OR REPLACE INTO pending_blocks VALUES (?, ?, ?, ?)",
-            [
-                (collection, bucket, len(blocks[bucket]), blob_id)
-                for bucket, blob_id in zip(blocks, blob_ids, strict=True)
-            ],
-        )
-        MetaTable(self._db).set(GARBAGE_KEY, b"1")  # for the blocks that these replace
+        keys, bounds = set(block.keys), (hash_key(block.keys[0]), hash_key(block.keys[-1]))
+        if replaced := [
+            (collection, key_hash) for key_hash, key, _ in self._list_rows(collection, *bounds) if key in keys
+        ]:
+            self._execute_many("DELETE FROM pending_edits WHERE collection = ? AND key_hash = ?", replaced)
+        for older in self._list(_decode_block, _SELECT_BLOCKS, (collection, *bounds)):
+            if not keys.isdisjoint(older.keys):
+                sql = "DELETE FROM pending_blocks WHERE collection = ? AND last_hash = ?"
+                self._execute(sql, (collection, hash_key(older.keys[-1])))
+                MetaTable(self._db).set(GARBAGE_KEY, b"1")
+                if rest := {key: value for key, value in zip(older.keys, older.values, strict=True) if key not in keys}:
+                    self._insert_block(collection, EditBlock(list(rest), list(rest.values())), None)
+        self._insert_block(collection, block, blob_id)
+
+    def _insert_block(self, collection: str, block: EditBlock, blob_id: int | None) -> None:
+        blob_id = blob_id or ImportTable(self._db).add_blobs([block.encode()])[0]
+        row = collection, hash_key(block.keys[-1]), hash_key(block.keys[0]), len(block.keys), blob_id
+        self._execute("INSERT INTO pending_blocks VALUES (?, ?, ?, ?, ?)", row)
 
     def count(self) -> int:
         """Return the number of catalog edits waiting to be published."""
@@ -144,12 +113,12 @@ class PendingEditTable(Table):
         )
         values: tuple[object, ...] = collection, key_hash
         if collection in _BULK_COLLECTIONS:
-            sql += f" UNION ALL {_SELECT_BLOCKS} AND bucket = ?"
-            values += collection, _get_bucket(key_hash)
+            sql += f" UNION ALL {_SELECT_BLOCKS}"
+            values += collection, key_hash, key_hash
         for blob_id, data in sorted(self._execute(sql, values)):
-            for _, edited_key, value in _decode_block(blob_id, data) if blob_id else [(key_hash, key, data)]:
-                if edited_key == key:
-                    return True, value
+            block = _decode_block(blob_id, data) if blob_id else EditBlock([key], [data])
+            if key in block.keys:
+                return True, block.values[block.keys.index(key)]
         return False, None
 
     def get_collection_edits(self, collection: str) -> dict[bytes, bytes | None]:
@@ -166,8 +135,12 @@ class PendingEditTable(Table):
         """Like `list_range`, for only the edits in blocks, even if rows override them."""
         if collection not in _BULK_COLLECTIONS:
             return []
-        edits, get_hash = self._read_blocks(collection, _get_bucket(low), _get_bucket(high)), itemgetter(0)
-        return edits[bisect_left(edits, low, key=get_hash) : bisect_right(edits, high, key=get_hash)]
+        edits: list[HashedEdit] = []
+        for row in self._execute(_SELECT_BLOCKS, (collection, low, high)).fetchall():
+            block = _decode_block(*row)
+            keys = block.keys[(span := find_hash_range(block.keys, low, high))]
+            edits += zip([_sha256(key).digest() for key in keys], keys, block.values[span], strict=True)
+        return sorted(edits)
 
     def count_bulk_edits(self) -> dict[str, int]:
         """Return the number of edits in blocks, by collection."""
@@ -177,8 +150,8 @@ class PendingEditTable(Table):
         return {collection: int(count) for collection, count in rows}
 
     def get_bulk_version(self) -> int:
-        """Return a number that changes with every `add_in_bulk`."""
-        return self._get_int("SELECT coalesce(max(blob_id), 0) FROM pending_blocks")
+        """Return a number that changes with every `add_block`."""
+        return self._get_int("SELECT coalesce(sum(blob_id), 0) FROM pending_blocks")
 
     def iter_batches(self, staged: Container[str] = ()) -> Iterator[tuple[str, dict[bytes, bytes | None]]]:
         """Yield each record's pending edit as (collection, changes), in batches of up to about `BATCH_ROWS`.
@@ -205,10 +178,9 @@ class PendingEditTable(Table):
                 yield collection, {key: value for _, key, value in rows}
 
     def iter_all(self) -> Iterator[PendingEditRow]:
-        """Yield all unpublished catalog records (pending edits and a running import) in arbitrary order."""
+        """Yield all unpublished catalog records in arbitrary order."""
         for collection, changes in self.iter_batches():
             yield from ((collection, key, value) for key, value in changes.items())
-        yield from self._execute("SELECT /* many */ collection, key, value FROM draft_edits")
 
     def clear(self) -> None:
         """Delete all pending catalog edits after they have been published."""
@@ -222,10 +194,6 @@ class PendingEditTable(Table):
             f"{sql} AND key_hash BETWEEN ? AND ? ORDER BY key_hash", (collection, low, high)
         ).fetchall()
 
-    def _read_blocks(self, collection: str, first_bucket: int, last_bucket: int) -> list[HashedEdit]:
-        sql = f"{_SELECT_BLOCKS} AND bucket BETWEEN ? AND ? ORDER BY bucket"
-        return list(chain.from_iterable(self._list(_decode_block, sql, (collection, first_bucket, last_bucket))))
-
     def _list_collections(self) -> list[str]:
         # Jumps from one value to the next in the index, where DISTINCT would read every edit.
         sql = (
@@ -236,16 +204,8 @@ class PendingEditTable(Table):
         return self._list(str, sql)
 
 
-def _decode_block(blob_id: int, data: bytes) -> list[HashedEdit]:
-    return _BLOCK_DECODER.decode(verify_blob(blob_id, data))
-
-
-def _get_bucket(key_hash: bytes) -> int:
-    return int.from_bytes(key_hash[:2]) * BUCKET_COUNT >> 16
-
-
-def _get_last_hash(bucket: int) -> bytes:
-    return (((bucket + 1) << 256) // BUCKET_COUNT - 1).to_bytes(32)
+def _decode_block(blob_id: int, data: bytes) -> EditBlock:
+    return EditBlock.decode(verify_blob(blob_id, data))
 
 
 def _override(older: list[HashedEdit], newer: list[HashedEdit]) -> list[HashedEdit]:

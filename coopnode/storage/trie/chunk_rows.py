@@ -6,6 +6,7 @@ Each row carries the SHA-256 of its key, which determines the order. Values are 
 from __future__ import annotations
 
 import hashlib
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterable
 from operator import itemgetter
 
@@ -69,3 +70,13 @@ def split_key_space(record_count: int, max_records: int) -> list[str]:
     while record_count > max_records * len(prefixes):
         prefixes = [prefix + nibble for prefix in prefixes for nibble in trie.HEX]
     return prefixes
+
+
+def hash_key(key: bytes) -> bytes:
+    """Return the hash by which a record is ordered."""
+    return _sha256(key).digest()
+
+
+def find_hash_range(keys: list[bytes], low: bytes, high: bytes) -> slice:
+    """Return where the keys with hashes from *low* to *high* are in a list in key hash order. Hashes only a few."""
+    return slice(bisect_left(keys, low, key=hash_key), bisect_right(keys, high, key=hash_key))

@@ -152,10 +152,12 @@ class CollectionStore:
         for prefix in self.list_chunk_prefixes(collection_id):
             yield from self.get_records_by_prefix(collection_id, prefix)
 
-    def list_chunk_prefixes(self, collection_id: int) -> list[str]:
-        """Return the sorted prefixes of a collection's chunks, excluding those of an unfinished sync."""
+    def list_chunk_prefixes(self, collection_id: int, first: str = "", last: str = "g") -> list[str]:
+        """Return the sorted prefixes of the current chunks that may hold hex key hashes from *first* to *last*."""
+        up_to = "FROM chunks WHERE collection_id = ? AND staged = 0 AND prefix <= ?"
         rows = self._db.execute(
-            "SELECT prefix FROM chunks WHERE collection_id = ? AND staged = 0 ORDER BY prefix", (collection_id,)
+            f"SELECT prefix {up_to} AND prefix >= (SELECT coalesce(max(prefix), '') {up_to}) ORDER BY prefix",
+            (collection_id, last, collection_id, first),
         )
         return [row[0] for row in rows]
 

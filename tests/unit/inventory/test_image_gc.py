@@ -47,7 +47,7 @@ def images(net: InMemoryCoop) -> ImageStore:
         anna.publish(tx)
         assert tx.pending_edits.count() == 0
         tx.pending_edits.add([(LISTING, b"c", listing(PENDING)), (LISTING, b"d", None)])
-        tx.pending_edits.add_to_draft([(LISTING, b"e", listing(IN_DRAFT))])
+        anna.import_draft.add([(LISTING, b"e", listing(IN_DRAFT))])
 
     anna.write(publish)
     for name in (PUBLISHED, LOGO, PENDING, IN_DRAFT, UNREFERENCED):
@@ -74,6 +74,7 @@ def test_all_old_images_are_deleted_without_references(
 ) -> None:
     """Control for the previous test."""
     monkeypatch.setattr(image_gc, "iter_records_with_hashes", lambda *_: iter(()))
+    net["anna"].context.import_draft.clear()
     assert collect_and_list(net, images) == {RECENT}
 
 
@@ -83,7 +84,7 @@ def test_dereferenced_image_is_kept_for_another_month(net: InMemoryCoop, images:
 
     def remove_references(tx: Transaction) -> None:
         tx.pending_edits.clear()
-        tx.pending_edits.begin_draft()
+        context.import_draft.clear()
         tx.pending_edits.add([(LISTING, b"a", None)])
         context.publish(tx)
 

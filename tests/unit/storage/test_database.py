@@ -57,7 +57,6 @@ def test_all_migrations_are_recorded(tmp_path: Path) -> None:
             "chunks",
             "blocks",
             "pending_edits",
-            "draft_edits",
             "import_blobs",
             "price_schedules",
             "rejections",

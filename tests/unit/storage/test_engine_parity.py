@@ -23,9 +23,12 @@ from coopnode.common.features import Manifest, get_modules, list_manifests
 from coopnode.common.i18n import Message
 from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import Database, RejectedValueError, StorageError, Transaction, open_database
+from coopnode.storage.import_draft import ImportDraft
 from coopnode.storage.module_table import ModuleTable
 from coopnode.storage.tables import inventory, orders
 from coopnode.storage.tables.messages import MAX_INT64
+from coopnode.storage.tables.pending_edits import EditBlock
+from coopnode.storage.trie.chunk_rows import hash_key
 from tests.support import postgres
 
 STEPS = 2_000
@@ -111,6 +114,9 @@ def random_value(kind: Any, rng: random.Random) -> Any:
         return Message("{name}", name=rng.choice(NAMES))
     if kind is Manifest:
         return rng.choice(list_manifests())
+    if kind is EditBlock:
+        keys = sorted(set(random_value(list[bytes], rng)), key=hash_key)
+        return EditBlock(keys, [random_value(bytes | None, rng) for _ in keys])
     if kind is bytes:
         return bytes([rng.randrange(4)]) * 32
     if isinstance(kind, type) and issubclass(kind, Enum):
@@ -157,7 +163,11 @@ def test_sqlite_and_postgres_return_same_results(tmp_path: Path, seed: int) -> N
         hints.pop("return", None)
         if hints.pop("filters", None):
             hints["kind"] = str
+        has_draft = hints.pop("draft", None)
         arguments = {item: FIXED_ARGUMENTS.get(item, random_value(kind, rng)) for item, kind in hints.items()}
+        if has_draft:
+            draft = arguments["draft"] = ImportDraft(tmp_path / f"draft{step}")
+            draft.add(("listing", key, b"") for key in random_value(list[bytes], rng))
         if name in SORT_ORDERS:
             arguments["sort"] = rng.choice(list(SORT_ORDERS[name]))
         sqlite_result, postgres_result = (call_method(store, name, arguments) for store in stores)

@@ -10,7 +10,9 @@ from coopnode.inventory import periodic_tasks
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.storage import Transaction
+from coopnode.storage.tables.pending_edits import EditBlock
 from coopnode.storage.trie import collections, staged_edits
+from coopnode.storage.trie.chunk_rows import hash_key
 from tests.support.members import InMemoryCoop
 
 REFERENCE = StreamId(b"\7" * 20, 0)
@@ -40,9 +42,11 @@ def test_staged_and_late_edits_are_all_published(net: InMemoryCoop, monkeypatch:
 
     def edit(tx: Transaction, count: int, key_count: int, deleted_share: float) -> None:
         keys = (b"sku-%d" % number for number in rng.sample(range(key_count), count))
-        edits = {key: None if rng.random() < deleted_share else rng.randbytes(9) for key in keys}
-        add = tx.pending_edits.add if count <= 3 else tx.pending_edits.add_in_bulk
-        add([(LISTING, key, value) for key, value in edits.items()])
+        edits = {key: None if rng.random() < deleted_share else rng.randbytes(9) for key in sorted(keys, key=hash_key)}
+        if count <= 3:
+            tx.pending_edits.add([(LISTING, key, value) for key, value in edits.items()])
+        else:
+            tx.pending_edits.add_block(LISTING, EditBlock(list(edits), list(edits.values())))
         assert all(tx.pending_edits.get(LISTING, key) == (True, value) for key, value in edits.items())
         assert edits.items() <= tx.pending_edits.get_collection_edits(LISTING).items()
         tx.catalogs.apply_deltas(tx.catalogs.get_or_create_stream(REFERENCE), {LISTING: edits})

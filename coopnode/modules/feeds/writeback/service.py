@@ -27,6 +27,7 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI
 from coopnode.storage import Transaction
+from coopnode.storage.import_draft import ImportDraft
 from coopnode.storage.tables.jobs import JobRow
 
 RETRY_DELAYS_S = (60, 120, 240, 480, 960, 1_920, 3_600)
@@ -124,7 +125,7 @@ def get_idempotency_key(reference: str) -> str:
     return "-".join((digest[:8], digest[8:12], digest[12:16], digest[16:20], digest[20:32]))
 
 
-def deduct_pending_sales(tx: Transaction, name: str, since_ms: int) -> None:
+def deduct_pending_sales(tx: Transaction, draft: ImportDraft, name: str, since_ms: int) -> None:
     """Subtract recent local sales from the stock that a feed has just imported, to prevent overselling.
 
     Only sales that had not reached the feed's source by `since_ms` are subtracted. If the source had already counted
@@ -136,12 +137,13 @@ def deduct_pending_sales(tx: Transaction, name: str, since_ms: int) -> None:
     if not sold:
         return
     rows: list[tuple[str, bytes, bytes | None]] = []
-    for key, value in tx.pending_edits.get_draft_values(STOCK, sold).items():
+    drafted = {key: value for _, key, value in draft.iter_records(STOCK) if key in sold and value is not None}
+    for key, value in drafted.items():
         stock = records.decode_record(STOCK, key, value)
         if "quantity_milli" in stock:
             quantity_milli = min(max(0, stock["quantity_milli"] + 1_000 * sold[key]), MAX_QUANTITY_MILLI)
             rows.append((STOCK, key, records.encode_record(STOCK, key, stock | {"quantity_milli": quantity_milli})))
-    tx.pending_edits.add_to_draft(rows)
+    draft.add(rows)
 
 
 def publish_remaining_stock(tx: Transaction, context: NodeContext, sale: FeedSaleRow) -> None:

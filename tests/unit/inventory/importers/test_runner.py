@@ -28,6 +28,7 @@ from coopnode.inventory.rpc_schemas import (
 )
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.storage import StorageError
+from coopnode.storage.tables.pending_edits import EditBlock
 from tests.support.members import InMemoryCoop
 from tests.unit.inventory.importers.importing_shop import ImportingShop
 
@@ -287,7 +288,7 @@ def test_interrupted_import_is_invisible_until_it_is_completed(
 
 
 @pytest.mark.parametrize("event", ["sale", "recovery"])
-@pytest.mark.parametrize("step", [0, 2, 4, 7])
+@pytest.mark.parametrize("step", range(10))
 def test_inventory_index_is_right_whatever_happens_between_steps(
     shop: ImportingShop, monkeypatch: pytest.MonkeyPatch, event: str, step: int
 ) -> None:
@@ -310,7 +311,7 @@ def test_inventory_index_is_right_whatever_happens_between_steps(
 
     shop.before_request = interfere
     for run in (
-        partial(shop.import_text, make_range(19) + "A1,Oats,2.50,11\n"),
+        partial(shop.import_text, make_range(29) + "A1,Oats,2.50,11\n"),
         partial(runner.undo_import, shop.execute),
     ):
         steps.clear()
@@ -326,7 +327,6 @@ def test_large_plan_is_stored_in_steps_that_change_nothing(
 ) -> None:
     monkeypatch.setattr(plan, "BATCH_RECORDS", 5)
     monkeypatch.setattr("coopnode.inventory.importers.operations.STORE_STEP_BYTES", 1)
-    monkeypatch.setattr("coopnode.storage.tables.pending_edits.DRAFT_STEP_ROWS", 4)
     counts = []
 
     def observe(request: RpcRequest[Any]) -> None:
@@ -336,14 +336,23 @@ def test_large_plan_is_stored_in_steps_that_change_nothing(
 
     shop.before_request = observe
     shop.import_text(make_range(20))
-    assert counts == [2] * (7 + 12), "the steps for the draft and for the batches"
+    assert counts == [2] * len(shop.context.write(journal.load_journal).undo_batches)
+    assert len(counts) > 10
     assert len(shop.get_listings()) == len(shop.get_stock()) == 22
+
+
+def test_pending_edits_are_the_journal_and_not_a_copy_of_it(shop: ImportingShop) -> None:
+    shop.context.publisher.phase = PublisherPhase.WAITING
+    shop.import_text(make_range(1_200))
+    rows = shop.context.write(lambda tx: tx.connection.execute("SELECT blob_id, count FROM pending_blocks").fetchall())
+    assert sorted(row[0] for row in rows) == shop.context.write(journal.load_journal).undo_batches
+    assert sum(row[1] for row in rows) == 2_400
 
 
 def test_replaced_blocks_are_deleted_while_publishing_waits(shop: ImportingShop) -> None:
     shop.context.publisher.phase, counts = PublisherPhase.WAITING, set()
     for _ in range(3):
-        shop.context.write(lambda tx: tx.pending_edits.add_in_bulk([("stock", b"A1\0", None)]))
+        shop.context.write(lambda tx: tx.pending_edits.add_block("stock", EditBlock([b"A1\0"], [None])))
         periodic_tasks.catch_up(shop.context)
         counts.add(
             shop.context.write(lambda tx: tx.connection.execute("SELECT count(*) FROM import_blobs").fetchone()[0])

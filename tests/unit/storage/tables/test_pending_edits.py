@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import hashlib
+import random
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from coopnode.storage import Database, Transaction, open_database
-from coopnode.storage.tables.pending_edits import BATCH_ROWS
+from coopnode.storage.tables.pending_edits import BATCH_ROWS, EditBlock
+from coopnode.storage.trie.chunk_rows import hash_key
 
 
 @pytest.fixture
@@ -31,12 +33,21 @@ def test_last_edit_of_key_wins(store: Database) -> None:
     assert store.read(lambda tx: tx.pending_edits.count()) == 0
 
 
-def test_draft_is_separate_from_pending_edits(store: Database) -> None:
-    store.write(lambda tx: tx.pending_edits.add([("listing", b"a", b"edited by hand")]))
-    store.write(lambda tx: tx.pending_edits.add_to_draft([("listing", b"a", b"first"), ("listing", b"a", b"last")]))
-    assert store.read(lambda tx: [row[2] for row in tx.pending_edits.iter_draft("listing")]) == [b"first", b"last"]
-    store.write(lambda tx: tx.pending_edits.begin_draft())
-    assert store.read(lambda tx: list(tx.pending_edits.iter_all())) == [("listing", b"a", b"edited by hand")]
+def test_overlapping_blocks_hold_each_record_once(store: Database) -> None:
+    rng, expected = random.Random(1), dict[bytes, bytes | None]()
+
+    def run(tx: Transaction) -> None:
+        for _ in range(40):
+            keys = sorted((b"%d" % number for number in rng.sample(range(60), rng.randrange(20))), key=hash_key)
+            edits = {key: rng.choice([None, rng.randbytes(3)]) for key in keys}
+            tx.pending_edits.add([("stock", key, b"older") for key in keys[:2]])
+            tx.pending_edits.add_block("stock", EditBlock(keys, list(edits.values())))
+            expected.update(edits)
+            assert tx.pending_edits.get_collection_edits("stock") == expected
+            assert tx.pending_edits.count() == len(expected)
+        assert all(tx.pending_edits.get("stock", key) == (True, value) for key, value in expected.items())
+
+    store.write(run)
 
 
 def test_parts_cover_each_row_once_in_key_hash_order(store: Database) -> None:

@@ -27,8 +27,7 @@ def source(tmp_path: Path) -> Database:
             b"sku %d" % index: b"x" * (index % 700) for index in range(LISTING_COUNT)
         }
         tx.catalogs.apply_deltas(stream, {"listing": listings})
-        tx.pending_edits.begin_draft()
-        tx.pending_edits.add_to_draft([("listing", b"b", b"1"), ("listing", b"a", None), ("listing", b"b", b"2")])
+        tx.pending_edits.add([("listing", b"b", b"1"), ("listing", b"a", None), ("listing", b"b", b"2")])
         for number in range(5):
             tx.messages.add(b"thread", b"author", number, b"letter %d" % number, b"data", None, number)
             tx.messages.enqueue(b"letter %d" % number, b"member", 7)
