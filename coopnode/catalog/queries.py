@@ -352,8 +352,10 @@ class CatalogReader:
         }
 
     def _add_ages(self, listing: ListingView) -> ListingView:
-        stock = [entry | {"age_s": self._compute_age_s(entry["updated_at_ms"])} for entry in listing["stock"]]
-        return listing | {"stock": stock, "age_s": self._compute_age_s(listing["as_of_ms"])}
+        aged, now_ms = listing.copy(), self._now_ms
+        aged["stock"] = [entry | {"age_s": max(0, now_ms - entry["updated_at_ms"]) // 1000} for entry in aged["stock"]]
+        aged["age_s"] = max(0, now_ms - aged["as_of_ms"]) // 1000
+        return aged
 
     def list_member_ids(self, *, include_hidden: bool = False) -> list[bytes]:
         """Return the sorted IDs of the current members that this site shows."""
@@ -579,12 +581,17 @@ def _decode_record(collection: str, key: bytes, value: bytes) -> Json | None:
         return None
 
 
+@lru_cache(maxsize=64)
+def _list_public_fields(names: tuple[str, ...]) -> list[str]:
+    return [name for name in LISTING_FIELDS if name in names]
+
+
 @lru_cache(maxsize=512)
 def _prepare_listing(value: bytes) -> ListingView | None:
     """Return the public fields and the price of an encoded listing, or None if it is invalid. The result is shared."""
     if (listing := _decode_record(LISTING, b"-", value)) is None:
         return None
-    prepared = _select_fields(listing, LISTING_FIELDS)
+    prepared = _select_fields(listing, _list_public_fields(tuple(listing)))
     prepared["price"] = format_listing_price(cast(ListingRecord, listing))
     return cast(ListingView, prepared)
 

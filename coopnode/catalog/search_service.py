@@ -280,7 +280,7 @@ class SearchService:
         )
         exclusions = self._build_exclusions(tx)
         excluded = () if query.excluded_seller is None else (query.excluded_seller.hex(),)
-        return replace(
+        return structs.replace(
             ranking_context,
             hidden=exclusions.hidden.union(excluded),
             hidden_listings=exclusions.hidden_listings,
@@ -310,6 +310,8 @@ def _drop_unknown_categories(results: SearchResults, tree: CategoryTree) -> Sear
 
 def _filter_facet(results: SearchResults, name: str, is_known: Callable[[str], bool]) -> SearchResults:
     """Remove the unknown values of one facet, such as sellers in another node's answer who are not members."""
+    if all(is_known(entry.value) for facet in results.facets if facet.name == name for entry in facet.counts):
+        return results
     facets = (
         replace(facet, counts=tuple(entry for entry in facet.counts if is_known(entry.value)))
         if facet.name == name

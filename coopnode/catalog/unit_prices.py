@@ -62,7 +62,12 @@ def format_listing_price(listing: ListingRecord) -> PriceView | None:
     """Return the price of a listing record in the form of `ListingPriceSchema`, or None if it has none."""
     if "price_minor" not in listing:
         return None
-    minor, currency, base_quantity = listing["price_minor"], listing["currency"], listing.get("base_quantity", 1)
+    return format_price(listing["price_minor"], listing["currency"], listing.get("base_quantity", 1))
+
+
+@lru_cache(maxsize=2_048, typed=True)
+def format_price(minor: int, currency: str, base_quantity: int) -> PriceView:
+    """Return a price for *base_quantity* units with its text. The result is shared."""
     price: PriceView = {"minor": minor, "currency": currency, "text": format_minor(minor, currency, base_quantity)}
     return price if base_quantity == 1 else price | {"base_quantity": base_quantity}
 

@@ -25,6 +25,7 @@ from coopnode.accounts.actors import Actor
 from coopnode.catalog.change_feed import ChangeFeed
 from coopnode.catalog.queries import CatalogCache
 from coopnode.catalog.search.indexer import SearchIndexer
+from coopnode.common.inline_work import InlineRunner
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.core import own_records
@@ -81,6 +82,8 @@ P = ParamSpec("P")
 T = TypeVar("T")
 log = logging.getLogger(__name__)
 READER_THREADS = 2
+MAX_INLINE_LISTINGS, MAX_INLINE_MEMBERS = 200_000, 200
+"""In a larger co-op, a single step of a search could hold up the event loop."""
 TICK_INTERVAL_S = 5.0
 BULK_PAUSE_S = 0.05
 """How long a step of bulk work waits after another write. An order or a peer's change takes several in a row."""
@@ -131,6 +134,7 @@ class NodeRuntime:
         self.failed: asyncio.Future[None] | None = None
         self._writer = ThreadPoolExecutor(1, "writer")
         self._readers = ThreadPoolExecutor(READER_THREADS, "reader")
+        self._inline = InlineRunner(context.env.monotonic_ms)
         self._write_count = self._last_bulk_write = 0
         self._incoming: list[_IngestBatch] = []
         self._batch_due = asyncio.Event()
@@ -253,6 +257,18 @@ class NodeRuntime:
         if self.scope.replica is not ReplicaMode.FULL:
             return await self.remote_catalogs.read(self._readers, work)
         return await asyncio.get_running_loop().run_in_executor(self._readers, copy_context().run, work)
+
+    async def read_search(self, function: Callable[[Transaction], T]) -> T:
+        """Like `read`, for a search, which in a co-op of moderate size is first tried on the event loop."""
+        context = self.context
+        if (
+            self.scope.replica is not ReplicaMode.FULL
+            or context.config.database_url
+            or self.indexer.index.listing_count > MAX_INLINE_LISTINGS
+            or (context.membership and len(context.membership.roster.current) > MAX_INLINE_MEMBERS)
+        ):
+            return await self.read(function)
+        return await self._inline.run(partial(context.database.read, function), partial(self.read, function))
 
     async def run_action(self, action: Callable[[Transaction], T]) -> T:
         """Like `write`, for an action that may need listings from other nodes, or move a deadline of consensus."""

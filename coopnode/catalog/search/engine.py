@@ -12,6 +12,7 @@ import tantivy
 from tantivy import FieldType, Occur, Query
 
 from coopnode.catalog.search import documents
+from coopnode.common.inline_work import check_deadline
 
 _TERM_SET_THRESHOLD = 64
 """For fewer terms, a Boolean query is up to ten times faster than a term set query."""
@@ -87,4 +88,5 @@ def match_all_listings() -> Query:
 
 def count_matches(searcher: tantivy.Searcher, query: Query) -> int:
     """Return the number of documents that match."""
+    check_deadline()
     return int(searcher.search(query, 1).count)  # type: ignore[attr-defined]  # Missing from the type stubs.

@@ -51,6 +51,7 @@ from coopnode.catalog.search.text_query import TextQuery
 from coopnode.catalog.search.top_k import MAX_HITS, ROUND_SIZE, HitOrder, RankedHit, RankedHits
 from coopnode.catalog.search.vocabulary import Vocabulary
 from coopnode.catalog.seller_share import get_seller_share
+from coopnode.common.inline_work import check_deadline
 from coopnode.common.units import BaseUnit
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.durations import HOUR_MS
@@ -388,8 +389,12 @@ class SearchExecutor:
 
     def _fetch_offers(self, hits: Sequence[RankedHit]) -> Mapping[int, _Offers]:
         """Return the offers of the hits' products that pass the filters, whether or not they match the text."""
-        terms = [documents.product_term(hit.product_id) for hit in hits if self._get_group_id(hit) != hit.listing_hash]
-        return self._fetch_by_column(PRODUCT, terms)
+        grouped = [hit for hit in hits if self._get_group_id(hit) != hit.listing_hash]
+        # Most products have one offer, which is the hit. Counting is cheaper than searching.
+        prices: Any = self._searcher.fast_field_values(PRICE, [hit.address for hit in grouped])
+        offers = {hit.product_id: [(hit.listing_hash, price)] for hit, price in zip(grouped, prices, strict=True)}
+        terms = [term for term in map(documents.product_term, offers) if self._searcher.doc_freq(TERMS, term) > 1]
+        return {**offers, **self._fetch_by_column(PRODUCT, terms)}
 
     def _fetch_variants(self, hits: Sequence[RankedHit]) -> Mapping[int, _Offers]:
         """Return the variants of the hits that pass the filters, by family ID."""
@@ -399,6 +404,7 @@ class SearchExecutor:
     def _fetch_by_column(self, column: str, terms: list[str]) -> Mapping[int, _Offers]:
         offers = defaultdict(list)
         if terms:
+            check_deadline()
             query = self._filter(with_score(engine.match_terms(TERMS, terms), 0))
             addresses = [address for _, address in self._searcher.search(query, _MAX_PAGE_OFFERS, count=False).hits]
             if len(addresses) == _MAX_PAGE_OFFERS:  # The largest seller must not use up the limit.

@@ -28,6 +28,7 @@ from coopnode.catalog.search.documents import (
     SELLER,
 )
 from coopnode.catalog.search.ranking_context import SellerSignals
+from coopnode.common.inline_work import check_deadline
 
 MAX_FACET_VALUES = 20
 """Number of values shown per facet, most frequent first."""
@@ -45,6 +46,7 @@ _AGGREGATIONS = {
 
 def count_values(searcher: tantivy.Searcher, query: Query, names: Iterable[str]) -> dict[str, dict[Any, int]]:
     """Count the matches of *query* by the values of each named facet, in one pass."""
+    check_deadline()
     results = searcher.aggregate(query, {name: _AGGREGATIONS[name] for name in names})
     return {
         name: {bucket["key"]: bucket["doc_count"] for bucket in result["buckets"]} for name, result in results.items()

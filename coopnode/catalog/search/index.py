@@ -100,6 +100,11 @@ class SearchIndex:
         return self._checkpoint
 
     @property
+    def listing_count(self) -> int:
+        """The number of listings at the last commit."""
+        return max(self._vocabulary.searcher.num_docs - 1, 0)
+
+    @property
     def unranked_count(self) -> int:
         """The number of listings that had only a quick document at the last commit."""
         return self._vocabulary.unranked_count

@@ -7,9 +7,8 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from coopnode.catalog.search import ranking
 from coopnode.catalog.search.ranking import RankingWeights
@@ -26,8 +25,7 @@ class SellerSignals(Struct, frozen=True):
     criteria: frozenset[str] = frozenset()
 
 
-@dataclass(frozen=True, slots=True)
-class RankingContext:
+class RankingContext(Struct, frozen=True):
     """Everything a search needs besides the index. Member IDs are in hex."""
 
     weights: RankingWeights = ranking.DEFAULT_WEIGHTS

@@ -17,6 +17,7 @@ from msgspec import Struct
 
 from coopnode.catalog.search import tokenizer
 from coopnode.catalog.search.stemming import LANGUAGES, stem_word
+from coopnode.common.inline_work import require_thread
 
 DATA_DIRECTORY = Path(__file__).parent
 STOP_WORDS = frozenset(
@@ -218,6 +219,7 @@ class ProductThesaurus:
 @cache
 def load_thesaurus() -> ProductThesaurus:
     """Return the bundled thesaurus. The first call takes about 0.1 s."""
+    require_thread()
     return ProductThesaurus(*((DATA_DIRECTORY / name).read_text("utf-8") for name in ("synonyms.txt", "qualities.txt")))
 
 

@@ -20,6 +20,7 @@ from tantivy import Order, Query
 from coopnode.catalog.search import documents, engine, facets, ranking
 from coopnode.catalog.search.cursor import SortKey
 from coopnode.catalog.search.documents import BUCKET_COUNT, FAMILY, LISTING_HASH, PRODUCT, SELLER, SELLER_BITS, TERMS
+from coopnode.common.inline_work import check_deadline
 
 MAX_HITS = 20_000
 """The ranking ends after about this many matches."""
@@ -116,6 +117,7 @@ class RankedHits:
             matches = self._read(self._search(self._query, window))
 
     def _search(self, query: Query, limit: int) -> tantivy.SearchResult:
+        check_deadline()
         if self._order.column:
             return self._searcher.search(query, limit, order_by_field=self._order.column, order=Order.Asc)
         return self._searcher.search(query, limit, weight_by_field=self._order.weight_column)

@@ -34,6 +34,7 @@ from coopnode.catalog.search.query_parser import QueryWord
 from coopnode.catalog.search.stemming import LANGUAGES, generate_inflections, stem_word
 from coopnode.catalog.search.synonyms import ConceptName, ConceptPhrase, load_thesaurus
 from coopnode.catalog.search.title_terms import ABSENT, PAIR, PART, to_key
+from coopnode.common.inline_work import check_deadline, require_thread
 
 MAX_EXPANSIONS = 16
 """Most terms of one kind that a word expands to; the most frequent are taken."""
@@ -108,9 +109,12 @@ class Vocabulary:
 
     def expand_word(self, word: QueryWord, *, is_open_ended: bool = False) -> WordExpansion:
         """Return the matches of a word. If *is_open_ended*, it may be incomplete."""
-        expansion = self._cache.get((word, is_open_ended))
+        expansion = self._cache.get(word) or self._cache.get((word, is_open_ended))
         if expansion is None:
-            expansion = self._remember((word, is_open_ended), self._find_matches(word, is_open_ended))
+            matches = self._find_matches(word, is_open_ended)
+            count = sum(match.doc_count for match in matches if match.kind is MatchKind.EXACT and match.field != TEXT)
+            # A common word is never completed.
+            expansion = self._remember(word if count >= RARE_COUNT else (word, is_open_ended), matches)
         return expansion
 
     def expand_phrase(self, phrase: ConceptPhrase) -> WordExpansion:
@@ -152,6 +156,7 @@ class Vocabulary:
 
     def _count_terms(self, field: str, prefix: str, limit: int) -> dict[str, int]:
         """Like `complete`, with each term's frequency. The terms of quick documents follow, and displace none."""
+        check_deadline()
         counts = dict(self.searcher.terms_with_prefix(field, prefix, limit=limit))
         if field in self._quick_fields:
             for term, count in self.searcher.terms_with_prefix(self._quick_fields[field], prefix, limit=limit):
@@ -211,7 +216,8 @@ class Vocabulary:
             sum(match.doc_count for match in (*closest, *corrections) if match.field == closest[0].field),
         )
         if len(self._cache) >= _CACHE_SIZE:
-            self._cache.clear()
+            ranked = sorted(self._cache.copy().items(), key=lambda entry: not isinstance(entry[0], QueryWord))
+            self._cache = dict(ranked[: _CACHE_SIZE // 2])  # the common words first
         self._cache[cache_key] = expansion
         return expansion
 
@@ -309,14 +315,15 @@ class Vocabulary:
 
     def _list_corrections(self, word: str, count: int) -> list[str]:
         """Return much more frequent words that are one edit away, or two if the word is long."""
-        from rapidfuzz import distance, process  # Only needed for typos.
-
         if len(word) < 4:
             return []
         terms = self._terms_by_initial.get(word[0])
         if terms is None:
+            require_thread()
             terms = self._count_terms(TITLE, word[0], _MAX_TERMS_PER_INITIAL)
             self._terms_by_initial[word[0]] = terms
+        from rapidfuzz import distance, process  # Only needed for typos.
+
         max_edits = 2 if len(word) > 5 and count < 3 else 1
         near = process.extract(word, list(terms), scorer=distance.OSA.distance, score_cutoff=max_edits, limit=None)
         odds = {term: terms[term] / _SECOND_EDIT_ODDS ** (edits - 1) for term, edits, _ in near if edits}

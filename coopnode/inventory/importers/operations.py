@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import msgspec
@@ -96,7 +98,8 @@ def add_import_rows(tx: Transaction, context: NodeContext, request: AddImportRow
             raise InvalidInputError("Record {row} is invalid: {detail}.", row=row, detail=error.detail) from error
         valid_values[collection].add(value)
     own_records.check_disk_quota(context)
-    context.import_draft.add(request.rows)
+    with _report_disk_error():
+        context.import_draft.add(request.rows)
     return ImportProgress(len(request.rows))
 
 
@@ -108,17 +111,15 @@ def preview_import(tx: Transaction, context: NodeContext, request: PreviewImport
     ignored = set(reimport_protection.find_unchanged_records(tx, context, request.format_name))
     planner = ImportPlanner(tx, context, is_complete=request.is_complete, ignored=ignored)
     plan_id, batch_count, record_count = context.env.random_bytes(8).hex(), 0, 0
-    try:
-        with _get_plan_path(context, plan_id).open("wb") as file:
-            for block in planner.iter_blocks():
-                batch_count, record_count, encoded = batch_count + 1, record_count + len(block.keys), block.encode()
-                file.write(len(encoded).to_bytes(_SIZE_BYTES, "big") + encoded)
-            preview = msgspec.structs.replace(planner.build_preview(), plan_id=plan_id, published_records=record_count)
-            version = journal.get_inventory_version(tx, context)
-            summary = msgspec.msgpack.encode(_PlanSummary(preview, batch_count, planner.refresh_due_ms, version))
-            file.write(summary + len(summary).to_bytes(_SIZE_BYTES, "big"))
-    except OSError as error:
-        raise NodeError("Cannot prepare the import: {reason}. Nothing was changed.", reason=error.strerror) from error
+    with _report_disk_error(), _get_plan_path(context, plan_id).open("wb") as file:
+        for block in planner.iter_blocks():
+            batch_count, record_count, encoded = batch_count + 1, record_count + len(block.keys), block.encode()
+            file.write(len(encoded).to_bytes(_SIZE_BYTES, "big") + encoded)
+        preview = msgspec.structs.replace(planner.build_preview(), plan_id=plan_id, published_records=record_count)
+        version = journal.get_inventory_version(tx, context)
+        summary = msgspec.msgpack.encode(_PlanSummary(preview, batch_count, planner.refresh_due_ms, version))
+        file.write(summary + len(summary).to_bytes(_SIZE_BYTES, "big"))
+    context.import_draft.clear()  # Now, because deleting a large file would hold up a sale in a write transaction.
     own_records.check_listing_growth(tx, context, preview.new - preview.withdrawn)
     return preview
 
@@ -144,7 +145,6 @@ def commit_import(tx: Transaction, context: NodeContext, request: CommitImport) 
         repeated = ImportPreview(unchanged=unchanged, missing=preview.missing, scheduled=preview.scheduled)
         known_file = KnownFile(request.fingerprint, request.report, repeated, plan.refresh_due_ms)
     journal.commit_batches(tx, blob_ids, summary, known_file)
-    context.import_draft.clear()
     path.unlink()
     return _apply_next(tx, context)
 
@@ -192,6 +192,14 @@ def undo_import(tx: Transaction, context: NodeContext, request: UndoImport) -> I
     state.remaining, state.known_file = state.undo_batches, None
     journal.save_journal(tx, state)
     return _apply_next(tx, context)
+
+
+@contextmanager
+def _report_disk_error() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise NodeError("Cannot prepare the import: {reason}. Nothing was changed.", reason=error.strerror) from error
 
 
 def _apply_next(tx: Transaction, context: NodeContext) -> ImportStatus:
@@ -250,7 +258,7 @@ def _store_batches(tx: Transaction, path: Path, plan_id: str) -> list[int] | Non
 
 OPERATIONS = (
     mutation(BeginImport, begin_import),
-    mutation(AddImportRows, add_import_rows),
+    query(AddImportRows, add_import_rows),
     query(PreviewImport, preview_import),
     mutation(PrepareImport, prepare_import),
     mutation(CommitImport, commit_import),

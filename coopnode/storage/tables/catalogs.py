@@ -254,10 +254,8 @@ class CatalogTable:
     def get(self, stream: StreamId, collection: str, key: bytes) -> bytes | None:
         """Return the encoded value of a catalog record, or None."""
         if isinstance(self._db, CachingConnection):  # Elsewhere, loading the state would cost a round trip more.
-            if (state := self.get_stream(stream)) is None or (stored := state.collections.get(collection)) is None:
-                return None
-            committed_root = None if self._data_version is None else stored.local_summary.hash
-            return self._tries.get(stored.collection_id, key, committed_root)
+            state = self._states.get(stream) or self.get_stream(stream)
+            return None if state is None else self.get_from_state(state, collection, key)
         if (locator := (stream, collection, key)) in self._prefetcher.records:
             return self._prefetcher.records[locator]
         row = self._db.execute(
@@ -272,10 +270,12 @@ class CatalogTable:
 
         *state* must have been read in the same database snapshot.
         """
-        if self._data_version is not None or (state.stream, collection, key) in self._prefetcher.records:
-            return self.get(state.stream, collection, key)
-        stored = state.collections.get(collection)
-        return None if stored is None else self._tries.get(stored.collection_id, key)
+        if self._prefetcher.records and (locator := (state.stream, collection, key)) in self._prefetcher.records:
+            return self._prefetcher.records[locator]
+        if (stored := state.collections.get(collection)) is None:
+            return None
+        is_committed = self._data_version is not None and stored.is_local
+        return self._tries.get(stored.collection_id, key, stored.summary.hash if is_committed else None)
 
     def iter_records(self, stream: StreamId, collection: str) -> Iterator[tuple[bytes, bytes]]:
         """Yield (key, value) for all records in one collection (record type) of a catalog."""

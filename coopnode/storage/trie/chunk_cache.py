@@ -46,12 +46,11 @@ class ChunkCache:
 
     def get(self, chunk_id: int) -> dict[bytes, bytes] | None:
         """Return a chunk's cached records, or None."""
-        with self._lock:
-            entry = self._bodies.get(chunk_id)
-            if entry is None:
-                return None
+        try:  # Each operation is atomic, so this needs no lock.
             self._bodies.move_to_end(chunk_id)
-            return entry[0]
+            return self._bodies[chunk_id][0]
+        except KeyError:
+            return None
 
     def decode_and_put(self, chunk_id: int, packed: bytes) -> dict[bytes, bytes]:
         """Decode a chunk's compressed records, cache them and return them."""

@@ -19,6 +19,7 @@ from dataclasses import dataclass, field
 from itertools import groupby
 from typing import NamedTuple, TypeVar
 
+from coopnode.common.inline_work import check_deadline
 from coopnode.protocol.catalog import chunks, trie
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY, SubtreeSummary
 from coopnode.protocol.limits import CHUNK_ENTRIES, KIB, LEAF_ENTRIES
@@ -122,6 +123,7 @@ class CollectionStore:
             body = self._chunk_cache.get(known.ids.get(key_hex[: known.depth], 0))
             if body is not None:
                 return body.get(key)
+        check_deadline()
         # Chunk prefixes do not overlap, so a key can only be in the last chunk that sorts at or before it.
         row = self._db.execute(
             "SELECT /* cached */ id, prefix, recent, size FROM chunks WHERE collection_id = ? AND staged = 0"

@@ -31,10 +31,11 @@ from coopnode.catalog.product_api_schemas import (
     ProductSearchRequest,
     SuggestionRequest,
 )
+from coopnode.catalog.product_identity import ProductMatchKind
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
+from coopnode.catalog.unit_prices import format_price
 from coopnode.common.errors import NotFoundError
-from coopnode.common.money import format_minor
 from coopnode.common.schemas import Json
 from coopnode.common.units import BaseUnit
 from coopnode.node.runtime import NodeRuntime
@@ -48,6 +49,9 @@ from coopnode.web.api.catalog import (
 from coopnode.web.api.routing import bind_operation, parse_query
 from coopnode.web.services import listing_lookup
 from coopnode.web.services.container import WebServices
+
+MAX_SHORT_SEARCH_CHARS = 50
+_MATCH_NAMES: dict[ProductMatchKind | None, str] = {kind: kind.name.lower() for kind in ProductMatchKind}
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
@@ -64,7 +68,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             payload = format_results(catalog, services.search.search(tx, query))
             return payload | {"note": listing_lookup.get_outage_note(node)}
 
-        return await respond(request, build, etag_suffix=_get_hourly_etag_suffix(node))
+        is_short = len(query.text) <= MAX_SHORT_SEARCH_CHARS and not (query.cursor or query.explain)
+        return await respond(request, build, etag_suffix=_get_hourly_etag_suffix(node), is_short_search=is_short)
 
     async def suggest_texts(request: web.Request) -> web.Response:
         """Complete a search text."""
@@ -143,17 +148,18 @@ def to_search_query(params: ProductSearchRequest) -> SearchQuery:
 
 def format_results(catalog: CatalogReader, results: SearchResults) -> Json:
     """Return one page of product search results as an API payload."""
-    pairs = ((product, _format_offer(catalog, product.offer)) for product in results.products)
     return {
         "total": results.total,
         "exact": results.is_exact,
         "products": [
-            offer | _format_product(product, results.currency) for product, offer in pairs if offer is not None
+            _format_product(product, listing, results.currency)
+            for product in results.products
+            if (listing := catalog.get_listing(product.offer.member_id, product.offer.sku)) is not None
         ],
         "facets": [
             {
                 "name": facet.name,
-                "counts": [{"value": bucket.value, "count": bucket.count} for bucket in facet.counts],
+                "counts": facet.counts,
                 "exact": facet.is_exact,
             }
             for facet in results.facets
@@ -222,21 +228,17 @@ def _format_offer(catalog: CatalogReader, offer: OfferHit) -> Json | None:
     return None if listing is None else {"listing": listing, "distance_m": offer.distance_m}
 
 
-def _format_product(product: ProductHit, currency: str) -> Json:
-    lowest = None
-    if product.min_price_minor is not None and currency:
-        text = format_minor(product.min_price_minor, currency)
-        lowest = {"minor": product.min_price_minor, "currency": currency, "text": text}
+def _format_product(product: ProductHit, listing: ListingView, currency: str) -> Json:
+    minor = product.min_price_minor
     return {
+        "listing": listing,
+        "distance_m": product.offer.distance_m,
         "id": str(product.product_id),
-        "matched_by": None if product.match_kind is None else product.match_kind.name.lower(),
+        "matched_by": _MATCH_NAMES.get(product.match_kind),
         "offer_count": product.offer_count,
         "variant_count": product.variant_count,
-        "lowest_price": lowest,
-        "score_components": [
-            {"name": component.name, "score": component.score, "text": component.text}
-            for component in product.score_components
-        ],
+        "lowest_price": format_price(minor, currency, 1) if minor is not None and currency else None,
+        "score_components": product.score_components,
     }
 
 

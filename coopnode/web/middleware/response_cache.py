@@ -137,6 +137,8 @@ def create_cache_middleware(node: NodeRuntime, cache: ResponseCache) -> Middlewa
             entry = create_cache_entry(response, now_ms)
             if is_storable and "near" not in request.query:  # buyers are promised that their location is not stored
                 cache.put(key, version, entry)
+            if hdrs.ETAG in response.headers and not language:
+                return response  # Its handler has dealt with If-None-Match.
         return entry.to_response(request, now_ms)
 
     return serve_cached

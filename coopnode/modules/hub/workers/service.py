@@ -11,16 +11,16 @@ import asyncio
 import logging
 import sys
 from collections.abc import Mapping
+from contextlib import closing
 from dataclasses import dataclass, field
 from functools import partial
 
-import aiohttp
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
-from yarl import URL
 
 from coopnode.core.supervision import cancel_tasks, idle, waiting
 from coopnode.modules.hub.workers import ipc
+from coopnode.modules.hub.workers.worker_client import WorkerClient
 from coopnode.node.module_services import ModuleService
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.head import StreamId
@@ -84,7 +84,7 @@ class WorkerProcess:
     """Handle to one worker process."""
 
     process: asyncio.subprocess.Process
-    client: aiohttp.ClientSession
+    client: WorkerClient
     is_ready: bool = False
     in_flight: int = 0
     """Number of requests the worker is handling."""
@@ -170,22 +170,23 @@ class WorkerPool(ModuleService[NodeRuntime]):
 
     async def _forward(self, worker: WorkerProcess, request: web.Request) -> web.Response | None:
         """Forward a request to a worker process and return its response, or None if the worker failed."""
-        url = URL(f"http://worker{request.rel_url.raw_path_qs}", encoded=True)
         headers = {name: request.headers[name] for name in _REQUEST_HEADERS if name in request.headers}
         worker.in_flight += 1
         try:
-            async with worker.client.get(url, headers=headers, allow_redirects=False) as upstream:
-                body = await upstream.read()
-        except (aiohttp.ClientError, OSError, TimeoutError) as error:
+            async with asyncio.timeout(WORKER_TIMEOUT_S):
+                response = await worker.client.get(request.rel_url.raw_path_qs, headers)
+        except (OSError, EOFError, ValueError) as error:
             log.warning("Worker did not respond: %r", error)
             return None
         finally:
             worker.in_flight -= 1
-        if upstream.status >= 500:
+        if response.status >= 500:
             return None
-        response_headers = {name: upstream.headers[name] for name in _RESPONSE_HEADERS if name in upstream.headers}
-        response = web.Response(status=upstream.status, body=body, headers=response_headers)
-        if progress := upstream.headers.get(ipc.PROGRESS_HEADER):  # Do not cache what was built from older data.
+        progress = response.headers.get(ipc.PROGRESS_HEADER)
+        kept = {name: response.headers[name] for name in _RESPONSE_HEADERS if name in response.headers}
+        response.headers.clear()
+        response.headers.update(kept)
+        if progress:  # Do not cache what was built from older data.
             index_version, slot = progress.split(".")
             if (
                 index_version == self.node.indexer.version
@@ -210,8 +211,7 @@ class WorkerPool(ModuleService[NodeRuntime]):
         process = await asyncio.create_subprocess_exec(
             sys.executable, "-m", "coopnode.modules.hub.workers.local_read_worker", stdin=asyncio.subprocess.PIPE
         )
-        timeout = aiohttp.ClientTimeout(total=WORKER_TIMEOUT_S)
-        async with aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(path)), timeout=timeout) as client:
+        with closing(WorkerClient(path)) as client:
             worker = self.workers[index] = WorkerProcess(process, client)
             try:
                 init = {
