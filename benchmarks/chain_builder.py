@@ -11,6 +11,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, TypeVar
 
+from msgspec import structs
+
 from benchmarks.coop_builder import create_data_dir
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.environment import Environment
@@ -81,7 +83,7 @@ class ChainBuilder:
     def admit_all(self) -> None:
         """Make every member a founder, bypassing the charter's limit on founders."""
         self.membership = local_coop_state.membership_from_genesis(
-            replace(self.membership.genesis, founders=tuple(self.identities))
+            structs.replace(self.membership.genesis, founders=tuple(self.identities))
         )
 
     def sign_statement(self, member_id: bytes, kind: str, **fields: Any) -> SignedStatement:
@@ -134,7 +136,7 @@ class ChainBuilder:
             for teller in signers
         ]
         identities = {**self.membership.identities, **known_identities.get_updated_identities(next_state)}
-        self.membership = replace(
+        self.membership = structs.replace(
             self.membership,
             roster=replace(next_state, block_id=blocks.parse_block(block).block_id),
             identities=identities,

@@ -12,10 +12,11 @@ import tempfile
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from aiohttp import web
+from msgspec.structs import replace
 
 from benchmarks.coop_builder import ENV, create_charter, create_data_dir, find_free_ports
 from benchmarks.results import BenchmarkResult

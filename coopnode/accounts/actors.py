@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, field
 from typing import Any
+
+import msgspec
+from msgspec import Struct
 
 from coopnode.accounts.audit import IDENTIFYING_FIELDS, AuditEvent, describe_target
 from coopnode.accounts.rpc_schemas import AuditChannel, AuditOutcome
@@ -22,8 +24,7 @@ class StaleAuthenticationError(Exception):
     """The actor must authenticate again. Not a NodeError, which handlers catch."""
 
 
-@dataclass(slots=True)
-class Actor:
+class Actor(Struct):
     """A user, an API token or the operator at the terminal, for the duration of one request or command."""
 
     channel: AuditChannel
@@ -34,7 +35,7 @@ class Actor:
     address: str = ""
     path: str = ""
     """The admin page on which they act."""
-    events: list[AuditEvent] = field(default_factory=list)
+    events: list[AuditEvent] = msgspec.field(default_factory=list)
     """What they have done or tried so far."""
 
     @classmethod

@@ -6,7 +6,8 @@ import base64
 import hashlib
 import hmac
 import re
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError

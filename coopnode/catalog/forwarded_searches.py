@@ -7,12 +7,12 @@ or miscount results, but cannot alter a title or a price on a product page.
 from __future__ import annotations
 
 import re
-from dataclasses import replace
 from functools import partial
 from typing import Annotated, ClassVar, Generic, TypeVar
 
 import msgspec
 from msgspec import Meta
+from msgspec.structs import replace
 
 from coopnode.catalog.models import ListingHits, OfferHit, ProductCode, SearchLocation, SearchQuery, SearchResults
 from coopnode.catalog.search.facets import MAX_FACET_VALUES

@@ -55,8 +55,7 @@ class SearchLocation(Struct, frozen=True):
     """If set, only sellers within this radius are included."""
 
 
-@dataclass(frozen=True, slots=True)
-class SearchQuery:
+class SearchQuery(Struct, frozen=True):
     """A catalog search. All filters must match; empty ones are ignored."""
 
     text: str = ""
@@ -154,8 +153,7 @@ class FacetCount(Struct, frozen=True):
     count: int
 
 
-@dataclass(frozen=True, slots=True)
-class SearchFacet:
+class SearchFacet(Struct, frozen=True):
     """Counts for one of the facets `category`, `brand`, `seller`, `price`, `stock` and `criterion`.
 
     Selecting a value does not remove the facet's other values. Price values are "from-to" in minor units.

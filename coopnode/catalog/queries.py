@@ -9,12 +9,12 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from hashlib import sha256
 from typing import Any, NamedTuple, Protocol, TypeVar, cast
 from weakref import WeakKeyDictionary
 
+import msgspec
 from msgspec import Struct
 
 from coopnode.catalog.badges import list_badges
@@ -138,20 +138,19 @@ class _ShownSeller(NamedTuple):
     head: SignedHead
 
 
-@dataclass(slots=True)
-class _CachedState:
+class _CachedState(Struct):
     """Values computed for one database version. Several threads may fill it concurrently."""
 
     version: StoreVersion
-    names: dict[bytes, str] = field(default_factory=dict)
+    names: dict[bytes, str] = msgspec.field(default_factory=dict)
     signed_at_ms: list[int] | None = None
     """When each fully replicated catalog was last signed, oldest first."""
     remote_count: int = 0
     """Number of members whose listings are not replicated. Computed together with `signed_at_ms`."""
-    sellers: dict[bytes, _ShownSeller] = field(default_factory=dict)
-    members: dict[bytes, _MemberSummary] = field(default_factory=dict)
-    listings: dict[tuple[bytes, str], ListingView] = field(default_factory=dict)
-    extras: dict[str, Any] = field(default_factory=dict)
+    sellers: dict[bytes, _ShownSeller] = msgspec.field(default_factory=dict)
+    members: dict[bytes, _MemberSummary] = msgspec.field(default_factory=dict)
+    listings: dict[tuple[bytes, str], ListingView] = msgspec.field(default_factory=dict)
+    extras: dict[str, Any] = msgspec.field(default_factory=dict)
     """Values cached by higher layers, by name."""
 
 

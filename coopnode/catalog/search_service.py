@@ -313,7 +313,7 @@ def _filter_facet(results: SearchResults, name: str, is_known: Callable[[str], b
     if all(is_known(entry.value) for facet in results.facets if facet.name == name for entry in facet.counts):
         return results
     facets = (
-        replace(facet, counts=tuple(entry for entry in facet.counts if is_known(entry.value)))
+        structs.replace(facet, counts=tuple(entry for entry in facet.counts if is_known(entry.value)))
         if facet.name == name
         else facet
         for facet in results.facets

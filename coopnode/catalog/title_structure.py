@@ -13,6 +13,7 @@ from functools import lru_cache
 from operator import itemgetter
 
 from coopnode.catalog.search import measures, tokenizer
+from coopnode.common.patterns import compile_lazily
 
 Term = tuple[str, str, str]
 """(clause, kind, normalized text). The clause is "" for the product itself, or a relation such as "for"."""
@@ -26,7 +27,7 @@ def split_word_list(text: str) -> frozenset[str]:
     return frozenset(text.split())
 
 
-_TOKEN_PATTERN = re.compile(
+_TOKEN_PATTERN = compile_lazily(
     r" ?(?:((?=\d)\d+[ -]?(?:pcs?|pieces?|pack|pk|ct|count|stk|stuck|er[ -]?pack)\b"
     r"|(?:pack of|lot de|(?<=, )(?:box|bag|set) of) \d+\b)"
     rf"|(?<![^\W\d]-)({measures.SIZES_PATTERN.pattern})(?!-\d+-|-\d{{4}})"

@@ -13,8 +13,9 @@ import shutil
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
 from pathlib import Path
+
+from msgspec import Struct
 
 from coopnode import HOME_ENV_VAR
 from coopnode.common.errors import NodeError
@@ -189,8 +190,7 @@ class DataDirectory:
         return Path(tempfile.mkdtemp(prefix="coopnode-")) / name
 
 
-@dataclass(frozen=True, slots=True)
-class RuntimeInfo:
+class RuntimeInfo(Struct, frozen=True):
     """The socket, URL and PID that a running node records in its data directory."""
 
     socket: Path

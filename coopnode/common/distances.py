@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from math import asin, cos, radians, sin, sqrt
 
 from msgspec import Struct
@@ -44,8 +43,7 @@ UNREACHABLE = 10**9
 """The distance or duration between two places with no route."""
 
 
-@dataclass(frozen=True, slots=True)
-class TravelMatrix:
+class TravelMatrix(Struct, frozen=True):
     """Distances and durations, indexed [from][to]. `UNREACHABLE` marks missing routes."""
 
     distances_m: tuple[tuple[int, ...], ...] = ()

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import atexit
 import gc
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 
 def reduce_collections() -> None:
@@ -15,6 +17,17 @@ def reduce_collections() -> None:
     gc.set_threshold(20_000, 20, 50)
     atexit.unregister(gc.freeze)
     atexit.register(gc.freeze)  # Scanning everything once more would delay the end of each command.
+
+
+@contextmanager
+def loading_modules() -> Iterator[None]:
+    """Collect nothing while a process loads its code, and never scan those objects later."""
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 def release_free_memory() -> None:

@@ -10,8 +10,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.common.distances import GeoPointE7, haversine_m
 from coopnode.protocol.catalog.records import LISTING, MEMBERS_ONLY_COLLECTIONS, PROFILE, STOCK
@@ -33,8 +34,7 @@ _ID_PREFIX_PATTERN = re.compile("[0-9a-f]{6,40}")
 """A member ID prefix."""
 
 
-@dataclass(frozen=True, slots=True)
-class ReplicaRegion:
+class ReplicaRegion(Struct, frozen=True):
     """A country, or the area within `radius_km` of a point given in degrees."""
 
     country: str = ""
@@ -69,8 +69,7 @@ def parse_region(text: str) -> ReplicaRegion:
     )
 
 
-@dataclass(frozen=True, slots=True)
-class ReplicaScope:
+class ReplicaScope(Struct, frozen=True):
     """Which members' catalogs, and which record types, this node stores. None in a field means no restriction."""
 
     own_id: bytes

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, fields
+from dataclasses import field, fields
 from enum import Enum, StrEnum
 from typing import Any, TypeVar
+
+from msgspec import Struct
 
 from coopnode.common.i18n import Message
 
@@ -37,8 +39,7 @@ class SettingEditor(Enum):
     """Never in the browser, because the setting names a path or decides where the node's data or trust goes."""
 
 
-@dataclass(frozen=True, slots=True)
-class SettingDefinition:
+class SettingDefinition(Struct, frozen=True):
     """Everything about a setting except its current value. Its type is that of `default`."""
 
     default: SettingValue

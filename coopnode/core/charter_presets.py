@@ -8,8 +8,10 @@ vote. The `fast` preset is for demos and tests: every decision takes seconds.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
 from fractions import Fraction
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import charter
@@ -17,8 +19,7 @@ from coopnode.protocol.governance.charter import DEFAULT_RULES, VotingRule
 from coopnode.protocol.governance.parameters import PolicyValue
 
 
-@dataclass(frozen=True, slots=True)
-class CharterPreset:
+class CharterPreset(Struct, frozen=True):
     """An initial charter (decision rules) and policy."""
 
     description: str

@@ -5,8 +5,10 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
 from typing import TypeVar
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.common.errors import TranslatableError, truncate_input
 from coopnode.common.i18n import Message
@@ -22,8 +24,7 @@ MAX_SET_ASIDE_PER_MEMBER, MAX_SET_ASIDE_PER_ORIGIN = 20, 1_000
 GOSSIP_JOB, CONSENSUS_JOB, BLOCK_JOB = "gossip", "consensus", "block"
 
 
-@dataclass(slots=True)
-class ItemOutcome:
+class ItemOutcome(Struct):
     """Holds the exception that ended an `isolate` block, if any."""
 
     error: Exception | None = None

@@ -15,7 +15,6 @@ import hashlib
 import hmac
 import json
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
@@ -25,6 +24,7 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 from cryptography.hazmat.primitives.kdf.argon2 import Argon2id
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
+from msgspec import Struct
 
 from coopnode.common.data_dir import write_durably
 from coopnode.common.errors import NodeError
@@ -44,8 +44,7 @@ _MAX_ARGON2_COST = {"passes": 64, "lanes": 64, "memory_kib": 2 * 1024 * 1024}
 """Upper bounds for stored parameters, so that a damaged file cannot exhaust memory or hang the process."""
 
 
-@dataclass(frozen=True, slots=True)
-class MemberKeys:
+class MemberKeys(Struct, frozen=True):
     """The node's private key seeds and the member's history of signed key changes (identity log)."""
 
     signing_seed: bytes

@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
+
+from msgspec import Struct, structs
 
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
@@ -27,8 +29,7 @@ ROSTER_PROOF_KEY = "roster_proof"
 """Key in `meta`: the latest proof of the public state, kept until the node receives its first block."""
 
 
-@dataclass(frozen=True, slots=True)
-class CoopMembership:
+class CoopMembership(Struct, frozen=True):
     """The co-op's founding data, current state and members' keys: all that is needed to validate signed data."""
 
     genesis: CoopGenesis
@@ -66,7 +67,7 @@ class CoopMembership:
         Raises ProtocolError as specified in protocol/spec/consensus.md.
         """
         new_state = block_validation.verify_certificate(certificate, self.roster, self.build_block_context(get_ballots))
-        return replace(
+        return structs.replace(
             self,
             roster=new_state,
             identities={**self.identities, **self.build_block_context().get_updated_identities(new_state)},
@@ -74,7 +75,7 @@ class CoopMembership:
 
     def with_identities(self, new_identities: Mapping[bytes, MemberIdentity]) -> CoopMembership:
         """Return a copy of this view of the co-op with the members' keys replaced by *new_identities*."""
-        return replace(self, identities=new_identities)
+        return structs.replace(self, identities=new_identities)
 
 
 def membership_from_genesis(genesis: CoopGenesis) -> CoopMembership:
@@ -127,7 +128,9 @@ def _load_snapshot(tx: Transaction, initial: CoopMembership) -> CoopMembership:
     assert certificate is not None, "a snapshot is stored together with its block"
     try:
         block = next(candidate for candidate in blocks.decode_certificate(certificate).blocks if candidate.slot == slot)
-        return replace(initial, roster=state_restoration.restore_state(decode(data, len(data)), initial.genesis, block))
+        return structs.replace(
+            initial, roster=state_restoration.restore_state(decode(data, len(data)), initial.genesis, block)
+        )
     except ProtocolError as error:
         log.warning("The state snapshot is damaged (%s); replaying all blocks", error)
         return initial

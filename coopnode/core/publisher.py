@@ -13,8 +13,10 @@ Runs in a write transaction. Call `mark_announced` before sending new heads. See
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import dataclass, field
 from enum import Enum
+
+import msgspec
+from msgspec import Struct
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
@@ -82,13 +84,12 @@ class PublisherPhase(Enum):
     """Another live node publishes for this member; run `coopnode takeover` on one of them."""
 
 
-@dataclass(slots=True)
-class _StreamDraft:
+class _StreamDraft(Struct):
     """The changes being applied to the public or the members-only part of our catalog."""
 
     stream_state: StreamState
-    ops: dict[str, dict[bytes, bytes | None]] = field(default_factory=dict)
-    changed: dict[str, CollectionChanges] = field(default_factory=dict)
+    ops: dict[str, dict[bytes, bytes | None]] = msgspec.field(default_factory=dict)
+    changed: dict[str, CollectionChanges] = msgspec.field(default_factory=dict)
 
 
 PublisherSnapshot = tuple[
@@ -434,10 +435,14 @@ class CatalogPublisher:
             tx.catalogs.delete_deltas(stream_state)
             self._sign_head(tx, _StreamDraft(stream_state), head, coop_id)
 
+    def is_marked(self, head: SignedHead) -> bool:
+        """Return whether `mark_announced` has nothing to do. Thread-safe."""
+        return self._marked_versions.get(head.stream.number) == head.version
+
     def mark_announced(self, tx: Transaction, head: SignedHead) -> None:
         """Record a catalog version outside the database, to detect a restore. Call before sending it to peers."""
         number = head.stream.number
-        if self._marked_versions.get(number) == head.version:
+        if self.is_marked(head):
             return
         nonce = tx.meta.get("store_nonce")
         assert nonce is not None

@@ -20,7 +20,6 @@ import logging
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass
 
 from msgspec import Struct
 
@@ -58,8 +57,7 @@ class StalledTask(Struct, frozen=True):
         return Message("The background task '{name}' has stopped responding. Restart the node.", name=self.name)
 
 
-@dataclass(slots=True)
-class _TaskState:
+class _TaskState(Struct):
     supervisor: TaskSupervisor
     name: str
     max_round_s: float

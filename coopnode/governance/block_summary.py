@@ -7,10 +7,10 @@ passes. The summary therefore compares the co-op's state before and after the bl
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from dataclasses import replace
 from functools import partial
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.common.confusables import clean_name
 from coopnode.common.i18n import _

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import base64
 import fnmatch
-from dataclasses import replace
 from urllib.parse import urlsplit
+
+from msgspec.structs import replace
 
 from coopnode.common.config import NodeConfig
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input

@@ -9,6 +9,8 @@ from __future__ import annotations
 import hmac
 from dataclasses import dataclass, replace
 
+from msgspec import structs
+
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.visibility import load_visibility
 from coopnode.common.email_addresses import normalize_email
@@ -178,7 +180,7 @@ def _decide(
     from coopnode.sales.orders import notifications
 
     now_ms = context.env.now_ms()
-    decided = replace(row, status=status.value, decided_ms=now_ms, decision_reason=reason)
+    decided = structs.replace(row, status=status.value, decided_ms=now_ms, decision_reason=reason)
     tx.listing_reports.save(decided)
     channels = notifications.get_notification_channels(
         MessageBox(tx, context), is_guest=True, has_email=bool(row.email)

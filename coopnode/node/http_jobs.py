@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from http import HTTPStatus
 
 import aiohttp
+from msgspec.structs import replace
 
 from coopnode.common.i18n import Message
 from coopnode.core.host import NodeHost

@@ -9,7 +9,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass, replace
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.core.host import NodeHost
 from coopnode.core.isolation import describe_cause, log_failure
@@ -30,8 +32,7 @@ RETENTION_MS = {"email": 14 * DAY_MS, "sign_in_email": DAY_MS, "webhook": LOG_RE
 """The kinds of jobs that are deleted at this age even if they are not done."""
 
 
-@dataclass(slots=True)
-class _Worker:
+class _Worker(Struct):
     """A task that runs one destination's due jobs in turn."""
 
     kind: str

@@ -309,11 +309,15 @@ class NodeRuntime:
             result = await self.read(operation.run, self.context, request)
         else:
             if request.is_long_running:
-                if self._write_count != self._last_bulk_write:
-                    await asyncio.sleep(BULK_PAUSE_S)
-                self._last_bulk_write = self._write_count + 1
+                await self.yield_to_writers()
             result = await self.run_action(lambda tx: operation.run(tx, self.context, request))
         return result
+
+    async def yield_to_writers(self) -> None:
+        """Call this before each transaction of bulk work. It pauses if anything else has written since the last."""
+        if self._write_count != self._last_bulk_write:
+            await asyncio.sleep(BULK_PAUSE_S)
+        self._last_bulk_write = self._write_count + 1
 
     async def record_audit_event(self, event: audit.AuditEvent) -> None:
         """Append an action that has already happened to the audit log. Never raises StorageError."""
@@ -323,7 +327,8 @@ class NodeRuntime:
         self, post_commit: PostCommit, source: PeerConnection | None, *, pushed: bool = False
     ) -> None:
         """Run the follow-up work of a committed transaction: broadcast gossip, start syncs and update the index."""
-        if post_commit.published:  # the high-water mark must be durable before any head is sent
+        # The high-water mark must be durable before any head is sent.
+        if not all(self.context.publisher.is_marked(published.head) for published in post_commit.published):
             await self._run_on_writer(self.context.mark_announced, post_commit)
         if self.context.publish_due_ms is not None or self.context.consensus_due_ms is not None:
             self._tick_rescheduled.set()

@@ -26,7 +26,6 @@ import os
 import re
 import socket
 from collections.abc import Awaitable, Callable, Iterable
-from dataclasses import dataclass
 from enum import StrEnum
 from types import SimpleNamespace
 from typing import NoReturn
@@ -35,6 +34,7 @@ from urllib.parse import urlsplit
 import aiohttp
 import ifaddr
 from aiohttp.abc import AbstractResolver, ResolveResult
+from msgspec import Struct
 
 from coopnode.protocol.p2p.circuits import get_direct_url
 
@@ -217,8 +217,7 @@ def classify_url(url: str) -> AddressKind:
 # Policy
 
 
-@dataclass(frozen=True, slots=True)
-class AddressPolicy:
+class AddressPolicy(Struct, frozen=True):
     """The kinds of address that may be dialed."""
 
     kinds: frozenset[AddressKind]

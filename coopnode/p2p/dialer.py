@@ -16,7 +16,6 @@ import logging
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import closing
-from dataclasses import dataclass
 
 import aiohttp
 from msgspec import Struct
@@ -60,8 +59,7 @@ MAX_ISOLATED_BACKOFF_MS = FAILURE_WINDOW_MS // MAX_FAILURES
 """The longest backoff of a node without any connection: the fastest steady rate that the failure limit allows."""
 
 
-@dataclass(slots=True)
-class DialBackoff:
+class DialBackoff(Struct):
     """Exponential backoff state of one address."""
 
     next_ms: int = 0

@@ -10,7 +10,8 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult, IngestStatus
@@ -36,8 +37,7 @@ MAX_BAN_MS = 24 * INITIAL_BAN_MS
 MAX_BANNED_PEERS = 1_000
 
 
-@dataclass(slots=True)
-class PeerBan:
+class PeerBan(Struct):
     """A temporary ban of one member's node."""
 
     until_ms: int

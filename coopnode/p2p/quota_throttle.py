@@ -15,9 +15,10 @@ import asyncio
 import logging
 from collections import Counter, OrderedDict
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
 
+import msgspec
 from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.core.ingest.pipeline import IngestStatus
 from coopnode.core.supervision import idle
@@ -73,8 +74,7 @@ class ThrottleBacklog(Struct, frozen=True):
     wait_ms: int
 
 
-@dataclass(slots=True)
-class AuthorThrottleState:
+class AuthorThrottleState(Struct):
     """The quota usage and the held-back gossip of one recently active author."""
 
     account: AuthorRateLimiter
@@ -83,13 +83,13 @@ class AuthorThrottleState:
     """None outside a cooldown. All times here are monotonic."""
     cooldown_started_ms: int = 0
     """Start of the current cooldown."""
-    arrivals: Counter[PeerConnection] = field(default_factory=Counter)
+    arrivals: Counter[PeerConnection] = msgspec.field(default_factory=Counter)
     """Catalog versions received during this cooldown, per connection; each connection delivers one only once."""
-    unvalidated_heads: dict[StreamId, dict[PeerConnection, SignedHead]] = field(default_factory=dict)
+    unvalidated_heads: dict[StreamId, dict[PeerConnection, SignedHead]] = msgspec.field(default_factory=dict)
     """The newest signed version of each catalog from each connection, not yet validated."""
-    delayed_heads: dict[bytes, DelayedItem] = field(default_factory=dict)
+    delayed_heads: dict[bytes, DelayedItem] = msgspec.field(default_factory=dict)
     """Validated catalog versions that wait to be relayed, by storage key."""
-    delayed_statements: OrderedDict[bytes, DelayedItem] = field(default_factory=OrderedDict)
+    delayed_statements: OrderedDict[bytes, DelayedItem] = msgspec.field(default_factory=OrderedDict)
     """Validated statements that wait to be relayed, by storage key."""
 
     def get_next_release_ms(self, now_ms: int) -> int | None:

@@ -17,10 +17,10 @@ from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
 from contextvars import ContextVar, copy_context
-from dataclasses import dataclass, field
 from itertools import count
 from typing import Any, TypeVar
 
+import msgspec
 from msgspec import Struct
 
 from coopnode.core.context import NodeContext
@@ -124,13 +124,12 @@ class RemoteCatalogs:
             self._cache_bytes -= entry.listing.size
 
 
-@dataclass(slots=True)
-class RemoteLookups:
+class RemoteLookups(Struct):
     """What one read or write has fetched. It may wait for other nodes only if it has the event `loop`."""
 
     catalogs: RemoteCatalogs
     loop: asyncio.AbstractEventLoop | None = None
-    listings: dict[ListingKey, VerifiedListing | None] = field(default_factory=dict)
+    listings: dict[ListingKey, VerifiedListing | None] = msgspec.field(default_factory=dict)
     is_offline: bool = False
     """Set once no node answers, so that a page does not wait again for each of its lookups."""
 

@@ -6,8 +6,8 @@ A running node does it right after the commit; otherwise it happens at the next 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
 
+import msgspec
 from msgspec import Struct
 
 from coopnode.protocol.catalog.head import SignedHead
@@ -23,21 +23,20 @@ class PublishedHead(Struct, frozen=True):
     change_seq: int
 
 
-@dataclass(slots=True)
-class PostCommit:
+class PostCommit(Struct):
     """The follow-up work that a transaction collects in `Transaction.post_commit`."""
 
-    items: list[GossipItem] = field(default_factory=list)
+    items: list[GossipItem] = msgspec.field(default_factory=list)
     """Newly accepted gossip items from other members."""
-    own_items: list[GossipItem] = field(default_factory=list)
+    own_items: list[GossipItem] = msgspec.field(default_factory=list)
     """Our own gossip items. They go to all peers, including the one whose message triggered them."""
-    heads: list[SignedHead] = field(default_factory=list)
+    heads: list[SignedHead] = msgspec.field(default_factory=list)
     """New signed catalog versions whose records may need syncing, including our own during recovery."""
-    published: list[PublishedHead] = field(default_factory=list)
+    published: list[PublishedHead] = msgspec.field(default_factory=list)
     roster_changed: bool = False
     has_outgoing_messages: bool = False
     """Whether direct messages are waiting for delivery."""
-    recovery_requests: list[tuple[bytes, int]] = field(default_factory=list)
+    recovery_requests: list[tuple[bytes, int]] = msgspec.field(default_factory=list)
     """(member ID, since_ms) for restored members that request their messages again."""
 
     def merge(self, other: PostCommit) -> None:

@@ -7,9 +7,10 @@ protocol/spec/treasury.md, section 7.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
 from functools import partial
 from typing import Any
+
+from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler

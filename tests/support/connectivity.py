@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 import pytest
+from msgspec import structs
 
 from coopnode.common.i18n import Message
 from coopnode.node.connectivity import report
@@ -50,10 +51,14 @@ def build_scenarios(first: bytes, second: bytes) -> dict[str, ConnectivityScenar
     failing = replace(valid, problem=Message("Port 80 is closed."))
     no_address = ReachabilityStatus(False, problem=Message("This node has no public address."))
     relayed = RelayClientStatus(True, (first,), (), ((second, ReservationStatus.FULL),))
-    busy_relay = replace(base.relay_server, reservations=(first, second), circuit_count=1, bytes_this_month=1_200 * MIB)
+    busy_relay = structs.replace(
+        base.relay_server, reservations=(first, second), circuit_count=1, bytes_this_month=1_200 * MIB
+    )
 
     def build(public_url: str = URL, hosted_by: str = "", **changes: Any) -> ConnectivityScenario:
-        return ConnectivityScenario(replace(base, **changes), {"public_url": public_url, "hosted_by": hosted_by})
+        return ConnectivityScenario(
+            structs.replace(base, **changes), {"public_url": public_url, "hosted_by": hosted_by}
+        )
 
     return {
         "server": build(certificate=valid, relay_server=busy_relay),
@@ -80,5 +85,5 @@ def build_scenarios(first: bytes, second: bytes) -> dict[str, ConnectivityScenar
         "renewal-failed": build(certificate=failing),
         "no-certificate": build(certificate=replace(failing, state=CertificateState.MISSING, expires_at_ms=None)),
         "expired": build(certificate=replace(valid, state=CertificateState.EXPIRED)),
-        "over-quota": build(relay_server=replace(base.relay_server, bytes_this_month=50_000 * MIB)),
+        "over-quota": build(relay_server=structs.replace(base.relay_server, bytes_this_month=50_000 * MIB)),
     }

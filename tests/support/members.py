@@ -9,13 +9,14 @@ import hashlib
 import shutil
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 import pytest
 from hypothesis import HealthCheck, settings
+from msgspec.structs import replace
 
 from coopnode.common import config
 from coopnode.common.config import NodeConfig

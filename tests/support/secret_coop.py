@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from functools import partial
 from typing import Any
+
+from msgspec.structs import replace
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from contextlib import suppress
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from coopnode.accounts.buyers import saved_details
 from coopnode.common.errors import InvalidInputError, NotFoundError

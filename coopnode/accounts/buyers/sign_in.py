@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import hashlib
 import hmac
-from dataclasses import replace
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.accounts import hooks
 from coopnode.accounts.hooks import BusinessBuyer

@@ -9,12 +9,13 @@ from typing import Any
 from msgspec import Struct
 
 from coopnode.catalog.search import tokenizer
+from coopnode.common.patterns import compile_lazily
 
 DEGREE_E7 = 10_000_000
 _MAX_COORDINATES_E7 = (90 * DEGREE_E7, 180 * DEGREE_E7)
 _SIGNS = {"N": 1, "S": -1, "E": 1, "W": -1, "": 1}
 _COORDINATE_PATTERNS = tuple(
-    re.compile(rf"(?:geo:)?\s*{number}\s*°?\s*([NS]?){between}{number}\s*°?\s*([EW]?)\s*", re.IGNORECASE)
+    compile_lazily(rf"(?:geo:)?\s*{number}\s*°?\s*([NS]?){between}{number}\s*°?\s*([EW]?)\s*", re.IGNORECASE)
     for number, between in (
         (r"([+-]?)(\d{1,3})(?:\.(\d{1,20}))?", r"\s*[,;\s]\s*"),
         (r"([+-]?)(\d{1,3})(?:,(\d{1,20}))?", r"\s*[;\s]\s*"),  # Decimal commas.

@@ -12,10 +12,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, field
 from functools import partial
 from hashlib import sha256
 from itertools import chain, zip_longest
+
+import msgspec
+from msgspec import Struct
 
 from coopnode.catalog.categories.classifier import NO_MAPPINGS, CategoryMappings
 from coopnode.catalog.categories.mappings import load_mappings
@@ -49,14 +51,13 @@ def get_time_s() -> float:
     return Environment().monotonic_ms() / 1_000
 
 
-@dataclass(slots=True)
-class _Sweep:
+class _Sweep(Struct):
     """Work on one catalog."""
 
     complete_seq: float
     """The last change that is fully indexed without it. Infinite for a ranking sweep."""
     due_s: float = 0.0
-    prefixes: set[str] = field(default_factory=set)
+    prefixes: set[str] = msgspec.field(default_factory=set)
     """The key hash prefixes to compare; "" is the whole catalog."""
     is_remap: bool = False
 

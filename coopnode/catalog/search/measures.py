@@ -11,6 +11,8 @@ from functools import lru_cache
 
 from msgspec import Struct
 
+from coopnode.common.patterns import compile_lazily
+
 # (canonical unit, size in that unit, names). Gallons, quarts and fluid ounces are the US ones.
 _UNIT_TABLE: tuple[tuple[str, float, str], ...] = (
     ("g", 0.001, "mg"),
@@ -53,8 +55,8 @@ _NUMBER = r"(?:\d{1,4}[ -])?\d{1,2}/[1-9]\d?(?![\d/])|\d{1,3}(?:,\d{3}){2,4}|\d{
 # "a" is a unit only directly after the number, and "in" is none in "3 in 1".
 _WORD_UNIT = rf"(?:a|[ -]?(?!in[ -]?1(?![.,-]?\d|/| \d+/))(?:{_WORD_UNITS}))(?:(?![^\W_])\.?|(?=x\.?\d))"
 _UNIT = rf"""\ ?(?:"|''|%)|'(?!s)|{_WORD_UNIT}"""
-_SIZE = re.compile(rf"({_NUMBER})({_UNIT})?")
-SIZES_PATTERN = re.compile(
+_SIZE = compile_lazily(rf"({_NUMBER})({_UNIT})?")
+SIZES_PATTERN = compile_lazily(
     rf"(?=[\d.])(?:(?<![^\W_])|(?<=\dx))"
     rf"(?>{_NUMBER})(?:{_UNIT})?(?: ?[x*] ?(?>{_NUMBER})(?:{_UNIT})?){{0,3}}(?![^\W_])"
 )

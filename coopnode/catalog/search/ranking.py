@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, fields
 from hashlib import blake2b
 
 from msgspec import Struct
@@ -33,8 +32,7 @@ DEFAULT_RADIUS_M = 50_000
 """Distance beyond which a seller gets no proximity score, unless the buyer sets a radius."""
 
 
-@dataclass(frozen=True, slots=True)
-class RankingWeights:
+class RankingWeights(Struct, frozen=True):
     """The ranking weights that the members vote on: the `rank_*` policy parameters."""
 
     title: int
@@ -51,7 +49,7 @@ class RankingWeights:
 def get_weights(policy: Mapping[str, parameters.PolicyValue]) -> RankingWeights:
     """Return the search ranking weights that the members voted on, falling back to the defaults."""
     return RankingWeights(
-        *(parameters.get_int_parameter(policy, f"rank_{field.name}") for field in fields(RankingWeights))
+        *(parameters.get_int_parameter(policy, f"rank_{name}") for name in RankingWeights.__struct_fields__)
     )
 
 

@@ -7,9 +7,10 @@ and synonymous matches compete on every level.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
 from itertools import pairwise
 
+import msgspec
+from msgspec import Struct
 from tantivy import Query
 
 from coopnode.catalog.search import engine, ranking, tokenizer
@@ -25,12 +26,11 @@ _MIN_CODE_LENGTH = 4
 _FIELD_NAMES = {TITLE: "the title", LABEL: "the brand, category or tags", TEXT: "the description or attributes"}
 
 
-@dataclass(slots=True)
-class ScoredClause:
+class ScoredClause(Struct):
     """A part of the score, of which a listing gets the best alternative that it matches."""
 
-    queries: list[Query] = field(default_factory=list)
-    reasons: dict[int, tuple[str, str, str]] = field(default_factory=dict)
+    queries: list[Query] = msgspec.field(default_factory=list)
+    reasons: dict[int, tuple[str, str, str]] = msgspec.field(default_factory=dict)
     """For each possible score: (component name, explanation template, word)."""
 
     def add(self, query: Query, score: float, name: str, template: str, word: str = "") -> None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 
 from coopnode.catalog.search.measures import SIZES_PATTERN, read_sizes
+from coopnode.common.patterns import compile_lazily
 from coopnode.common.unicode import normalize_unicode
 
 # Accents, Hebrew and Arabic vowel marks, the Arabic elongation and soft hyphens. In other scripts, marks are letters.
@@ -31,10 +32,10 @@ _UNIT_SYMBOLS = {
     }.items()
     for name in names.split()
 }
-_NON_LATIN_UNIT = re.compile(rf"(?<=\d) ?({'|'.join(_UNIT_SYMBOLS)})\b")
-_IDEOGRAPHS = re.compile("([\u3041-\u30ff\u3400-\u9fff\uac00-\ud7a3\uf900-\ufaff])")
+_NON_LATIN_UNIT = compile_lazily(rf"(?<=\d) ?({'|'.join(_UNIT_SYMBOLS)})\b")
+_IDEOGRAPHS = compile_lazily("([\u3041-\u30ff\u3400-\u9fff\uac00-\ud7a3\uf900-\ufaff])")
 _LETTER = r"[\w\u0900-\u0e7f]"  # Includes the vowel signs of Indic scripts and Thai.
-_TOKEN_PATTERN = re.compile(
+_TOKEN_PATTERN = compile_lazily(
     rf"(?: (?=\w))?(?:({SIZES_PATTERN.pattern})|(m\d\d?(?=x\d)|{_LETTER}+(?:\++(?!{_LETTER}))?)(?:'s\b|x)?|[,(|;:]| - )"
 )
 _NON_ALPHANUMERIC = bytes(byte for byte in range(128) if not chr(byte).isalnum())

@@ -68,6 +68,8 @@ def import_inventory(
             inventory_columns.choose_column_mapping(state.data_dir, file, changes, interactive=interactive)
         options = ImportOptions(currency_code, format_name, keep_going, complete, dry_run, ignored)
         with ExitStack() as display:
+            display.callback(sys.setswitchinterval, sys.getswitchinterval())
+            sys.setswitchinterval(0.0005)  # The thread that sends a batch waits for the GIL several times.
             advance = display.enter_context(output.show_progress(file.name, _estimate_row_count(file)))
 
             def confirm(pending: ImportOutcome) -> bool:

@@ -27,6 +27,7 @@ from coopnode.cli.context import (
 from coopnode.cli.rpc_client import connect
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
+from coopnode.common.garbage_collector import loading_modules
 from coopnode.node.control_client import SocketRpcClient
 from coopnode.node.rpc_schemas import RestartNode, StopNode
 
@@ -77,12 +78,13 @@ def run(
 
 def _run_node(data_dir: DataDirectory, overrides: dict[str, Any], *, with_stdin: bool) -> PublicListener | None:
     """Run the node. If settings from the browser keep it from starting, run it with the previous ones."""
-    import asyncio
+    with loading_modules():
+        import asyncio
 
-    from coopnode.cli.rpc_local import LocalRpcClient
-    from coopnode.common import config as config_module
-    from coopnode.node.settings import revert_trial
-    from coopnode.web.app import serve
+        from coopnode.cli.rpc_local import LocalRpcClient
+        from coopnode.common import config as config_module
+        from coopnode.node.settings import revert_trial
+        from coopnode.web.app import serve
 
     client = connect(data_dir, lambda: get_key_passphrase(data_dir))
     if not isinstance(client, LocalRpcClient):

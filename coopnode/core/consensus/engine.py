@@ -11,10 +11,13 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterable
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import partial
 from itertools import chain
 from typing import Any
+
+import msgspec
+from msgspec import Struct, structs
 
 from coopnode.common.environment import Environment
 from coopnode.core import isolation, local_coop_state
@@ -54,11 +57,10 @@ MAX_UNANIMOUS_TELLERS = 3
 """Up to this many tellers, votes are unanimous and a restored teller recovers its votes from the others."""
 
 
-@dataclass(slots=True)
-class ConsensusOutput:
+class ConsensusOutput(Struct):
     """Result of one call to `ConsensusEngine.advance`."""
 
-    statements: list[GossipItem] = field(default_factory=list)
+    statements: list[GossipItem] = msgspec.field(default_factory=list)
     """Newly signed statements to broadcast."""
     finalized_count: int = 0
     """Number of finality certificates (batches of finalized blocks) applied."""
@@ -544,7 +546,7 @@ class ConsensusEngine:
         local_coop_state.save_snapshot_if_due(tx, after)
         if self._confirms_return(tx, certificate):
             tx.meta.set(RECOVERY_NONCE_KEY, None)
-        ctx = replace(ctx, membership=after)
+        ctx = structs.replace(ctx, membership=after)
         old_entry, new_entry = before.roster.members.get(self._member_id), after.roster.members.get(self._member_id)
         if old_entry is not None and new_entry is not None and old_entry.epoch < new_entry.epoch:
             resubmit_after_key_change.queue_voided_statements(tx, new_entry.epoch)

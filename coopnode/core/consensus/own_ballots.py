@@ -7,7 +7,9 @@ record the voter would be told that they did not vote.
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import dataclass, replace
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.governance import statements
@@ -21,8 +23,7 @@ KEY_PREFIX = "own_ballot/"
 """Followed by a poll ID in hex, the key in `meta` of [signed ballot, IDs of the tellers that confirmed it]."""
 
 
-@dataclass(frozen=True, slots=True)
-class OwnBallot:
+class OwnBallot(Struct, frozen=True):
     """A ballot of this member."""
 
     statement: SignedStatement

@@ -11,6 +11,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import pairwise
 
+from msgspec import structs
+
 from coopnode.core.local_coop_state import CoopMembership, membership_from_genesis
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, IdentityStatement
@@ -42,7 +44,7 @@ def build_state_proof(tx: Transaction, membership: CoopMembership, keys: Sequenc
         raise InternalError("the current tellers cannot be derived from earlier blocks")
     steps = _collect_steps(paths, paths[state.teller_epoch])
     if steps and steps[-1].certificate.blocks[0].block_id == state.block_id:
-        steps[-1] = replace(steps[-1], entries=(*steps[-1].entries, *state_proofs.prove_entries(state, keys)))
+        steps[-1] = structs.replace(steps[-1], entries=(*steps[-1].entries, *state_proofs.prove_entries(state, keys)))
     elif state.slot:
         anchor, final_steps = _find_shortest_path(membership, paths, state, _load_certificate(tx, state), keys)
         steps = [*_collect_steps(paths, anchor), *final_steps]

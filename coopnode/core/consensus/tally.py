@@ -9,9 +9,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
+
+import msgspec
+from msgspec import Struct
 
 from coopnode.core.consensus.mempool import for_each_poll
 from coopnode.core.ingest.statement_rules import ValidationContext, get_ballot_list_time_ms
@@ -37,8 +39,7 @@ MAX_CACHED_COUNTS = 16
 PublishStatement = Callable[[Transaction, str, dict[str, Any]], GossipItem]
 
 
-@dataclass(slots=True)
-class BallotBox:
+class BallotBox(Struct):
     """The data for counting one poll: all ballots, even superseded ones, and the tellers' lists of on-time ballots."""
 
     seq: int = 0
@@ -46,18 +47,18 @@ class BallotBox:
     """Roster that the ballots were validated against. A key change voids ballots cast with the old key."""
     poll: PollState | None = None
     """The poll that the cached counts belong to. Proxies and candidates' answers can change it between counts."""
-    timely_ids: set[bytes] = field(default_factory=set)
+    timely_ids: set[bytes] = msgspec.field(default_factory=set)
     """IDs of the ballots received before this node published its list of on-time ballots."""
-    ballots: dict[bytes, SignedStatement] = field(default_factory=dict)
+    ballots: dict[bytes, SignedStatement] = msgspec.field(default_factory=dict)
     """Ballots received in time or republished by other tellers, by ID."""
-    ballot_refs: dict[bytes, BallotRef | None] = field(default_factory=dict)
+    ballot_refs: dict[bytes, BallotRef | None] = msgspec.field(default_factory=dict)
     """The same ballots as `BallotRef`; None for those that cannot count."""
-    list_statements: list[SignedStatement] = field(default_factory=list)
-    lists: dict[bytes, BallotList] = field(default_factory=dict)
+    list_statements: list[SignedStatement] = msgspec.field(default_factory=list)
+    lists: dict[bytes, BallotList] = msgspec.field(default_factory=dict)
     """Complete ballot lists by teller."""
-    exhibited_ids: set[bytes] = field(default_factory=set)
+    exhibited_ids: set[bytes] = msgspec.field(default_factory=set)
     """IDs of the ballots that a teller has republished for tellers that lack them."""
-    count_actions: dict[frozenset[tuple[bytes, bytes]], Action] = field(default_factory=dict)
+    count_actions: dict[frozenset[tuple[bytes, bytes]], Action] = msgspec.field(default_factory=dict)
     """Cached results, keyed by the set of (teller, list hash) that they were computed from."""
 
 

@@ -10,7 +10,9 @@ protocol/spec/consensus.md §10.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import dataclass, field
+
+import msgspec
+from msgspec import Struct
 
 from coopnode.core.ingest.statement_rules import ValidationContext
 from coopnode.protocol.encoding import encode, unpack
@@ -27,18 +29,17 @@ CONFIRMED_CALLS_KEY = "teller_confirmed_calls"
 """Key in `meta`: the signed calls of the group that this node last confirmed."""
 
 
-@dataclass(slots=True)
-class ReconveneCalls:
+class ReconveneCalls(Struct):
     """The calls and confirmations that name the block of `state`."""
 
     state: CoopState
     rule: ReconveneRule
-    calls: dict[bytes, SignedStatement] = field(default_factory=dict)
-    received_ms: dict[bytes, int] = field(default_factory=dict)
+    calls: dict[bytes, SignedStatement] = msgspec.field(default_factory=dict)
+    received_ms: dict[bytes, int] = msgspec.field(default_factory=dict)
     """When each member's call arrived, by the local clock."""
-    confirmations: dict[bytes, dict[bytes, SignedStatement]] = field(default_factory=dict)
+    confirmations: dict[bytes, dict[bytes, SignedStatement]] = msgspec.field(default_factory=dict)
     """Group ID -> confirmations by member."""
-    confirmed_calls: dict[bytes, SignedStatement] = field(default_factory=dict)
+    confirmed_calls: dict[bytes, SignedStatement] = msgspec.field(default_factory=dict)
     """The calls of the group that this node has confirmed, as they were then."""
 
     def add(self, statement: SignedStatement, received_ms: int) -> None:

@@ -8,7 +8,9 @@ never include is rejected, since it would otherwise be relayed forever.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, replace
+from dataclasses import replace
+
+from msgspec import Struct
 
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC, ConsensusVoteLimiter
 from coopnode.core.local_coop_state import CoopMembership
@@ -42,8 +44,7 @@ NON_ACTION_KINDS = frozenset(
 """Kinds of signed statement that blocks never include, so their arrival needs no new block proposal."""
 
 
-@dataclass(frozen=True, slots=True)
-class ValidationContext:
+class ValidationContext(Struct, frozen=True):
     """The transaction, co-op state and time that a signed statement is validated against."""
 
     tx: Transaction

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from msgspec.structs import replace
 
 from coopnode.catalog import member_names as catalog_member_names
 from coopnode.common.errors import NodeError, NotFoundError

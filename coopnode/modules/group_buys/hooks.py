@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from msgspec.structs import replace
 
 from coopnode.common.i18n import Message
 from coopnode.core import hooks as core_hooks

@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.models import OfferHit, ProductHit, SearchQuery, SearchSort
@@ -124,11 +124,11 @@ class ShoppingListMatcher:
 
     def _search(self, tx: Transaction, text: str, filters: SearchQuery) -> Sequence[ProductHit]:
         # The trailing space disables prefix matching of the last word.
-        query = replace(filters, text=f"{text} ", facets=False, group_variants=False, limit=MAX_CANDIDATES)
+        query = structs.replace(filters, text=f"{text} ", facets=False, group_variants=False, limit=MAX_CANDIDATES)
         result = self._search_service.search(tx, query)
         if result.is_partial_match:
             return result.products
-        return (*result.products, *self._search_service.search(tx, replace(query, synonyms_only=True)).products)
+        return (*result.products, *self._search_service.search(tx, structs.replace(query, synonyms_only=True)).products)
 
     def _find_best_offer(
         self,
@@ -141,7 +141,7 @@ class ShoppingListMatcher:
         hits = [(candidate.product, candidate.listing)]
         for offer in self._find_offers(tx, candidate.product.product_id, filters):
             if listing := catalog.get_listing(offer.member_id, offer.sku):
-                hits.append((replace(candidate.product, offer=offer), listing))
+                hits.append((structs.replace(candidate.product, offer=offer), listing))
         return min(hits, key=lambda hit: score_listing(readings, hit[1]).tier)
 
     def _add_other_offers(
@@ -178,7 +178,7 @@ class ShoppingListMatcher:
     def _find_offers(self, tx: Transaction, number: int, filters: SearchQuery) -> Sequence[OfferHit]:
         """Return a product's offers, limited to the cheapest and nearest if there are many."""
         by_price = self._search_service.find_offers(
-            tx, number, replace(filters, sort=SearchSort.PRICE), merge_equivalent=False
+            tx, number, structs.replace(filters, sort=SearchSort.PRICE), merge_equivalent=False
         )
         offers = by_price or self._search_service.find_offers(
             tx, number, filters, merge_equivalent=False

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from enum import StrEnum
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.shipping_terms import ShippingTerms
@@ -117,7 +117,7 @@ class TripProblem:
 
     def with_road_distances(self, matrix: TravelMatrix) -> TripProblem:
         """Return a copy of the planning problem that uses the road distances in *matrix*."""
-        travel = replace(self.problem.travel, distances_m=matrix.distances_m, durations_s=matrix.durations_s)
+        travel = structs.replace(self.problem.travel, distances_m=matrix.distances_m, durations_s=matrix.durations_s)
         return replace(self, problem=replace(self.problem, travel=travel), is_by_road=True)
 
 

@@ -7,11 +7,12 @@ network or imports the Stripe library.
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from enum import StrEnum
 from importlib.util import find_spec
 
 import msgspec
+from msgspec.structs import replace
 
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from coopnode.catalog.queries import CatalogReader
@@ -45,8 +45,7 @@ SINCE_KEY_PREFIX = "unreachable_since:"
 TRACK_INTERVAL_S = 30.0
 
 
-@dataclass(frozen=True, slots=True)
-class NetworkSnapshot:
+class NetworkSnapshot(Struct, frozen=True):
     """The state of a running node's network components at one point in time."""
 
     site_url: str

@@ -11,7 +11,6 @@ import hashlib
 import socket
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass
 from email.message import EmailMessage
 from email.policy import Policy
 from email.utils import formataddr, formatdate
@@ -60,8 +59,7 @@ class EmailAttachment(Struct, frozen=True):
     text: str
 
 
-@dataclass(frozen=True, slots=True)
-class OutgoingNotification:
+class OutgoingNotification(Struct, frozen=True):
     """A notification waiting to be sent."""
 
     notification_id: str

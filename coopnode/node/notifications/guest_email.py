@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from msgspec.structs import replace
 
 from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext

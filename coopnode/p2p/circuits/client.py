@@ -10,9 +10,9 @@ import asyncio
 import hashlib
 import logging
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, field
 from weakref import WeakSet
 
+import msgspec
 from msgspec import Struct
 
 from coopnode.core.supervision import cancel_tasks, contain_errors, idle
@@ -75,8 +75,7 @@ class RelayClientStatus(Struct, frozen=True):
     """The members whose nodes declined the latest request, and why."""
 
 
-@dataclass(slots=True)
-class RelayLink:
+class RelayLink(Struct):
     """A relay that holds our reservation, or a candidate that is being connected to or asked."""
 
     deadline_ms: int
@@ -91,7 +90,7 @@ class RelayLink:
     is_reserved: bool = False
     reserved_at_ms: int = 0
     pickup_failures: int = 0
-    circuits: set[asyncio.Task[None]] = field(default_factory=set)
+    circuits: set[asyncio.Task[None]] = msgspec.field(default_factory=set)
 
 
 class CircuitRelayClient:

@@ -19,6 +19,9 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from functools import partial
 
+import msgspec
+from msgspec import Struct
+
 from coopnode.core.supervision import idle
 from coopnode.p2p.circuits.call_limiter import CallLimiter
 from coopnode.p2p.circuits.splice import splice_sockets
@@ -57,8 +60,7 @@ FRAME_OVERHEAD_BYTES = 64
 """Approximate size of a frame's WebSocket, TCP and IP headers, so that tiny frames count too."""
 
 
-@dataclass(frozen=True, slots=True)
-class RelayServerStatus:
+class RelayServerStatus(Struct, frozen=True):
     """What this node's circuit relay is doing."""
 
     is_enabled: bool
@@ -87,13 +89,12 @@ class Circuit:
     """Runs the circuit. Canceling it ends the circuit."""
 
 
-@dataclass(slots=True)
-class Reservation:
+class Reservation(Struct):
     """A member's right to be called through this relay. It lasts as long as *connection*."""
 
     connection: PeerConnection
     calls: CallLimiter
-    circuits: set[Circuit] = field(default_factory=set)
+    circuits: set[Circuit] = msgspec.field(default_factory=set)
 
 
 class CircuitRelayServer:

@@ -54,7 +54,7 @@ class MessageDeliveryService:
     def __init__(self, host: PeerHost, client: PeerClient) -> None:
         self._host = host
         self._client = client
-        self._wake = asyncio.Event()
+        self._wake, self._wake_count = asyncio.Event(), 0
         self._deliveries: dict[bytes, asyncio.Task[None]] = {}
         """Deliveries in progress, by member ID."""
         self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_DELIVERIES)
@@ -96,6 +96,7 @@ class MessageDeliveryService:
     def wake(self) -> None:
         """Check the outbox now."""
         self._next_due_ms = 0
+        self._wake_count += 1
         self._wake.set()
 
     async def run(self) -> None:
@@ -163,15 +164,20 @@ class MessageDeliveryService:
             self._host.context,
             messaging_envelopes.encode_packet_batch([envelope.data for envelope in batch.envelopes]),
         )
+        has_more = True
+
+        def record_results(tx: Transaction) -> bool:
+            outbox.record_delivery_results(tx, context, batch, results)
+            return tx.messages.get_next_due_ms() is not None
+
         try:
             async with self._semaphore:
                 try:
                     results = messaging_envelopes.decode_delivery_results(
                         await post_packets(self._client, batch.member_id, batch.addresses, MESSAGES_PATH, body)
                     )
-                    await self._host.write_without_sync(
-                        lambda tx: outbox.record_delivery_results(tx, context, batch, results)
-                    )
+                    wake_count = self._wake_count
+                    has_more = await self._host.write_without_sync(record_results) or wake_count != self._wake_count
                 except (PeerRequestError, ProtocolError) as error:
                     error_message, relay_counts = str(error), await self._send_to_relays(batch)
                     await self._host.write_without_sync(
@@ -182,7 +188,8 @@ class MessageDeliveryService:
             await asyncio.sleep(RETRY_DELAY_S)
         finally:
             del self._deliveries[batch.member_id]
-            self.wake()
+            if has_more:
+                self.wake()
 
     async def _send_to_relays(self, batch: DeliveryBatch) -> list[int]:
         """Send messages to an offline recipient's relay nodes. Return, per message, how many relays stored it."""

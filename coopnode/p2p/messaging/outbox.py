@@ -7,9 +7,9 @@ or loss.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
-from dataclasses import replace
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.core.context import NodeContext
 from coopnode.core.isolation import set_aside

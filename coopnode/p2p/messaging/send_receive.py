@@ -12,7 +12,6 @@ import logging
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any
 
@@ -62,8 +61,7 @@ class MessageThread(Struct, frozen=True):
         return any(len(self.by_author[author]) < number for author, number in self.next_numbers.items())
 
 
-@dataclass(frozen=True, slots=True)
-class MessageHandler:
+class MessageHandler(Struct, frozen=True):
     """The callbacks for one kind of direct message, which a feature lists in its manifest.
 
     Handlers are idempotent: each looks at the whole thread (a conversation, such as one order) and does what its

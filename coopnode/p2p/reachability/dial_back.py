@@ -9,9 +9,9 @@ import asyncio
 import logging
 from collections import deque
 from collections.abc import Sequence
-from dataclasses import replace
 
 import aiohttp
+from msgspec.structs import replace
 
 from coopnode.core.context import NodeContext
 from coopnode.p2p.address_policy import (

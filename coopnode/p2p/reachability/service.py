@@ -12,9 +12,10 @@ import hashlib
 import logging
 import socket
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
 from ipaddress import IPv4Address
 from urllib.parse import urlsplit
+
+from msgspec import Struct
 
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
@@ -46,13 +47,12 @@ RECHECK_INTERVAL_MS = 300_000
 """The time between checks of a working URL, and the longest back-off for one that does not work."""
 
 
-@dataclass(slots=True)
-class UrlCheck:
+class UrlCheck(Struct):
     """What dial-backs have shown about one public URL, and when to check it again."""
 
     is_trusted: bool = False
     """Whether the URL counts as working until members say otherwise: it is configured, or worked in the last run."""
-    verdict: DialBackVerdict = DialBackVerdict(None, has_quorum=False)  # noqa: RUF009  # frozen
+    verdict: DialBackVerdict = DialBackVerdict(None, has_quorum=False)  # frozen
     is_other_address: bool = False
     """Whether members see this node at another address than the URL's."""
     asked: frozenset[bytes] = frozenset()

@@ -6,8 +6,8 @@ Counts of missing records come from peers, so they are estimates until a sync co
 from __future__ import annotations
 
 from collections import deque
-from dataclasses import dataclass, field
 
+import msgspec
 from msgspec import Struct
 
 from coopnode.protocol.catalog.head import StreamId
@@ -16,11 +16,10 @@ WINDOW_MS = 10_000
 """Sliding window for the transfer rate."""
 
 
-@dataclass(slots=True)
-class TransferRate:
+class TransferRate(Struct):
     """Sliding-window rate estimator."""
 
-    _samples: deque[tuple[int, int]] = field(default_factory=deque)
+    _samples: deque[tuple[int, int]] = msgspec.field(default_factory=deque)
     _total: int = 0
 
     def record(self, count: int, now_ms: int) -> None:

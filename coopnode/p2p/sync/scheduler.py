@@ -12,10 +12,12 @@ import asyncio
 import logging
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import partial
 from typing import TypeVar
+
+import msgspec
+from msgspec import Struct
 
 from coopnode.common.i18n import Message
 from coopnode.common.replica_config import ReplicaScope
@@ -56,13 +58,12 @@ SYNC_JOB = JobKind("sync", Message("Download a catalog (tried again automaticall
 JOB_KINDS = (SYNC_JOB,)
 
 
-@dataclass(slots=True)
-class StreamSyncJob:
+class StreamSyncJob(Struct):
     """A catalog to sync: the signed version to reach and the peers that announced it."""
 
     head: SignedHead
-    connections: list[PeerConnection] = field(default_factory=list)
-    updated: asyncio.Event = field(default_factory=asyncio.Event)
+    connections: list[PeerConnection] = msgspec.field(default_factory=list)
+    updated: asyncio.Event = msgspec.field(default_factory=asyncio.Event)
     """Set when a newer catalog version or another peer that has it appears, to cut the backoff short."""
 
 

@@ -7,9 +7,10 @@ caller. See protocol/spec/catalog.md.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from functools import lru_cache
 from typing import NamedTuple
+
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.crypto import signing
@@ -66,8 +67,7 @@ class StreamVersion(NamedTuple):
     rev: int
 
 
-@dataclass(frozen=True, slots=True)
-class SignedHead:
+class SignedHead(Struct, frozen=True):
     """A catalog's version and root hash, signed by its author.
 
     `signed` holds the original bytes for relaying; check them with `verify_head`.

@@ -7,7 +7,8 @@ Hashes equal those computed by `trie`, regardless of update order. See protocol/
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.protocol.catalog import trie
 from coopnode.protocol.catalog.trie import ENTRY_BYTES
@@ -16,8 +17,7 @@ MAX_FLAT_ENTRIES = 64
 """Subtrees up to this size are stored flat and rehashed whole, which is faster for bulk updates."""
 
 
-@dataclass(frozen=True, slots=True)
-class IncrementalTrie:
+class IncrementalTrie(Struct, frozen=True):
     """An immutable subtree with its cached hash."""
 
     count: int

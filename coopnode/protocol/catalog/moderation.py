@@ -6,9 +6,10 @@ copies under another SKU without repeating the offending text. See protocol/spec
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from hashlib import sha256
 from typing import Any, NamedTuple
+
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import records
@@ -36,8 +37,7 @@ class ModerationTarget(NamedTuple):
         return self.member_id + self.sku.encode()
 
 
-@dataclass(frozen=True, slots=True)
-class HidingRecord:
+class HidingRecord(Struct, frozen=True):
     """An operator's statement that their own site does not show a target, and why."""
 
     target: ModerationTarget

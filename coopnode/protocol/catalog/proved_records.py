@@ -7,7 +7,6 @@ verify. A relaying node can omit records but cannot alter, reattribute or invent
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from msgspec import Struct
 
@@ -42,8 +41,7 @@ _BUNDLE: tuple[tuple[str, validation.FieldValidator], ...] = (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class ProvedRecord:
+class ProvedRecord(Struct, frozen=True):
     """A catalog record with its Merkle proof against `head`, the signed root. A `value` of None proves absence."""
 
     head: SignedHead

@@ -8,9 +8,10 @@ a given moment. Buckets only report how long to wait. Times are monotonic millis
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, fields
 from enum import StrEnum
 from typing import NamedTuple
+
+from msgspec import Struct
 
 from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.durations import MINUTE_MS
@@ -36,8 +37,7 @@ def get_quota_tier(*, is_member: bool) -> QuotaTier:
     return QuotaTier.ACTIVE if is_member else QuotaTier.APPLICANT
 
 
-@dataclass(frozen=True, slots=True)
-class AuthorQuota:
+class AuthorQuota(Struct, frozen=True):
     """The publishing limits for one member. Each field is set by the co-op's policy `quota_<tier>_<field>`."""
 
     heads_per_minute: int
@@ -78,13 +78,11 @@ def get_quota_parameter_name(tier: QuotaTier, field: str) -> str:
 def get_quota(policy: Mapping[str, int | str], tier: QuotaTier) -> AuthorQuota:
     """Return the publishing quota that co-op policy sets for a tier of authors. Invalid values get defaults."""
     values = {}
-    for field in fields(AuthorQuota):
-        low, high = QUOTA_BOUNDS[field.name]
-        configured = policy.get(get_quota_parameter_name(tier, field.name))
-        values[field.name] = (
-            min(max(configured, low), high)
-            if isinstance(configured, int)
-            else getattr(DEFAULT_QUOTAS[tier], field.name)
+    for name in AuthorQuota.__struct_fields__:
+        low, high = QUOTA_BOUNDS[name]
+        configured = policy.get(get_quota_parameter_name(tier, name))
+        values[name] = (
+            min(max(configured, low), high) if isinstance(configured, int) else getattr(DEFAULT_QUOTAS[tier], name)
         )
     return AuthorQuota(**values)
 

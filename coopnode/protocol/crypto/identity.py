@@ -17,6 +17,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from msgspec import Struct
+
 from coopnode.protocol import validation
 from coopnode.protocol.crypto import keys, signing
 from coopnode.protocol.crypto.signing import NO_COOP, SignedObject
@@ -41,8 +43,7 @@ _FIELDS: dict[str, validation.FieldValidator] = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class IdentityStatement:
+class IdentityStatement(Struct, frozen=True):
     """A signed entry in a member's log of key changes. Its signature is verified, but not its signer's authority."""
 
     signed: SignedObject

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.protocol.crypto import keys
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
@@ -19,8 +20,7 @@ NO_COOP = bytes(COOP_ID_BYTES)
 """Placeholder co-op ID for signing key changes, since a member's identity belongs to no co-op."""
 
 
-@dataclass(frozen=True, slots=True)
-class SignedObject:
+class SignedObject(Struct, frozen=True):
     """A body and its signature. Check the signature with `verify_object`."""
 
     signature: bytes

@@ -9,9 +9,12 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
+
+import msgspec
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.crypto import identity, signing
@@ -92,8 +95,7 @@ _HEADER_CERTIFICATE: tuple[tuple[str, validation.FieldValidator], ...] = (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class CoopGenesis:
+class CoopGenesis(Struct, frozen=True):
     """The verified founding document of a co-op, signed by all founders. Its hash is the co-op ID."""
 
     coop_id: bytes
@@ -106,7 +108,7 @@ class CoopGenesis:
     bundle: bytes
     predecessors: tuple[bytes, ...] = ()
     """IDs of the co-ops that this one claims to continue, oldest first."""
-    founder_names: Mapping[bytes, str] = field(default_factory=dict)
+    founder_names: Mapping[bytes, str] = msgspec.field(default_factory=dict)
     """The founders' trading names by member ID; empty if the genesis gives none."""
 
     @property

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from dataclasses import dataclass
 from fractions import Fraction
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.durations import DAY_MS, SECOND_MS
@@ -27,8 +28,7 @@ RuleRow = list[int | list[int]]
 """An encoded voting rule. Its quorum and threshold are [numerator, denominator]."""
 
 
-@dataclass(frozen=True, slots=True)
-class VotingRule:
+class VotingRule(Struct, frozen=True):
     """Voting rule for one type of decision."""
 
     notice_ms: int

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import base64
 import binascii
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.encoding import decode, encode
@@ -25,8 +26,7 @@ _ROW: tuple[tuple[str, validation.FieldValidator], ...] = (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class InvitationCode:
+class InvitationCode(Struct, frozen=True):
     """A decoded invitation code. Its validity is checked by the co-op on admission."""
 
     coop_id: bytes

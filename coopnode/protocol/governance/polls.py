@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import cached_property
 from typing import Any, NamedTuple
 
+import msgspec
 from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -54,8 +55,7 @@ class InterimResult(NamedTuple):
     voters: int
 
 
-@dataclass(frozen=True)
-class PollState:
+class PollState(Struct, frozen=True, dict=True):
     """A poll that is open, or has passed and is waiting to take effect."""
 
     proposal: SignedStatement
@@ -83,7 +83,7 @@ class PollState:
     enact_at_ms: int | None = None
     """When the poll takes effect; None until it has passed."""
     chosen: tuple[int, ...] = ()
-    revisions: ProposalRevisions = field(default_factory=ProposalRevisions)
+    revisions: ProposalRevisions = msgspec.field(default_factory=ProposalRevisions)
     interested_id: bytes | None = None
     """The active member who is the proposal's subject or payee. They are recused unless they are among `voters`."""
     proxies: tuple[tuple[bytes, bytes], ...] = ()

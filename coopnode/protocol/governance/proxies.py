@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import replace
 
+from msgspec import structs
+
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
@@ -74,7 +76,7 @@ def update_poll_proxies(state: CoopState) -> CoopState:
     valid = get_valid_proxies(state)
     for poll in state.polls.values():
         if poll.enact_at_ms is None and (selected := _select_proxies(poll, valid, state)) != poll.proxies:
-            state = state.with_poll(replace(poll, proxies=selected))
+            state = state.with_poll(structs.replace(poll, proxies=selected))
     return state
 
 

@@ -7,8 +7,10 @@ them sees the wording that members vote on. See protocol/spec/voting.md, section
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
 from typing import Any
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -25,8 +27,7 @@ AMENDABLE_EFFECT_FIELDS = frozenset({"value", "rule", "term_ms", "amount_minor",
 NOMINATED, ACCEPTED, DECLINED = "nominated", "accepted", "declined"
 
 
-@dataclass(frozen=True, slots=True)
-class ProposalRevisions:
+class ProposalRevisions(Struct, frozen=True):
     """The amendments and nominations that blocks have recorded for a poll."""
 
     version: int = 0

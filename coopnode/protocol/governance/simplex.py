@@ -12,9 +12,9 @@ two quorums share an honest teller, so no later block omits a finalized one. See
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
 from enum import StrEnum
 
+import msgspec
 from msgspec import Struct
 
 from coopnode.protocol.errors import InternalError
@@ -97,13 +97,12 @@ class FinalizedChain(Struct, frozen=True):
     changes_tellers: bool
 
 
-@dataclass(slots=True)
-class _SlotState:
+class _SlotState(Struct):
     """Proposals and votes of one consensus round. Teller sets are bitmasks in which teller n is `1 << n`."""
 
-    proposals: list[BlockProposal] = field(default_factory=list)
-    accepts: dict[bytes, int] = field(default_factory=dict)
-    finals: dict[bytes, int] = field(default_factory=dict)
+    proposals: list[BlockProposal] = msgspec.field(default_factory=list)
+    accepts: dict[bytes, int] = msgspec.field(default_factory=dict)
+    finals: dict[bytes, int] = msgspec.field(default_factory=dict)
     accept_voters: int = 0
     final_voters: int = 0
     skip_voters: int = 0

@@ -14,6 +14,8 @@ from functools import cached_property
 from heapq import nsmallest
 from typing import Any, NamedTuple
 
+from msgspec import Struct, structs
+
 from coopnode.protocol.catalog import incremental_trie, trie
 from coopnode.protocol.catalog.incremental_trie import IncrementalTrie
 from coopnode.protocol.catalog.moderation import ModerationTarget
@@ -94,8 +96,7 @@ class MemberEntry:
         return b"member/" + self.member_id, encode([*value, self.suspended_until_ms, self.fault_slot, self.ready_ms])
 
 
-@dataclass(frozen=True)
-class PollOutcome:
+class PollOutcome(Struct, frozen=True):
     """Record of a finished poll."""
 
     poll_id: bytes
@@ -118,8 +119,7 @@ class PollOutcome:
         return b"outcome/" + self.poll_id, encode([*value, list(self.chosen), self.amendment_id])
 
 
-@dataclass(frozen=True, slots=True)
-class PolicyEntry:
+class PolicyEntry(Struct, frozen=True):
     """A policy parameter's value and when it was set."""
 
     value: PolicyValue
@@ -127,16 +127,14 @@ class PolicyEntry:
     since_ms: int
 
 
-@dataclass(frozen=True, slots=True)
-class AttestationEntry:
+class AttestationEntry(Struct, frozen=True):
     """A member's time-limited confirmation that another member meets a membership criterion."""
 
     attester_id: bytes
     until_ms: int
 
 
-@dataclass(frozen=True, slots=True)
-class HoldEntry:
+class HoldEntry(Struct, frozen=True):
     """A hold on a member's catalog or listing. It is in force before `until_ms`."""
 
     target: ModerationTarget
@@ -214,8 +212,7 @@ class MemberRoster(dict[bytes, MemberEntry]):
         return nsmallest(2, (entry.since_ms for entry in self.values()))[-1]
 
 
-@dataclass(frozen=True, slots=True)
-class StateHashCache:
+class StateHashCache(Struct, frozen=True):
     """The tables of an already hashed co-op state and their Merkle trie, for incremental rehashing."""
 
     tables: tuple[Mapping[Any, Any], ...]
@@ -408,7 +405,7 @@ class CoopState:
     def with_holds_lifted(self, poll_ids: Iterable[bytes]) -> CoopState:
         """Return the state in which the holds of these polls, if there are any, end no later than now."""
         lifted = {
-            poll_id: replace(hold, until_ms=min(hold.until_ms, self.time_ms))
+            poll_id: structs.replace(hold, until_ms=min(hold.until_ms, self.time_ms))
             for poll_id in poll_ids
             if (hold := self.holds.get(poll_id)) is not None
         }

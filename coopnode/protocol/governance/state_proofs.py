@@ -9,7 +9,7 @@ headers and public entries, never actions. See protocol/spec/consensus.md.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import pairwise
 from typing import Any
 
@@ -60,8 +60,7 @@ _ROSTER_PROOF: tuple[tuple[str, validation.FieldValidator], ...] = (
 MAX_ROSTER_PROOF_BYTES = 4 * MAX_MESSAGE_BYTES
 
 
-@dataclass(frozen=True, slots=True)
-class StateEntryProof:
+class StateEntryProof(Struct, frozen=True):
     """One key and value of the co-op state with its Merkle path. A `value` of None proves that the key is absent."""
 
     key: bytes
@@ -77,8 +76,7 @@ class StateEntryProof:
         result.check(self.key, self.value)
 
 
-@dataclass(frozen=True, slots=True)
-class StateProofStep:
+class StateProofStep(Struct, frozen=True):
     """One step of a state proof: a finalized block, the votes for it and entries of the resulting co-op state."""
 
     certificate: HeaderCertificate

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from typing import Any
 
 from msgspec import Struct
@@ -294,8 +293,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class SignedStatement:
+class SignedStatement(Struct, frozen=True):
     """A member's signed message that all nodes store, such as a ballot. Check its signature with `verify_statement`."""
 
     signed: SignedObject

@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from itertools import pairwise
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.crypto import signing
@@ -62,8 +63,7 @@ def get_party_member_id(party_id: bytes) -> bytes:
     return party_id[:MEMBER_ID_BYTES]
 
 
-@dataclass(frozen=True, slots=True)
-class DirectMessage:
+class DirectMessage(Struct, frozen=True):
     """A decoded direct message. Check its signature with `verify_direct_message`."""
 
     signed: SignedObject

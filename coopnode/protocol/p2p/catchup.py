@@ -9,8 +9,10 @@ items. See protocol/spec/gossip.md.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field
 from enum import Enum, auto
+
+import msgspec
+from msgspec import Struct
 
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -38,13 +40,12 @@ class _Phase(Enum):
     DONE = auto()
 
 
-@dataclass(frozen=True, slots=True)
-class ReceivedItems:
+class ReceivedItems(Struct, frozen=True):
     """The signed objects in a peer's response, not yet validated."""
 
-    identities: list[bytes] = field(default_factory=list)
-    statements: list[bytes] = field(default_factory=list)
-    heads: list[bytes] = field(default_factory=list)
+    identities: list[bytes] = msgspec.field(default_factory=list)
+    statements: list[bytes] = msgspec.field(default_factory=list)
+    heads: list[bytes] = msgspec.field(default_factory=list)
 
 
 def should_reconcile(

@@ -7,9 +7,10 @@ separate mechanism; see protocol/spec/messaging.md.
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
 from enum import StrEnum
 from typing import ClassVar
+
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.limits import CIRCUIT_TOKEN_BYTES
@@ -52,16 +53,14 @@ class ReservationStatus(StrEnum):
     """The relay has used up its traffic for this month, or the member its share for today."""
 
 
-@dataclass(frozen=True, slots=True)
-class ReserveMessage:
+class ReserveMessage(Struct, frozen=True):
     """Asks the peer to relay callers to the sender for as long as this session lasts."""
 
     number: ClassVar[int] = 34
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class ReservationMessage:
+class ReservationMessage(Struct, frozen=True):
     """Answers a `ReserveMessage` with a `ReservationStatus`. Also sent when the relay ends a reservation."""
 
     status: str
@@ -69,16 +68,14 @@ class ReservationMessage:
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = (validation.one_of(*map(str, ReservationStatus)),)
 
 
-@dataclass(frozen=True, slots=True)
-class ReleaseMessage:
+class ReleaseMessage(Struct, frozen=True):
     """Gives up the sender's reservation."""
 
     number: ClassVar[int] = 36
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class CallerMessage:
+class CallerMessage(Struct, frozen=True):
     """Announces a caller that waits at the relay. `token` picks it up, once and within CIRCUIT_TOKEN_TTL_MS."""
 
     token: bytes

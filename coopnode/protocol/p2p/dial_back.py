@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable
-from dataclasses import dataclass
 from enum import StrEnum
 from typing import ClassVar
 
@@ -33,8 +32,7 @@ class DialBackOutcome(StrEnum):
     """The member cannot tell, or is at its rate limit."""
 
 
-@dataclass(frozen=True, slots=True)
-class DialBackRequest:
+class DialBackRequest(Struct, frozen=True):
     """Request to open a channel to `url` and check that the node there knows `secret`."""
 
     request: int
@@ -48,8 +46,7 @@ class DialBackRequest:
     )
 
 
-@dataclass(frozen=True, slots=True)
-class DialBackResponse:
+class DialBackResponse(Struct, frozen=True):
     """The result of a dial-back. `outcome` is a `DialBackOutcome` value."""
 
     request: int

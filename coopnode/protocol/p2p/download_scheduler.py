@@ -9,8 +9,10 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Hashable
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Generic, TypeVar
+
+from msgspec.structs import replace
 
 from coopnode.protocol.limits import MAX_REQUESTS_IN_FLIGHT, MAX_TRIE_PREFIXES
 from coopnode.protocol.p2p.catalog_sync import TrieSync

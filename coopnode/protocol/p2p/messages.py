@@ -7,10 +7,10 @@ every field is validated on decoding. See protocol/spec/gossip.md.
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, fields
 from typing import Any, ClassVar, get_args
 
 import msgpack
+from msgspec import Struct
 
 from coopnode.protocol import validation
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
@@ -51,8 +51,7 @@ from coopnode.protocol.p2p.message_fields import (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class HelloMessage:
+class HelloMessage(Struct, frozen=True):
     """First handshake message: the sender's identity and process instance."""
 
     version: int
@@ -71,8 +70,7 @@ class HelloMessage:
     )
 
 
-@dataclass(frozen=True, slots=True)
-class AuthMessage:
+class AuthMessage(Struct, frozen=True):
     """Signature over both hellos, proving possession of the key for this session."""
 
     signature: bytes
@@ -80,8 +78,7 @@ class AuthMessage:
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = (validation.binary(64),)
 
 
-@dataclass(frozen=True, slots=True)
-class StatusMessage:
+class StatusMessage(Struct, frozen=True):
     """First message after the handshake: the sender's latest block and which versions of the recipient's catalogs it
     has.
 
@@ -103,8 +100,7 @@ class StatusMessage:
     )
 
 
-@dataclass(frozen=True, slots=True)
-class PushMessage:
+class PushMessage(Struct, frozen=True):
     """Pushes new signed objects: catalog heads (versions), statements such as ballots, and key changes."""
 
     heads: list[bytes]
@@ -114,8 +110,7 @@ class PushMessage:
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = (HEADS, STATEMENTS, STATEMENTS)
 
 
-@dataclass(frozen=True, slots=True)
-class ChangesRequest:
+class ChangesRequest(Struct, frozen=True):
     """Request for the gossip items that the peer has stored since position `cursor`.
 
     `store_nonce` identifies the database in which that position is valid.
@@ -129,8 +124,7 @@ class ChangesRequest:
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U32, SHORT_ID, U64, HASH)
 
 
-@dataclass(frozen=True, slots=True)
-class ChangesResponse:
+class ChangesResponse(Struct, frozen=True):
     """Gossip items in the order stored, up to `cursor`. `is_in_sync` is set if both nodes hold the same items."""
 
     request: int
@@ -154,8 +148,7 @@ class ChangesResponse:
     )
 
 
-@dataclass(frozen=True, slots=True)
-class DeltaRequest:
+class DeltaRequest(Struct, frozen=True):
     """Request for the changes to a member's catalog since the version (`epoch`, `from_rev`)."""
 
     request: int
@@ -167,8 +160,7 @@ class DeltaRequest:
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U32, MEMBER, STREAM, U64, U64)
 
 
-@dataclass(frozen=True, slots=True)
-class DeltaResponse:
+class DeltaResponse(Struct, frozen=True):
     """The responder's signed version (`head`) of a catalog, and the changes (`segments`) that lead to it.
 
     Each segment is `[revision, [[collection, deflated body], ...]]`. If there are none, the requester must sync by
@@ -186,8 +178,7 @@ class DeltaResponse:
     )
 
 
-@dataclass(frozen=True, slots=True)
-class TrieRequest:
+class TrieRequest(Struct, frozen=True):
     """Request for the Merkle trie nodes at `prefixes` in one collection (record type) of a member's catalog.
 
     An empty `collection` asks for the list of collections instead.
@@ -210,8 +201,7 @@ class TrieRequest:
     )
 
 
-@dataclass(frozen=True, slots=True)
-class TrieResponse:
+class TrieResponse(Struct, frozen=True):
     """Merkle trie nodes as `[prefix, 0, 16 summaries]` or `[prefix, 1, chunk]`, possibly fewer than requested.
 
     If the responder does not have the requested catalog version, it returns only its own signed version, `head`.
@@ -230,8 +220,7 @@ class TrieResponse:
     )
 
 
-@dataclass(frozen=True, slots=True)
-class BlocksRequest:
+class BlocksRequest(Struct, frozen=True):
     """Request for the finalized blocks after consensus round `after_slot`."""
 
     request: int
@@ -240,8 +229,7 @@ class BlocksRequest:
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U32, U64)
 
 
-@dataclass(frozen=True, slots=True)
-class BlocksResponse:
+class BlocksResponse(Struct, frozen=True):
     """Blocks with the votes that finalized them, and the signed key changes needed to verify those votes."""
 
     request: int
@@ -257,8 +245,7 @@ class BlocksResponse:
     )
 
 
-@dataclass(frozen=True, slots=True)
-class PingMessage:
+class PingMessage(Struct, frozen=True):
     """Liveness probe."""
 
     nonce: int
@@ -266,8 +253,7 @@ class PingMessage:
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U64,)
 
 
-@dataclass(frozen=True, slots=True)
-class PongMessage:
+class PongMessage(Struct, frozen=True):
     """Reply to a ping."""
 
     nonce: int
@@ -275,8 +261,7 @@ class PongMessage:
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U64,)
 
 
-@dataclass(frozen=True, slots=True)
-class DuplicateNodeMessage:
+class DuplicateNodeMessage(Struct, frozen=True):
     """Warning that another running node uses the recipient's identity.
 
     `instance` is that node's random process ID, and `proof` is its signed handshake.
@@ -288,8 +273,7 @@ class DuplicateNodeMessage:
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = (SHORT_ID, HANDSHAKE_PROOF)
 
 
-@dataclass(frozen=True, slots=True)
-class CloseMessage:
+class CloseMessage(Struct, frozen=True):
     """Closes the session. `reason` is a rejection reason or 'leaving'."""
 
     reason: str
@@ -298,8 +282,7 @@ class CloseMessage:
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = (validation.text(1, 40), validation.text(0, 500))
 
 
-@dataclass(frozen=True, slots=True)
-class ReconcileRequest:
+class ReconcileRequest(Struct, frozen=True):
     """Set reconciliation request. Each key range is skipped, fingerprinted or listed."""
 
     request: int
@@ -313,8 +296,7 @@ class ReconcileRequest:
     )
 
 
-@dataclass(frozen=True, slots=True)
-class ReconcileResponse:
+class ReconcileResponse(Struct, frozen=True):
     """Response to a set reconciliation request, which compares two nodes' gossip item IDs range by range.
 
     For each key range it gives nothing, a fingerprint, a list of IDs, or `[IDs the requester lacks, keys the responder
@@ -336,8 +318,7 @@ class ReconcileResponse:
     )
 
 
-@dataclass(frozen=True, slots=True)
-class ItemsRequest:
+class ItemsRequest(Struct, frozen=True):
     """Request for gossip items (signed catalog versions, statements and key changes) by ID."""
 
     request: int
@@ -346,8 +327,7 @@ class ItemsRequest:
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U32, validation.array(HASH, 1, MAX_ITEMS))
 
 
-@dataclass(frozen=True, slots=True)
-class ItemsResponse:
+class ItemsResponse(Struct, frozen=True):
     """The requested gossip items that the responder still has, possibly not all of them."""
 
     request: int
@@ -358,8 +338,7 @@ class ItemsResponse:
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U32, HEADS, STATEMENTS, STATEMENTS)
 
 
-@dataclass(frozen=True, slots=True)
-class HaveMessage:
+class HaveMessage(Struct, frozen=True):
     """Plumtree IHAVE: announces gossip items by their shortened IDs instead of sending them."""
 
     ids: bytes
@@ -367,8 +346,7 @@ class HaveMessage:
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = (SHORT_IDS,)
 
 
-@dataclass(frozen=True, slots=True)
-class GraftMessage:
+class GraftMessage(Struct, frozen=True):
     """Plumtree GRAFT: requests announced gossip items, and asks for future ones in full (eager push)."""
 
     ids: bytes
@@ -376,16 +354,14 @@ class GraftMessage:
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = (SHORT_IDS,)
 
 
-@dataclass(frozen=True, slots=True)
-class PruneMessage:
+class PruneMessage(Struct, frozen=True):
     """Plumtree PRUNE: asks the peer to only announce future gossip instead of sending it in full (lazy push)."""
 
     number: ClassVar[int] = 30
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class BusyMessage:
+class BusyMessage(Struct, frozen=True):
     """Declines a request because of load. Ask another peer or retry after `retry_ms`."""
 
     request: int
@@ -440,13 +416,13 @@ RESPONSE_TYPES: dict[type[PeerRequest], type[PeerResponse]] = {
 MESSAGE_TYPES: dict[int, Callable[..., WireMessage]] = {kind.number: kind for kind in get_args(WireMessage)}
 OPTIONAL_LAST_FIELD_TYPES: tuple[type[WireMessage], ...] = (StatusMessage, DuplicateNodeMessage)
 """Messages whose last field is optional and omitted when it has its default value."""
-_FIELD_NAMES = {kind.number: tuple(field.name for field in fields(kind)) for kind in get_args(WireMessage)}
+_FIELD_NAMES = {kind.number: kind.__struct_fields__ for kind in get_args(WireMessage)}
 _SHAPES = {
     kind.number: tuple(zip(_FIELD_NAMES[kind.number], kind.checks, strict=True)) for kind in get_args(WireMessage)
 }
 # Shape without the optional last field, and that field's default.
 _SHORT_FORMS = {
-    kind.number: (_SHAPES[kind.number][:-1], fields(kind)[-1].default) for kind in OPTIONAL_LAST_FIELD_TYPES
+    kind.number: (_SHAPES[kind.number][:-1], kind.__struct_defaults__[-1]) for kind in OPTIONAL_LAST_FIELD_TYPES
 }
 # Reused because each new Packer allocates 1 MB; see `encoding`.
 _pack = msgpack.Packer(use_bin_type=True).pack

@@ -8,8 +8,10 @@ rate. See protocol/spec/gossip.md.
 from __future__ import annotations
 
 from collections import OrderedDict
-from dataclasses import dataclass, field
 from itertools import islice
+
+import msgspec
+from msgspec import Struct
 
 from coopnode.protocol.limits import MAX_ITEMS, MAX_QUEUED_ITEMS, MAX_RESPONSE_BYTES, SHORT_ID_BYTES
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
@@ -18,8 +20,7 @@ from coopnode.protocol.p2p.messages import GraftMessage, HaveMessage, PruneMessa
 ItemSlot = tuple[ItemKind, bytes]
 
 
-@dataclass(slots=True)
-class PlumtreeLink:
+class PlumtreeLink(Struct):
     """Plumtree state of the connection to member `peer`."""
 
     peer: bytes
@@ -36,10 +37,10 @@ class PlumtreeLink:
     """Increases with each new item delivered and decreases with each duplicate."""
     items_seen: int = 0
     items_relayed: int = 0
-    queue: OrderedDict[ItemSlot, tuple[GossipItem, bool]] = field(default_factory=OrderedDict)
+    queue: OrderedDict[ItemSlot, tuple[GossipItem, bool]] = msgspec.field(default_factory=OrderedDict)
     """Queued gossip items, each with a flag to send it in full even if the link switches to announcements."""
-    announcements: dict[bytes, None] = field(default_factory=dict)
-    graft_ids: dict[bytes, None] = field(default_factory=dict)
+    announcements: dict[bytes, None] = msgspec.field(default_factory=dict)
+    graft_ids: dict[bytes, None] = msgspec.field(default_factory=dict)
 
     @property
     def has_pending(self) -> bool:

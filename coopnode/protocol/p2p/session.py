@@ -19,10 +19,10 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass, replace
 from enum import Enum, auto
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.protocol import validation
 from coopnode.protocol.crypto import identity as crypto_identity
@@ -163,8 +163,7 @@ class SessionClosed(Struct, frozen=True):
 SessionEvent = SessionOpened | MessageReceived | ResponseReceived | RequestFailed | PeerUnresponsive | SessionClosed
 
 
-@dataclass(frozen=True, slots=True)
-class LocalPeer:
+class LocalPeer(Struct, frozen=True):
     """The local node's identity and credentials for a session."""
 
     coop_id: bytes

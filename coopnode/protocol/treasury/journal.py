@@ -9,11 +9,12 @@ from __future__ import annotations
 import hashlib
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any
 
+import msgspec
 from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import records
@@ -91,8 +92,7 @@ class JournalReversal(Struct, frozen=True):
     reason: str
 
 
-@dataclass(frozen=True, slots=True)
-class JournalEntry:
+class JournalEntry(Struct, frozen=True):
     """One payment in the treasury journal."""
 
     kind: JournalEntryKind
@@ -102,7 +102,7 @@ class JournalEntry:
     member_id: bytes | None = None
     poll_id: bytes | None = None
     month: int = 0
-    record: Mapping[str, Any] = field(default_factory=dict)
+    record: Mapping[str, Any] = msgspec.field(default_factory=dict)
     entry_id: bytes = b""
     treasurer_id: bytes = b""
     reversal: JournalReversal | None = None
@@ -185,19 +185,18 @@ def build_journal(
     return TreasuryJournal(entries, next((row[4] for row in dated[::-1] if row[4]["kind"] == BANK_ACCOUNT), None))
 
 
-@dataclass(slots=True)
-class JournalSummary:
+class JournalSummary(Struct):
     """Journal totals for a period in one currency."""
 
     balance_minor: int = 0
     """The closing balance, including earlier periods."""
     pass_through_minor: int = 0
     """The part of the balance that is owed to members; negative if the co-op has advanced money."""
-    totals_by_kind: Counter[JournalEntryKind] = field(default_factory=Counter)
+    totals_by_kind: Counter[JournalEntryKind] = msgspec.field(default_factory=Counter)
     """The period's totals, all positive."""
-    fees_paid: Counter[bytes] = field(default_factory=Counter)
+    fees_paid: Counter[bytes] = msgspec.field(default_factory=Counter)
     """Fees received for the period less those paid back, by member, regardless of payment date."""
-    spent_by_poll: Counter[bytes] = field(default_factory=Counter)
+    spent_by_poll: Counter[bytes] = msgspec.field(default_factory=Counter)
     """Cumulative spending per poll at the end of the period."""
 
 

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.protocol.catalog import trie
 from coopnode.protocol.durations import DAY_MS
 
 
-@dataclass(frozen=True, slots=True)
-class RecognizedSale:
+class RecognizedSale(Struct, frozen=True):
     """A completed sale or a return."""
 
     sale_id: bytes

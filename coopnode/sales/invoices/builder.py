@@ -105,8 +105,9 @@ def build_invoice(order: OrderState, thread_id: bytes, issued: OrderInvoice, par
         due_ms=body.get("due_ms", 0),
         shipped_ms=shipments[-1].message.sent_at_ms if shipments else 0,
         taxes=tuple(_add_exemption(breakdown, order, issued) for breakdown in base.taxes),
-        account=account
-        and BankAccount(
+        account=None
+        if not account
+        else BankAccount(
             account["name"], account["iban"], account.get("bic", ""), account.get("reference", base.number)
         ),
         credited_invoice=issued.credited_invoice,

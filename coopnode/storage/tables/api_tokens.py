@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import astuple, dataclass
+from msgspec import Struct
+from msgspec.structs import astuple
 
 from coopnode.storage.table import Table
 
 
-@dataclass(frozen=True, slots=True)
-class ApiTokenRow:
+class ApiTokenRow(Struct, frozen=True):
     """A bearer token. Its secret is not stored."""
 
     token_hash: bytes
@@ -20,8 +20,7 @@ class ApiTokenRow:
     last_used_ms: int | None
 
 
-@dataclass(frozen=True, slots=True)
-class IdempotencyRecord:
+class IdempotencyRecord(Struct, frozen=True):
     """A successful request that carried an `Idempotency-Key`."""
 
     key_hash: bytes

@@ -6,13 +6,13 @@ epoch) and a snapshot of the co-op state, so that the chain need not be replayed
 
 from __future__ import annotations
 
-from dataclasses import astuple, dataclass
+from msgspec import Struct
+from msgspec.structs import astuple
 
 from coopnode.storage.table import Table
 
 
-@dataclass(frozen=True, slots=True)
-class TellerTermRow:
+class TellerTermRow(Struct, frozen=True):
     """One elected set of tellers, with the proof that it is the legitimate successor of an earlier set."""
 
     teller_epoch: int

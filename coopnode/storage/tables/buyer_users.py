@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from dataclasses import astuple, dataclass
+from msgspec import Struct
+from msgspec.structs import astuple
 
 from coopnode.storage.tables.users import PasskeyTable
 
 _ACCOUNT_TABLES = ("buyer_addresses", "buyer_checkouts")
 
 
-@dataclass(frozen=True, slots=True)
-class BuyerUserRow:
+class BuyerUserRow(Struct, frozen=True):
     """A person who can sign in to a buyer account."""
 
     user_id: int
@@ -24,8 +24,7 @@ class BuyerUserRow:
     last_sign_in_ms: int
 
 
-@dataclass(frozen=True, slots=True)
-class SignInLinkRow:
+class SignInLinkRow(Struct, frozen=True):
     """A request for a sign-in link. The link's token is derived from `link_id` and is not stored."""
 
     link_id: bytes

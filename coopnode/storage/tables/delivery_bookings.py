@@ -21,7 +21,8 @@ class DeliveryBookingTable(Table):
 
     def delete(self, thread_id: bytes) -> None:
         """Release an order's place, if it has one."""
-        self._execute("DELETE FROM delivery_bookings WHERE thread = ?", (thread_id,))
+        if self._exists("SELECT /* cached */ 1 FROM delivery_bookings LIMIT 1"):
+            self._execute("DELETE FROM delivery_bookings WHERE thread = ?", (thread_id,))
 
     def count_by_day(self, method: str, first_day: str, *, only_unsecured: bool = False) -> dict[str, int]:
         """Return the number of orders on each day from *first_day* that has any."""

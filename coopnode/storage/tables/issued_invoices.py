@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import astuple, dataclass
+from msgspec import Struct
+from msgspec.structs import astuple
 
 from coopnode.storage.table import Table
 
 
-@dataclass(frozen=True, slots=True)
-class IssuedInvoiceRow:
+class IssuedInvoiceRow(Struct, frozen=True):
     """An invoice or credit note, without its parties."""
 
     kind: str

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection
-from dataclasses import dataclass, fields
 from enum import StrEnum
 
 import msgspec
+from msgspec import Struct
 
 from coopnode.common.i18n import Message
 from coopnode.storage.table import Table
@@ -25,8 +25,7 @@ class JobStatus(StrEnum):
     """Kept as a log entry, if its kind asks for that."""
 
 
-@dataclass(frozen=True, slots=True)
-class JobRow:
+class JobRow(Struct, frozen=True):
     """A piece of background work."""
 
     kind: str
@@ -58,7 +57,7 @@ class JobRow:
     job_id: int = 0
 
 
-_FIELDS = [field.name for field in fields(JobRow)]
+_FIELDS = JobRow.__struct_fields__
 _IS_DUE = (
     "status = 'pending' AND due_ms <= ? AND (ordering_key = '' OR NOT EXISTS (SELECT 1 FROM jobs earlier WHERE"
     " earlier.ordering_key = jobs.ordering_key AND earlier.job_id < jobs.job_id AND earlier.status <> 'done'))"
@@ -142,7 +141,8 @@ class JobTable(Table):
 
     def delete(self, **filters: object) -> None:
         """Delete the matching jobs."""
-        self._execute(f"DELETE FROM jobs WHERE {_match(filters)}", tuple(filters.values()))
+        if self._exists("SELECT /* cached */ 1 FROM jobs LIMIT 1"):  # Every incoming message asks.
+            self._execute(f"DELETE FROM jobs WHERE {_match(filters)}", tuple(filters.values()))
 
     def delete_before(self, created_ms: int, **filters: object) -> None:
         """Delete the matching jobs that are older than *created_ms*."""

@@ -8,9 +8,10 @@ receipt arrives or the member removes it.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
 from enum import StrEnum
 from typing import NamedTuple
+
+from msgspec import Struct
 
 from coopnode.storage.table import Table
 
@@ -24,8 +25,7 @@ class DeliveryFailure(StrEnum):
     NO_ENCRYPTION_KEY = "the recipient's node has not published an encryption key yet"
 
 
-@dataclass(frozen=True, slots=True)
-class OutboxEntry:
+class OutboxEntry(Struct, frozen=True):
     """A message or receipt that is not known to have reached its recipient."""
 
     message_id: bytes
@@ -174,7 +174,8 @@ class MessageTable(Table):
     def set_timer(self, thread_id: bytes, kind: str, at_ms: int | None) -> None:
         """Set when the handler for *kind* must process a thread again; None cancels the timer."""
         if at_ms is None:
-            self._execute("DELETE FROM thread_timers WHERE thread = ? AND kind = ?", (thread_id, kind))
+            if self._exists("SELECT /* cached */ 1 FROM thread_timers WHERE thread = ?", (thread_id,)):
+                self._execute("DELETE FROM thread_timers WHERE thread = ? AND kind = ?", (thread_id, kind))
         else:
             self._execute("INSERT OR REPLACE INTO thread_timers VALUES (?, ?, ?)", (thread_id, kind, at_ms))
 

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from dataclasses import astuple, dataclass, fields, replace
 from operator import attrgetter
 from typing import Any
 
 from msgspec import Struct
+from msgspec.structs import astuple, replace
 
 from coopnode.storage.table import Table
 from coopnode.storage.text_search import SEARCH_CONDITION, to_search_pattern
@@ -33,8 +33,7 @@ SORT_ORDERS = {
 """`priority` starts with the orders that need action. `date` is stable for pagination."""
 
 
-@dataclass(frozen=True, slots=True)
-class OrderRow:
+class OrderRow(Struct, frozen=True):
     """An order as seen by its buyer or its seller on this node."""
 
     thread_id: bytes
@@ -69,7 +68,7 @@ class OrderRow:
     """Number of this side's own messages that have been checked for webhooks."""
 
 
-_ORDER_FIELDS = [field.name for field in fields(OrderRow)]
+_ORDER_FIELDS = OrderRow.__struct_fields__
 _FOR_GUEST = _ORDER_FIELDS.index("for_guest")
 _ASSIGNMENTS = ", ".join(f"{column} = excluded.{column}" for column in (*_ORDER_FIELDS[2:], "search_text"))
 """All but the primary key."""
@@ -103,8 +102,7 @@ class ReservationRow(Struct, frozen=True):
     """0 means that the stock was sold and has been deducted from the published quantity."""
 
 
-@dataclass(frozen=True, slots=True)
-class PriceLimitRow:
+class PriceLimitRow(Struct, frozen=True):
     """A buyer's maximum total and delivery details, used to order automatically once the seller's quote arrives."""
 
     thread_id: bytes

@@ -107,6 +107,8 @@ class PendingEditTable(Table):
 
     def get(self, collection: str, key: bytes) -> tuple[bool, bytes | None]:
         """Return (True, new value) if the catalog record *key* has an unpublished edit, or else (False, None)."""
+        if self._is_empty():
+            return False, None
         key_hash, sql = (
             _sha256(key).digest(),
             "SELECT /* cached */ 0, value FROM pending_edits WHERE collection = ? AND key_hash = ?",
@@ -123,8 +125,8 @@ class PendingEditTable(Table):
 
     def get_collection_edits(self, collection: str) -> dict[bytes, bytes | None]:
         """Return all unpublished edits to one collection (record type) of this member's catalog."""
-        if collection not in _BULK_COLLECTIONS and not self._exists("SELECT /* cached */ 1 FROM pending_edits LIMIT 1"):
-            return {}  # The usual case, for which one statement serves all collections.
+        if self._is_empty():
+            return {}
         return {key: value for _, key, value in self.list_range(collection, *get_hash_range(""))}
 
     def list_range(self, collection: str, low: bytes, high: bytes) -> list[HashedEdit]:
@@ -185,8 +187,15 @@ class PendingEditTable(Table):
     def clear(self) -> None:
         """Delete all pending catalog edits after they have been published."""
         self._execute("DELETE FROM pending_edits")
-        if self._execute("DELETE FROM pending_blocks WHERE count > 0").rowcount:
+        if self.count_bulk_edits():
+            self._execute("DELETE FROM pending_blocks")
             MetaTable(self._db).set(GARBAGE_KEY, b"1")
+
+    def _is_empty(self) -> bool:
+        """The usual case, in which one cached statement serves all lookups."""
+        return not self._exists(
+            "SELECT /* cached */ 1 FROM pending_edits UNION ALL SELECT 1 FROM pending_blocks LIMIT 1"
+        )
 
     def _list_rows(self, collection: str, low: bytes, high: bytes) -> list[HashedEdit]:
         sql = "SELECT key_hash, key, value FROM pending_edits WHERE collection = ?"

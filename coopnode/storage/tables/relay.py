@@ -6,13 +6,14 @@ This node cannot decrypt relayed envelopes.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import astuple, dataclass
+
+from msgspec import Struct
+from msgspec.structs import astuple
 
 from coopnode.storage.table import Table
 
 
-@dataclass(frozen=True, slots=True)
-class MessagingKeyRow:
+class MessagingKeyRow(Struct, frozen=True):
     """A key pair for direct messages addressed to this member."""
 
     key_id: bytes
@@ -78,7 +79,7 @@ class RelayTable(Table):
 
     def get_key(self, key_id: bytes) -> MessagingKeyRow | None:
         """Return this member's message encryption key with the given ID, or None."""
-        return self._get(MessagingKeyRow, "SELECT * FROM messaging_keys WHERE key_id = ?", (key_id,))
+        return self._get(MessagingKeyRow, "SELECT /* cached */ * FROM messaging_keys WHERE key_id = ?", (key_id,))
 
     def delete_key(self, key_id: bytes) -> None:
         """Permanently delete a message encryption key. Messages encrypted to it can no longer be read."""

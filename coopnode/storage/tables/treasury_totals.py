@@ -7,9 +7,10 @@ keeps these tables up to date from those records, so that any period can be quer
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import astuple, dataclass, fields
+from dataclasses import astuple, fields
 
 import msgspec
+from msgspec import Struct
 
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.treasury.sales_reports import (
@@ -27,8 +28,7 @@ _BY_KEY = "member_id = ? AND month = ? AND currency = ? AND counterparty = ?"
 _DECODER = msgspec.msgpack.Decoder(AccountEntry)
 
 
-@dataclass(frozen=True, slots=True)
-class AuditRow:
+class AuditRow(Struct, frozen=True):
     """A request that this member made as treasurer for the proof of a disputed trade."""
 
     trade: TradeKey

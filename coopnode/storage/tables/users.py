@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import astuple, dataclass
+from msgspec import Struct
+from msgspec.structs import astuple
 
 from coopnode.storage.table import Table
 
 
-@dataclass(frozen=True, slots=True)
-class UserRow:
+class UserRow(Struct, frozen=True):
     """A person who can log in to the admin pages. IDs are never reused."""
 
     user_id: int
@@ -28,8 +28,7 @@ class UserRow:
     """0 if the user has never logged in."""
 
 
-@dataclass(frozen=True, slots=True)
-class PasskeyRow:
+class PasskeyRow(Struct, frozen=True):
     """A WebAuthn credential."""
 
     credential_id: bytes

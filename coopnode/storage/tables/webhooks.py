@@ -6,11 +6,12 @@ A delivery names its order instead of copying it, so it never holds a customer's
 from __future__ import annotations
 
 import sqlite3
-from dataclasses import astuple, dataclass
 from fnmatch import fnmatchcase
 from functools import partial
 
 import msgspec
+from msgspec import Struct
+from msgspec.structs import astuple
 
 from coopnode.storage.table import Table
 from coopnode.storage.tables.jobs import JobRow, JobStatus, JobTable
@@ -20,8 +21,7 @@ NOTIFICATION_EVENT = "notification"
 """The event type of the messages that the operator also gets by email."""
 
 
-@dataclass(frozen=True, slots=True)
-class WebhookEndpointRow:
+class WebhookEndpointRow(Struct, frozen=True):
     """A URL that events are posted to."""
 
     name: str

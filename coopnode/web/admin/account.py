@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterator
-from dataclasses import replace
 
 from aiohttp import web
 from markupsafe import Markup
+from msgspec.structs import replace
 
 from coopnode.accounts import passkeys, passwords, totp
 from coopnode.catalog.queries import CatalogReader

@@ -39,7 +39,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 def _to_form_values(method: rpc_schemas.ShippingTermsView) -> Form:
     """Return the form values for a shipping method."""
     return {
-        **format_form(rpc_schemas.SetShippingMethod, replace(method, minimum_minor=method.minimum_minor or None)),
+        **format_form(rpc_schemas.SetShippingMethod, method),
+        **({} if method.minimum_minor else {"minimum": ""}),
         **dict(zip(("min_days", "max_days"), map(str, method.days or ()), strict=False)),
         "countries": " ".join(method.countries),
         "weight_rates": "; ".join(

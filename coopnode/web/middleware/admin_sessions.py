@@ -9,9 +9,9 @@ from __future__ import annotations
 
 import hashlib
 import hmac
-from dataclasses import replace
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.accounts import users
 from coopnode.common.environment import Environment

@@ -12,12 +12,12 @@ import asyncio
 import resource
 from collections import OrderedDict, defaultdict
 from collections.abc import AsyncIterator, Callable, Iterable
-from dataclasses import dataclass
 from functools import lru_cache, partial
 from typing import Any
 
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
+from msgspec import Struct
 
 from coopnode.common.config import NodeConfig, parse_networks
 from coopnode.common.environment import Environment
@@ -44,8 +44,7 @@ BLOCK_DURATION_MS = 10_000
 """How long a client stays blocked, and the window in which its rejections are counted."""
 
 
-@dataclass(slots=True)
-class ConnectionProgress:
+class ConnectionProgress(Struct):
     """A connection's byte counts at the time it last sent or received data, used to detect stalls."""
 
     client: str | None
@@ -55,8 +54,7 @@ class ConnectionProgress:
     unsent_bytes: int = 0
 
 
-@dataclass(slots=True)
-class ClientConnectionRate:
+class ClientConnectionRate(Struct):
     """Tracks how often one client opens connections and how many of them were rejected."""
 
     bucket: TokenBucket

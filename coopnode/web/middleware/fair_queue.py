@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import AsyncExitStack, ExitStack
-from dataclasses import dataclass
 
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
@@ -64,8 +63,7 @@ class SearchClient(Struct, frozen=True):
         """Return immediately, as there is no send buffer to drain."""
 
 
-@dataclass(slots=True)
-class ClientQueue:
+class ClientQueue(Struct):
     """One client's running and queued requests."""
 
     slots: asyncio.Semaphore

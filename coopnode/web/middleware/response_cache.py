@@ -10,10 +10,11 @@ from __future__ import annotations
 import re
 from collections import OrderedDict
 from collections.abc import Hashable
-from dataclasses import dataclass, field
 
+import msgspec
 from aiohttp import ETag, hdrs, web
 from aiohttp.typedefs import Handler, Middleware
+from msgspec import Struct
 
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
@@ -35,8 +36,7 @@ _AGE_PATTERN = re.compile(rb'"age_s":(?<=[{,]"age_s":)(\d+)')  # Cannot match in
 _CACHED_HEADERS = (hdrs.CONTENT_TYPE, hdrs.LINK, *responses.NOT_MODIFIED_HEADERS)
 
 
-@dataclass(slots=True)
-class CachedResponse:
+class CachedResponse(Struct):
     """A cached response."""
 
     body: bytes
@@ -45,7 +45,7 @@ class CachedResponse:
     created_at_ms: int
     expires_at_ms: int
     size: int
-    _bodies: dict[bool, bytes] = field(default_factory=dict)
+    _bodies: dict[bool, bytes] = msgspec.field(default_factory=dict)
     _elapsed_s: int = -1
 
     def to_response(self, request: web.Request, now_ms: int) -> web.Response:

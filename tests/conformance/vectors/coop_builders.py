@@ -11,6 +11,8 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
+from msgspec import structs
+
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.governance import blocks, state, statements
@@ -142,7 +144,7 @@ class StateFixture:
 
 def mark_passed(poll: PollState, enact_ms: int, chosen: tuple[int, ...] = ()) -> PollState:
     """Return the poll as passed and waiting for its timelock."""
-    return replace(
+    return structs.replace(
         poll,
         count_index=1,
         last_count=InterimResult(True, True, chosen, len(poll.voters)),

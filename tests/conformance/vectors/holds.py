@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from functools import partial
 from typing import Any
+
+from msgspec.structs import replace
 
 from coopnode.protocol.catalog.moderation import ModerationTarget
 from coopnode.protocol.governance.actions import poll_lifecycle

@@ -7,6 +7,8 @@ from fractions import Fraction
 from functools import partial
 from typing import Any
 
+from msgspec import structs
+
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.revisions import WORDING_FIELDS
@@ -83,7 +85,7 @@ def build_single_vote_vectors() -> list[Vector]:
         ("expulsion of a dormant member", "two are needed", make_member_effect("expel", "fred")),
     ):
         poll = make_poll(make_proposal(effect))
-        poll = replace(poll, rule=replace(poll.rule, quorum=Fraction(0)), extension_ms=0)
+        poll = structs.replace(poll, rule=structs.replace(poll.rule, quorum=Fraction(0)), extension_ms=0)
         ballot = parse_statement(COOP.sign_statement("ballot", "anna", {"proposal": poll.poll_id, "choice": "yes"}))
         count = poll_lifecycle.build_count_action(poll, [(make_member_id("anna"), bytes(32))], [ballot])
         fixture = BASE_STATE.with_polls(poll)
@@ -167,7 +169,7 @@ def build_proxy_vectors() -> list[Vector]:
     add("proxy to a dormant member", "has no vote", "not_entitled", make_proxy("bert", "fred"))
     add("long proxy", "over 366 days", "out_of_range", make_proxy("bert", "anna", 1, AT_MS + 366 * DAY_MS + 1))
     anna, bert = make_member_id("anna"), make_member_id("bert")
-    poll = replace(MOTION, proxies=((bert, anna),), extension_ms=0)
+    poll = structs.replace(MOTION, proxies=((bert, anna),), extension_ms=0)
     entry = ProxyEntry(anna, NOW_MS, poll.closes_at_ms, 0, 1)
     closed = BASE_STATE.with_polls(poll).with_changes(proxies={bert: entry})
     for name, choices in (("counted", {"anna": "yes"}), ("overridden", {"anna": "yes", "bert": "no"})):

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
+
+from msgspec.structs import replace
 
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.polls import PollResult, PollState

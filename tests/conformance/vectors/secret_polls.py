@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
+
+from msgspec.structs import replace
 
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots.progress import SecretStep

@@ -9,6 +9,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Any
 
+from msgspec import structs
+
 from coopnode.protocol.catalog import trie
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.governance import blocks as governance_blocks
@@ -110,11 +112,11 @@ def build_state_proof_vectors() -> list[Vector]:
     add_case("four of five tellers", "a quorum", [five.make_step(0, FEE_KEY, signers=few)])
     add_case("three of five tellers", "one too few", [five.make_step(0, FEE_KEY, signers=few[:3])], "not_enough_finals")
     line = fee.entries[0]
-    forged = replace(fee, entries=(replace(line, value=encode([151, 0, FOUNDED_MS])),))
+    forged = structs.replace(fee, entries=(structs.replace(line, value=encode([151, 0, FOUNDED_MS])),))
     add_case("another fee", "the state has another entry", [forged], "proof_mismatch")
-    denied = replace(fee, entries=(replace(line, value=None),))
+    denied = structs.replace(fee, entries=(structs.replace(line, value=None),))
     add_case("the fee denied", "the leaf has its entry", [denied], "proof_mismatch")
-    moved = replace(fee, entries=five.make_step(3, anna).entries)
+    moved = structs.replace(fee, entries=five.make_step(3, anna).entries)
     add_case("an entry of another block", "it leads to another state", [moved], "proof_mismatch")
 
     # Consecutive and skipped teller epochs.
@@ -150,7 +152,7 @@ def build_state_proof_vectors() -> list[Vector]:
     add_case(
         "finals of another block",
         "they name it",
-        [replace(fee, certificate=FinalityCertificate((blocks[0],), finals))],
+        [structs.replace(fee, certificate=FinalityCertificate((blocks[0],), finals))],
         "wrong_slot",
     )
 
@@ -193,30 +195,35 @@ def _build_reconvene_vectors() -> Iterator[Vector]:
     cleo, value = before.members[make_member_id("cleo")].row
     cases = [
         ("reconvened", "the calls appoint the tellers", step, "ok"),
-        ("reconvened, an entry missing", "not the state before", replace(step, parent_state=rows[1:]), "wrong_state"),
+        (
+            "reconvened, an entry missing",
+            "not the state before",
+            structs.replace(step, parent_state=rows[1:]),
+            "wrong_state",
+        ),
         (
             "reconvened, a member hidden",
             "a public value cannot be replaced by its hash",
-            replace(step, parent_state=tuple((dict(rows) | {cleo: trie.make_entry(cleo, value)[32:]}).items())),
+            structs.replace(step, parent_state=tuple((dict(rows) | {cleo: trie.make_entry(cleo, value)[32:]}).items())),
             "wrong_state",
         ),
         (
             "reconvened, a private entry disclosed",
             "its hash and size are expected",
-            replace(step, parent_state=tuple(before.rows())),
+            structs.replace(step, parent_state=tuple(before.rows())),
             "wrong_state",
         ),
-        ("reconvened, a header missing", "the calls name it", replace(step, unfinalized=()), "wrong_parent"),
+        ("reconvened, a header missing", "the calls name it", structs.replace(step, unfinalized=()), "wrong_parent"),
         (
             "reconvened, another header",
             "it does not follow the previous step",
-            replace(step, unfinalized=run.blocks[1:]),
+            structs.replace(step, unfinalized=run.blocks[1:]),
             "wrong_parent",
         ),
         (
             "reconvened, one call",
             "too few",
-            replace(step, certificate=replace(step.certificate, calls=run.calls[:1])),
+            structs.replace(step, certificate=replace(step.certificate, calls=run.calls[:1])),
             "not_enough_finals",
         ),
     ]

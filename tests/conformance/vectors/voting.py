@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+from msgspec import structs
+
 from coopnode.protocol.governance.polls import InterimResult, PollState
 from tests.conformance.vectors.actions import AT_MS, BASE_STATE, COOP, add_block_vector
 from tests.conformance.vectors.builders import Vector, make_bytes, make_member_id, make_vector
@@ -178,14 +180,14 @@ def build_result_vectors() -> list[Vector]:
             at_ms=at_ms,
         )
 
-    with_interim_count = replace(POLL, count_index=1, last_count=InterimResult(True, True, (), 3))
+    with_interim_count = structs.replace(POLL, count_index=1, last_count=InterimResult(True, True, (), 3))
     add_case("before closing", "recorded as the interim result", "yyn-", POLL, early_ms)
     add_case("a millisecond before that", "too early", "yyn-", POLL, early_ms - 1, "bad_action")
     add_case("before closing, written after it", "the poll is counted again", "yyn-", POLL, close_ms + 9)
     add_case("passed", "and in force at once, without a timelock", "yyn-", with_interim_count, close_ms)
     add_case("a millisecond before closing", "too early", "yyn-", with_interim_count, close_ms - 1, "bad_action")
     add_case("result changed", "open for another day", "ynn-", with_interim_count, close_ms + 5)
-    extended = replace(
+    extended = structs.replace(
         with_interim_count,
         count_index=2,
         last_count=InterimResult(True, False, (), 3),
@@ -195,7 +197,7 @@ def build_result_vectors() -> list[Vector]:
     add_case("result changed again", "once only", "yyn-", extended, close_ms + DAY_MS)
     add_case("rejected", "as it was before", "ynn-", extended, close_ms + DAY_MS)
     add_case("no quorum", "open once more, for as long", "y---", with_interim_count, close_ms + 7)
-    reopened = replace(
+    reopened = structs.replace(
         with_interim_count,
         count_index=2,
         last_count=InterimResult(False, False, (), 1),
@@ -207,13 +209,15 @@ def build_result_vectors() -> list[Vector]:
     hidden = make_poll(make_proposal(hidden=True, window_ms=7 * DAY_MS))
     add_case("hidden", "no interim count", "yyyy", hidden, early_ms, "bad_action")
     add_case("hidden, at closing", "the only count", "yyyy", hidden, close_ms)
-    add_case("no interim count", "the policy has none", "yyyy", replace(POLL, extension_ms=0), close_ms)
-    short = replace(POLL, opens_at_ms=early_ms)
+    add_case("no interim count", "the policy has none", "yyyy", structs.replace(POLL, extension_ms=0), close_ms)
+    short = structs.replace(POLL, opens_at_ms=early_ms)
     add_case("open no longer than the extension period", "none before closing", "yyyy", short, close_ms)
 
-    fee = replace(make_poll(make_proposal({"kind": "set_parameter", "name": "fee_bp", "value": 250})), extension_ms=0)
+    fee = structs.replace(
+        make_poll(make_proposal({"kind": "set_parameter", "name": "fee_bp", "value": 250})), extension_ms=0
+    )
     add_case("passed, with a timelock", "waits a week", "yyyy", fee, fee.closes_at_ms)
-    expulsion = replace(make_poll(make_proposal(make_member_effect("expel", "bert"))), extension_ms=0)
+    expulsion = structs.replace(make_poll(make_proposal(make_member_effect("expel", "bert"))), extension_ms=0)
     add_case("expulsion passed", "suspended until then", "yyy", expulsion, expulsion.closes_at_ms)
     add_case("expulsion, two thirds", "three quarters are needed", "yyn", expulsion, expulsion.closes_at_ms)
 

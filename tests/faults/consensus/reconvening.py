@@ -9,10 +9,12 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import cache
 from random import Random
 from typing import Any
+
+from msgspec.structs import replace
 
 from coopnode.core.consensus.teller_replacement import ReconveneCalls
 from coopnode.protocol.crypto.signing import SignedObject

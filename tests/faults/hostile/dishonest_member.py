@@ -23,12 +23,13 @@ import traceback
 from collections import Counter
 from collections.abc import Coroutine, Iterator
 from contextlib import closing, contextmanager
-from dataclasses import replace
 from pathlib import Path
 from random import Random
 from typing import Any
 from unittest.mock import patch
 from urllib.parse import quote
+
+from msgspec.structs import replace
 
 from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.modules.rfqs.rpc_schemas import AddRfq

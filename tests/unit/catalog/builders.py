@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from hashlib import blake2b
 from pathlib import Path
 from typing import Any, cast
+
+from msgspec.structs import replace
 
 from coopnode.catalog.models import SearchQuery, SearchResults
 from coopnode.catalog.search.documents import hash_listing

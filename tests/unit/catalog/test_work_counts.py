@@ -64,7 +64,7 @@ def test_bytes_written_per_imported_row(shop: ImportingShop, count: int) -> None
 
 def test_calls_per_imported_row(shop: ImportingShop) -> None:
     table = make_table(3_000)
-    assert 10 < count_calls(lambda: shop.import_text(table)) / 3_000 < 127
+    assert 10 < count_calls(lambda: shop.import_text(table)) / 3_000 < 66
 
 
 @pytest.mark.parametrize(("build", "limit"), [(documents.build_quick_documents, 20), (documents.build_documents, 47)])
@@ -93,5 +93,5 @@ def test_calls_and_statements_per_search(shop: ImportingShop) -> None:
             context.database.read(search, word)
         statements.clear()
         call_count = count_calls(lambda: [context.database.read(search, word) for word in WORDS[10:]])
-    assert 100 < call_count / 20 < 2_700
+    assert 100 < call_count / 20 < 2_400
     assert 1 < len(statements) / 20 < 10

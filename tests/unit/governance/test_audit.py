@@ -8,6 +8,7 @@ from contextlib import closing
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
 from coopnode.governance import audit
 from coopnode.governance.audit import AuditReport
@@ -128,5 +129,7 @@ def test_in_memory_state_mismatch_is_reported(three_members: InMemoryCoop) -> No
     run_poll(three_members, YES)
     context = three_members["anna"].context
     membership = context.require_membership()
-    context.ingest.membership = replace(membership, roster=replace(membership.roster, elected=(context.member_id,)))
+    context.ingest.membership = structs.replace(
+        membership, roster=replace(membership.roster, elected=(context.member_id,))
+    )
     assert [fault.reason for fault in run_audit(three_members).faults] == ["state_mismatch"]

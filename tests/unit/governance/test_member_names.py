@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
 from coopnode.catalog.member_names import resolve_member
 from coopnode.catalog.queries import CatalogReader
@@ -161,7 +162,9 @@ def test_voters_are_warned_of_a_similar_name(name: str, count: int) -> None:
     harness = make_coop(4)
     applicant = next(member for member in harness.members if member.member_id != ids[0])
     application = harness.sign_statement(applicant, "application", invitation=bytes(32), name=name, log=[bytes(65)])
-    proposal = replace(application, fields={"effect": {"kind": "admit", "application": application.signed.to_bytes()}})
+    proposal = structs.replace(
+        application, fields={"effect": {"kind": "admit", "application": application.signed.to_bytes()}}
+    )
     assert list(iter_name_warnings(proposal, names)) == count * [
         "The applicant's name resembles that of the member 'Valley Shop'."
     ]

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 
 import msgspec
 import pytest
+from msgspec.structs import replace
 
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.findings import describe_invitation_problem

@@ -6,10 +6,10 @@ import asyncio
 import re
 from collections.abc import Iterator
 from contextlib import closing
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 import coopnode
 from coopnode.accounts.actors import Actor, PermissionDeniedError, StaleAuthenticationError

@@ -7,13 +7,13 @@ import inspect
 import shutil
 import time
 from collections.abc import AsyncIterator
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import aiohttp
 import pytest
 import pytest_asyncio
+from msgspec.structs import replace
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment

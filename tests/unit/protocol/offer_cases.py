@@ -7,6 +7,8 @@ from dataclasses import dataclass, replace
 from functools import cache, partial
 from typing import Any
 
+from msgspec import structs
+
 from coopnode.protocol.catalog import proof, records
 from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion
 from coopnode.protocol.catalog.proved_records import ProvedRecord
@@ -109,7 +111,7 @@ def offer_cases() -> list[OfferCase]:
     anna = make_member(1)
     anna_rows = prove_rows(shop.catalog, shop.sign_head(anna))
     private = prove_rows(shop.catalog, shop.sign_head(stream=StreamId(shop.seller.member_id, 1)))
-    altered = replace(listing, value=records.encode_record(LISTING, KEY, PRICE | {"price_minor": 100}))
+    altered = structs.replace(listing, value=records.encode_record(LISTING, KEY, PRICE | {"price_minor": 100}))
     # Signed with a key that never belonged to the seller.
     forged = prove_rows(shop.catalog, shop.sign_head(replace(shop.seller, seed=make_member(5).seed)))
     founders = [entry for number in (1, 2, 3) for entry in shop.chain.identities[make_member(number).member_id].log]

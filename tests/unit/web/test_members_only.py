@@ -11,12 +11,13 @@ import json
 import re
 from collections.abc import AsyncIterator, Iterable, Iterator
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from itertools import product
 from typing import Any, get_args
 
 import pytest
 from aiohttp import hdrs, web
+from msgspec.structs import replace
 
 from coopnode.common import config
 from coopnode.common.config import NodeConfig

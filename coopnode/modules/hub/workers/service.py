@@ -174,7 +174,7 @@ class WorkerPool(ModuleService[NodeRuntime]):
         worker.in_flight += 1
         try:
             async with asyncio.timeout(WORKER_TIMEOUT_S):
-                response = await worker.client.get(request.rel_url.raw_path_qs, headers)
+                response = await worker.client.get(request.rel_url.raw_path_qs, headers.items())
         except (OSError, EOFError, ValueError) as error:
             log.warning("Worker did not respond: %r", error)
             return None

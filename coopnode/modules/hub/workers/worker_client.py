@@ -6,7 +6,7 @@ aiohttp's client would cost the main process a quarter of the search that it han
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Iterable
 from pathlib import Path
 
 from aiohttp import hdrs, web
@@ -21,9 +21,9 @@ class WorkerClient:
         self._path = path
         self._idle: list[tuple[asyncio.StreamReader, asyncio.StreamWriter]] = []
 
-    async def get(self, target: str, headers: Mapping[str, str]) -> web.Response:
+    async def get(self, target: str, headers: Iterable[tuple[str, str]]) -> web.Response:
         """Send a GET request for a percent-encoded *target*. Raises OSError, EOFError or ValueError."""
-        lines = [f"GET {target} HTTP/1.1", "Host: worker", *map(": ".join, headers.items()), "", ""]
+        lines = [f"GET {target} HTTP/1.1", "Host: worker", *map(": ".join, headers), "", ""]
         if not "".join(lines).isprintable():  # A line break would smuggle in a second request.
             raise ValueError("the request has a control character")
         while self._idle and self._idle[-1][0].at_eof():

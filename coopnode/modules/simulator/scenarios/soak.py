@@ -15,6 +15,8 @@ from dataclasses import replace
 from types import BuiltinFunctionType, FunctionType, ModuleType
 from typing import Any
 
+from msgspec import structs
+
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.modules.simulator import metrics
 from coopnode.modules.simulator.cluster import SimulatedCluster
@@ -126,7 +128,7 @@ class SoakWorkload:
                 previous_poll.poll_id, ORDINARY, PollResult.PASSED, roster.slot, now_ms, voters, voters, ()
             )
         new_roster = replace(roster, time_ms=now_ms, polls={poll.poll_id: poll}, outcomes=outcomes)
-        cluster.coop.membership = replace(membership, roster=new_roster)
+        cluster.coop.membership = structs.replace(membership, roster=new_roster)
         for node in cluster.nodes:
             node.ingest.membership = cluster.coop.membership
             for item in node.tx.gossip_items.list_by_topic(b"" if previous_poll is None else previous_poll.poll_id):

@@ -8,8 +8,9 @@ nobody can cast another's ciphertexts and learn that vote from the totals.
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
 from typing import NamedTuple, TypeVar
+
+from msgspec import Struct
 
 from coopnode.protocol.crypto.belenios.election import Election, Question
 from coopnode.protocol.crypto.belenios.group import (
@@ -40,8 +41,7 @@ CIPHERTEXT_BYTES = 2 * POINT_BYTES
 _Encrypted = TypeVar("_Encrypted", bound=Ciphertext | Opening)
 
 
-@dataclass(frozen=True)
-class BallotOwner:
+class BallotOwner(Struct, frozen=True):
     """The voter and the position of the signed statement that carries the ballot."""
 
     member_id: bytes

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Sequence
-from dataclasses import dataclass
 from functools import cached_property
+
+from msgspec import Struct
 
 from coopnode.protocol.crypto.belenios.group import GROUP_NAME, format_points
 from coopnode.protocol.crypto.belenios.serialization import dump_json, hash_base64
@@ -17,8 +18,7 @@ _BASE58 = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
 _UUID_LENGTH = 22
 
 
-@dataclass(frozen=True)
-class Question:
+class Question(Struct, frozen=True):
     """What a ballot can say. Abstaining is always possible and is not one of the `answers`."""
 
     answers: tuple[str, ...]
@@ -54,8 +54,7 @@ def _check_answer_count(count: int, limit: int) -> None:
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"this secret vote needs 1 to {limit} answers, not {count}")
 
 
-@dataclass(frozen=True)
-class Election:
+class Election(Struct, frozen=True, dict=True):
     """Everything that a voter needs to make a ballot."""
 
     coop_id: bytes

@@ -16,9 +16,10 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Sequence
-from dataclasses import dataclass
 from functools import cached_property, lru_cache
 from typing import NamedTuple
+
+from msgspec import Struct
 
 from coopnode.protocol.crypto.belenios.group import (
     GENERATOR,
@@ -42,8 +43,7 @@ _HASH_BYTES = 32
 COMPLAINT_BYTES = 1 + POINT_BYTES + PROOF_BYTES
 
 
-@dataclass(frozen=True)
-class KeyCeremony:
+class KeyCeremony(Struct, frozen=True, dict=True):
     """One round of key generation among a fixed list of trustees."""
 
     coop_id: bytes
@@ -69,8 +69,7 @@ class KeyCeremony:
         return hashlib.sha256(self.coop_id + self.poll_id + self.round.to_bytes(8, "big") + keys).hexdigest()
 
 
-@dataclass(frozen=True)
-class KeyTranscript:
+class KeyTranscript(Struct, frozen=True):
     """All messages of a successful round."""
 
     ceremony: KeyCeremony

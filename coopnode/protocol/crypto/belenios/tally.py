@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from coopnode.protocol.crypto.belenios.ballots import (
     CIPHERTEXT_BYTES,
@@ -39,8 +40,7 @@ from coopnode.protocol.crypto.belenios.serialization import split_fields, split_
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 
 
-@dataclass(frozen=True)
-class Totals:
+class Totals(Struct, frozen=True):
     """The decrypted result."""
 
     counts: tuple[int, ...]

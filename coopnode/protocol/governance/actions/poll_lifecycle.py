@@ -11,6 +11,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
+from msgspec import structs
+
 from coopnode.protocol import validation
 from coopnode.protocol.crypto.belenios.ballots import CIPHERTEXT_BYTES
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
@@ -212,7 +214,7 @@ def _apply_secret_count(
         _recount(ballots, action, voters, poll, state)
     if not has_quorum:
         return conclude_count(poll, make_undecrypted_result(len(voters)), voters, state)
-    secret = replace(
+    secret = structs.replace(
         poll.require_secret(),
         step=SecretStep.DECRYPT,
         deadline_ms=state.time_ms + parameters.get_int_parameter(state.policy, "decryption_ms"),
@@ -220,7 +222,7 @@ def _apply_secret_count(
         voted=action["voted"],
         encrypted_sum=action["sum"],
     )
-    return state.with_poll(replace(poll, secret=secret))
+    return state.with_poll(structs.replace(poll, secret=secret))
 
 
 def make_undecrypted_result(voter_count: int) -> CountResult:

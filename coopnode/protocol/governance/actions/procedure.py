@@ -10,6 +10,8 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
+from msgspec import structs
+
 from coopnode.protocol import validation
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -79,14 +81,14 @@ def check_amendment(amendment: SignedStatement, state: CoopState) -> PollState:
     is_outdated = current is not None and current.member_id == amendment.member_id and current.order > amendment.order
     _require(not is_outdated, "a later amendment by the same author was adopted")
     revisions.check_germane(poll.proposal, amendment)
-    amended = _revise(poll, replace(poll.revisions, amendment=amendment), state)
+    amended = _revise(poll, structs.replace(poll.revisions, amendment=amendment), state)
     effects.check_effect(amended.proposal, state)
     tally.check_question(amended.question)
     # Members get the full notice again, and some even under a rule without one, so no change comes unnoticed.
     notice_ms = max(poll.rule.notice_ms, min(poll.rule.window_ms, DAY_MS))
     earliest_ms = max(poll.opens_at_ms, state.time_ms + notice_ms)
     opens_ms, closes_ms = revisions.get_voting_period(amended.proposal.fields, poll.rule, earliest_ms)
-    return replace(amended, opens_at_ms=opens_ms, closes_at_ms=closes_ms)
+    return structs.replace(amended, opens_at_ms=opens_ms, closes_at_ms=closes_ms)
 
 
 def get_supporters(amendment: SignedStatement, poll: PollState) -> frozenset[bytes]:
@@ -120,29 +122,29 @@ def _endorse(statement: SignedStatement, state: CoopState) -> CoopState:
     _require(entry not in endorsements, "the endorsement is already recorded")
     own_count = sum(member_id == statement.member_id for _, member_id in endorsements)
     _require(own_count < MAX_AMENDMENTS, f"a member can endorse at most {MAX_AMENDMENTS} amendments")
-    changed = replace(poll.revisions, endorsements=tuple(sorted([*endorsements, entry])))
-    return state.with_poll(replace(poll, revisions=changed))
+    changed = structs.replace(poll.revisions, endorsements=tuple(sorted([*endorsements, entry])))
+    return state.with_poll(structs.replace(poll, revisions=changed))
 
 
 def _adopt(amendment: SignedStatement, state: CoopState) -> CoopState:
     poll = check_amendment(amendment, state)
     supporters, adopted_ids = get_supporters(amendment, poll), poll.revisions.adopted_ids
     if len(supporters & poll.electorate) >= count_majority(poll):
-        changed = replace(poll.revisions, base_id=amendment.statement_id, adopted_ids=(), endorsements=())
+        changed = structs.replace(poll.revisions, base_id=amendment.statement_id, adopted_ids=(), endorsements=())
     else:
         _require(any(map(poll.is_controlled_by, supporters)), "neither a majority nor the proposer supports it")
         _require(len(adopted_ids) < MAX_AMENDMENTS, f"a proposer can adopt at most {MAX_AMENDMENTS} amendments")
-        changed = replace(poll.revisions, adopted_ids=(*adopted_ids, amendment.statement_id))
-    return state.with_poll(replace(poll, revisions=changed))
+        changed = structs.replace(poll.revisions, adopted_ids=(*adopted_ids, amendment.statement_id))
+    return state.with_poll(structs.replace(poll, revisions=changed))
 
 
 def _revise(poll: PollState, changed: ProposalRevisions, state: CoopState) -> PollState:
     """Return the next version of a poll, whose wording or candidates differ."""
     proposal = revisions.revise_proposal(poll.proposal, changed.amendment, dict(changed.nominations))
-    return replace(
+    return structs.replace(
         poll,
         proposal=proposal,
-        revisions=replace(changed, version=changed.version + 1),
+        revisions=structs.replace(changed, version=changed.version + 1),
         tie_break_order=polls.draw_tie_break_order(state.block_id, len(proposal.fields["options"])),
     )
 
@@ -164,7 +166,9 @@ def _nominate(statement: SignedStatement, state: CoopState) -> CoopState:
     else:
         _require(own_count < poll.question.seats, "a member can nominate only as many others as there are seats")
     nominations = tuple(sorted([*nominations, (candidate_id, statement.member_id)]))
-    return state.with_poll(_revise(poll, replace(poll.revisions, nominations=nominations, responses=responses), state))
+    return state.with_poll(
+        _revise(poll, structs.replace(poll.revisions, nominations=nominations, responses=responses), state)
+    )
 
 
 def _respond(statement: SignedStatement, state: CoopState) -> CoopState:
@@ -174,8 +178,8 @@ def _respond(statement: SignedStatement, state: CoopState) -> CoopState:
     # Declining is final, so that nobody can replay an earlier acceptance.
     recorded = dict(poll.revisions.responses)
     _require(recorded.get(statement.member_id) not in (False, statement.fields["accept"]), "already answered")
-    changed = replace(poll.revisions, responses=tuple(sorted((recorded | responses).items())))
-    return state.with_poll(replace(poll, revisions=changed))
+    changed = structs.replace(poll.revisions, responses=tuple(sorted((recorded | responses).items())))
+    return state.with_poll(structs.replace(poll, revisions=changed))
 
 
 def _resign(statement: SignedStatement, state: CoopState) -> CoopState:

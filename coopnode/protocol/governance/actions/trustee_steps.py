@@ -6,8 +6,9 @@ The action names the trustees' messages by ID, which keeps them out of blocks. A
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
+
+from msgspec.structs import replace
 
 from coopnode.protocol import validation
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES

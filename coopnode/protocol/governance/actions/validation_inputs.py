@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
 from typing import Any
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
@@ -22,8 +24,7 @@ def no_ballots(count: dict[str, Any]) -> None:
     """Look up no ballots, so that the tellers' signed counts are trusted instead of being recounted."""
 
 
-@dataclass(frozen=True, slots=True)
-class BlockContext:
+class BlockContext(Struct, frozen=True):
     """Identity and ballot lookups used during block validation."""
 
     get_identity: IdentityLookup

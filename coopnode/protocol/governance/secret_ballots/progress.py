@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
+
+from msgspec import Struct
 
 MIN_TRUSTEES = 3
 
@@ -29,8 +30,7 @@ KEY_GENERATION_STEPS = (SecretStep.KEYS, SecretStep.COMMIT, SecretStep.DEAL, Sec
 TRUSTEE_STEPS = (*KEY_GENERATION_STEPS, SecretStep.DECRYPT)
 
 
-@dataclass(frozen=True, slots=True)
-class SecretProgress:
+class SecretProgress(Struct, frozen=True):
     """The part of a poll's state that only secret polls have."""
 
     values: tuple[int, ...]

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from itertools import count
+
+from msgspec.structs import replace
 
 from coopnode.protocol.durations import DAY_MS, SECOND_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason

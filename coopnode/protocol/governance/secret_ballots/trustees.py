@@ -7,9 +7,10 @@ ordered by trustee. See protocol/spec/secret-ballots.md.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from functools import cached_property, lru_cache
 from typing import Any
+
+from msgspec import Struct
 
 from coopnode.protocol.crypto.belenios import key_generation, tally
 from coopnode.protocol.crypto.belenios.group import POINT_BYTES
@@ -55,8 +56,7 @@ def list_participants(secret: SecretProgress, state: CoopState) -> tuple[bytes, 
     return state.tellers if secret.step is SecretStep.KEYS else secret.trustees
 
 
-@dataclass(frozen=True)
-class TrusteeStep:
+class TrusteeStep(Struct, frozen=True, dict=True):
     """The current step of a secret poll, in which the trustees have something to do."""
 
     poll: PollState

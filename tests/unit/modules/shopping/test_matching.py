@@ -146,3 +146,8 @@ def test_sellers_are_matched_across_languages(multilingual_shops: ShoppingScenar
         "Village Shop",
         "Dorfladen",
     }
+
+
+def test_partial_match_is_compared_with_every_offer_of_a_product(shops: ShoppingScenario) -> None:
+    products = shops.match("stoneground wheat flour").products
+    assert {offer.listing["sku"] for product in products for offer in product.offers} >= {"w500", "f"}

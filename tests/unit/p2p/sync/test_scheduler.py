@@ -7,13 +7,14 @@ import time
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, TypeVar
 
 import pytest
 import pytest_asyncio
+from msgspec.structs import replace
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment

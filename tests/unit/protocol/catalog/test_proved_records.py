@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from functools import cache
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from coopnode.protocol.catalog import proof, proved_records
 from coopnode.protocol.catalog.proved_records import ProvedRecord

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import fields, replace
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec.structs import fields, replace
 
 from coopnode.protocol.catalog import quota
 from coopnode.protocol.catalog.head import SignedHead, StreamVersion
@@ -34,7 +33,7 @@ ACTIVE_QUOTA = DEFAULT_QUOTAS[QuotaTier.ACTIVE]
 
 
 def make_head(**changes: object) -> SignedHead:
-    return replace(MemoryCatalog({"listing": {b"k": b"v"}}).sign_head(make_member(1)), **changes)  # type: ignore[arg-type]
+    return replace(MemoryCatalog({"listing": {b"k": b"v"}}).sign_head(make_member(1)), **changes)
 
 
 # Token bucket

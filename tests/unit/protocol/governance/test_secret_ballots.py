@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from msgspec import structs
 
 from coopnode.protocol.crypto.belenios import key_generation
 from coopnode.protocol.crypto.belenios.ballots import BallotOwner
@@ -242,7 +243,7 @@ def test_false_counts_are_rejected() -> None:
     run = SecretPollHarness()
     action = run.make_count("yes", "no")
     plain = {name: value for name, value in action.items() if name != "sum"} | {"result": [2, 0, False, [], []]}
-    copy = replace(run.ballots[1], fields=run.ballots[0].fields)
+    copy = structs.replace(run.ballots[1], fields=run.ballots[0].fields)
     for false in ({**action, "sum": action["sum"][::-1]}, plain):
         with raises_rejection(WRONG_COUNT):
             run.coop.commit_block(false)
@@ -266,13 +267,13 @@ def test_undecrypted_vote_is_held_again_with_a_new_key() -> None:
 
 def test_ballot_must_be_encrypted_exactly_if_the_poll_is_secret() -> None:
     run = SecretPollHarness().run_until(SecretStep.VOTE)
-    ballot, open_poll = run.make_ballot(0, "yes"), replace(run.poll, secret=None)
+    ballot, open_poll = run.make_ballot(0, "yes"), structs.replace(run.poll, secret=None)
     for poll, changes in ((run.poll, {"choice": "yes"}), (run.poll, {"reason": "No"}), (open_poll, {"choice": "yes"})):
         with raises_rejection(RejectionReason.WRONG_CHOICE):
-            polls.check_ballot(replace(ballot, fields=ballot.fields | changes), poll)
+            polls.check_ballot(structs.replace(ballot, fields=ballot.fields | changes), poll)
     elections.verify_ballot(ballot, open_poll, run.coop.coop_id)
     with raises_rejection(RejectionReason.PROOF_MISMATCH):
-        elections.verify_ballot(replace(ballot, member_id=run.poll.voters[1]), run.poll, run.coop.coop_id)
+        elections.verify_ballot(structs.replace(ballot, member_id=run.poll.voters[1]), run.poll, run.coop.coop_id)
 
 
 def test_which_trustee_messages_are_kept() -> None:
@@ -287,7 +288,10 @@ def test_which_trustee_messages_are_kept() -> None:
         (RejectionReason.SUPERSEDED, run.sign_message(author, b"open", poll=open_id)),
         (RejectionReason.UNKNOWN_PROPOSAL, run.sign_message(author, b"early", attempt=1, step="keys")),
         (RejectionReason.UNKNOWN_PROPOSAL, run.sign_message(author, b"unknown", poll=bytes(32))),
-        (RejectionReason.NOT_ENTITLED, replace(run.sign_message(author, b"x"), member_id=make_member(9).member_id)),
+        (
+            RejectionReason.NOT_ENTITLED,
+            structs.replace(run.sign_message(author, b"x"), member_id=make_member(9).member_id),
+        ),
     ]
     for reason, message in rejected:
         with raises_rejection(reason):

@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec import Struct, structs
 
 from coopnode.protocol.catalog import trie
 from coopnode.protocol.durations import DAY_MS
@@ -184,7 +185,7 @@ def test_state_hash_is_independent_of_insertion_order(rng: random.Random) -> Non
 
 def test_state_hash_is_independent_of_founder_order() -> None:
     genesis = make_coop(3).genesis
-    backwards = replace(genesis, founders=genesis.founders[::-1])
+    backwards = structs.replace(genesis, founders=genesis.founders[::-1])
     assert state.create_genesis_state(backwards).state_hash == state.create_genesis_state(genesis).state_hash
 
 
@@ -204,9 +205,9 @@ def make_different_value(value: Any) -> Any:
         case InterimResult():
             return value._replace(voters=value.voters + 1)
         case ProposalRevisions():
-            return replace(value, version=value.version + 1)
+            return structs.replace(value, version=value.version + 1)
         case SecretProgress():
-            return replace(value, attempt=value.attempt + 1)
+            return structs.replace(value, attempt=value.attempt + 1)
         case tuple():
             return value[1:] if value else ((1,),)
         case None:
@@ -214,7 +215,7 @@ def make_different_value(value: Any) -> Any:
         case Fraction():
             return (value + 1) / 2
         case VotingRule():
-            return replace(value, notice_ms=value.notice_ms + 1)
+            return structs.replace(value, notice_ms=value.notice_ms + 1)
     raise AssertionError(value)
 
 
@@ -225,7 +226,12 @@ KEY_FIELDS = {"member_id", "poll_id", "proposal"}
 def make_table_variants(table: Mapping[Any, Any], key: Any) -> list[Mapping[Any, Any]]:
     """Return variants of `table`: one without line `key`, and one for each changed field of that line."""
     line = table[key]
-    if is_dataclass(line):
+    if isinstance(line, Struct):
+        values = {name: value for name, value in structs.asdict(line).items() if name not in KEY_FIELDS}
+        changed: list[Any] = [
+            structs.replace(line, **{name: make_different_value(value)}) for name, value in values.items()
+        ]
+    elif is_dataclass(line):
         names = [item.name for item in fields(line) if item.name not in KEY_FIELDS]
         changed = [replace(line, **{name: make_different_value(getattr(line, name))}) for name in names]  # type: ignore[type-var]
     else:
@@ -256,7 +262,7 @@ def test_every_part_of_state_affects_hash() -> None:
     }
     state = replace(state, proxies={b"giver": ProxyEntry(b"holder", 1, 2, 3, 4)}, resignations={(b"a", "board"): (1,)})
     lines |= {"proxies": b"giver", "resignations": (b"a", "board")}
-    state = state.with_poll(replace(poll, secret=SecretProgress((), 1)))
+    state = state.with_poll(structs.replace(poll, secret=SecretProgress((), 1)))
     others = [replace(state, teller_epoch=99), replace(state, elected=state.elected[::-1])]
     for name, key in lines.items():
         others += [replace(state, **{name: table}) for table in make_table_variants(getattr(state, name), key)]  # type: ignore[arg-type]

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 import pytest
+from msgspec import structs
 
 from coopnode.protocol.crypto import identity, keys, signing
 from coopnode.protocol.crypto.identity import IdentityStatement
@@ -154,7 +155,7 @@ def test_teller_change_block_requires_its_predecessor() -> None:
 
 def modify_first_line(step: StateProofStep, **fields: Any) -> StateProofStep:
     """Return the step with the given fields of its first line replaced."""
-    return replace(step, entries=(replace(step.entries[0], **fields), *step.entries[1:]))
+    return structs.replace(step, entries=(structs.replace(step.entries[0], **fields), *step.entries[1:]))
 
 
 def test_altered_value_is_rejected(chain: RecordingCoop) -> None:
@@ -176,7 +177,7 @@ def test_line_from_another_state_is_rejected(chain: RecordingCoop) -> None:
     old, new = chain.make_step(0, key), chain.make_step(1, key)
     assert chain.verify_proof(chain.make_tellers_step(0), new).entries[key] != chain.verify_proof(old).entries[key]
     with raises_rejection(RejectionReason.PROOF_MISMATCH):
-        chain.verify_proof(chain.make_tellers_step(0), replace(new, entries=old.entries))
+        chain.verify_proof(chain.make_tellers_step(0), structs.replace(new, entries=old.entries))
 
 
 @pytest.mark.parametrize("signers", [2, 3])
@@ -438,7 +439,7 @@ def test_proof_follows_a_reconvened_chain(pages_before: int) -> None:
     assert chain.verify_proof(*before, step, later).slot == pages_before + 2
     with raises_rejection(RejectionReason.WRONG_SLOT):  # Only the reconvene calls establish who may sign that block.
         chain.verify_proof(*before, later)
-    partial = replace(step, certificate=replace(step.certificate, calls=step.certificate.calls[:3]))
+    partial = structs.replace(step, certificate=replace(step.certificate, calls=step.certificate.calls[:3]))
     with raises_rejection(RejectionReason.NOT_ENOUGH_FINALS):
         chain.verify_proof(*before, partial)
 
@@ -449,7 +450,7 @@ def test_full_state_before_reconvening_must_match_signed_state(chain: RecordingC
     assert step.parent_state is not None
     fewer = tuple(line for line in step.parent_state if line[0] != MEMBER_PREFIX + make_member(5).member_id)
     with raises_rejection(RejectionReason.WRONG_STATE):
-        chain.verify_proof(chain.make_tellers_step(0), replace(step, parent_state=fewer))
+        chain.verify_proof(chain.make_tellers_step(0), structs.replace(step, parent_state=fewer))
 
 
 def test_reconvene_calls_of_strangers_do_not_count(chain: RecordingCoop) -> None:
@@ -457,10 +458,10 @@ def test_reconvene_calls_of_strangers_do_not_count(chain: RecordingCoop) -> None
     stranger = chain.sign_statement(make_member(11), RECONVENE, **step.certificate.calls[0].fields)
     forged = replace(step.certificate, calls=(*step.certificate.calls[:1], stranger))
     with raises_rejection(RejectionReason.NOT_ENOUGH_FINALS):
-        chain.verify_proof(chain.make_tellers_step(0), replace(step, certificate=forged))
+        chain.verify_proof(chain.make_tellers_step(0), structs.replace(step, certificate=forged))
     elsewhere = replace(step.certificate, calls=tuple(chain.make_confirmations(chain.members[:4])))
     with raises_rejection(RejectionReason.WRONG_PARENT):
-        chain.verify_proof(chain.make_tellers_step(0), replace(step, certificate=elsewhere))
+        chain.verify_proof(chain.make_tellers_step(0), structs.replace(step, certificate=elsewhere))
 
 
 # Members-only data

@@ -5,10 +5,10 @@ from __future__ import annotations
 import heapq
 from collections import Counter
 from collections.abc import Callable
-from dataclasses import replace
 from functools import cache
 
 import pytest
+from msgspec.structs import replace
 
 from coopnode.protocol.encoding import decode
 from coopnode.protocol.errors import ProtocolError, RejectionReason

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import fields
 from typing import Any, get_args
 
 import msgpack
 import pytest
+from msgspec.structs import fields
 
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.p2p import circuits, messages

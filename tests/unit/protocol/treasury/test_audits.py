@@ -8,6 +8,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from msgspec import structs
 
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -56,7 +57,7 @@ def test_seller_cannot_add_a_cancellation_that_was_never_delivered(harness: Orde
 
 
 def test_seller_cannot_replace_a_message_that_the_buyer_holds(harness: OrderHarness) -> None:
-    forged = replace(harness.messages[1], body={"event": "reject", "reason": "never quoted"})
+    forged = structs.replace(harness.messages[1], body={"event": "reject", "reason": "never quoted"})
     assert prove_fee(present(BUYER_ID, harness.messages[:-1]) + present(SELLER_ID, [forged])) == 1_000
 
 
@@ -69,8 +70,10 @@ def test_one_members_messages_prove_nothing(harness: OrderHarness) -> None:
 def test_commission_reports_prove_the_sellers_debt(harness: OrderHarness) -> None:
     body = {"order": bytes(16), "number": "1", "storefront": "s", "currency": "EUR", "amount_minor": 90, "due": True}
     thread_id = commissions.derive_commission_thread_id(bytes(16), bytes(20), bytes(20))
-    report = replace(harness.messages[0], kind="commission", thread_id=thread_id, body=body | {"on_statement": True})
-    evidence = present(SELLER_ID, [report, replace(report, number=1, body={})])
+    report = structs.replace(
+        harness.messages[0], kind="commission", thread_id=thread_id, body=body | {"on_statement": True}
+    )
+    evidence = present(SELLER_ID, [report, structs.replace(report, number=1, body={})])
     assert audits.prove_trade(TRADE, evidence, lambda _: 0, START_MS)[1].billed_purchases == BilledAmounts(90, 0)
 
 

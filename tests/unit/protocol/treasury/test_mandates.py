@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage, sign_direct_message

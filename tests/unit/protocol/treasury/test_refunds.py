@@ -10,6 +10,7 @@ from functools import cache
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
+from msgspec import structs
 
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.reducer import reduce_order
@@ -54,7 +55,7 @@ def derive_sales(price_minor: int, year: int, return_years: tuple[int, ...], mar
         assert harness.send(OrderSide.SELLER, "receive_return", lines=[[0, 1]]) is None
         years.append(min(2, years[-1] + delay))
     messages = [
-        replace(message, sent_at_ms=message.sent_at_ms + offset * 366 * DAY_MS)
+        structs.replace(message, sent_at_ms=message.sent_at_ms + offset * 366 * DAY_MS)
         for message, offset in zip(harness.messages, years, strict=True)
     ]
     return sales.derive_order_sales(bytes(16), reduce_order(messages), lambda _: 100, 0)
@@ -62,7 +63,7 @@ def derive_sales(price_minor: int, year: int, return_years: tuple[int, ...], mar
 
 def build_accounts(orders: Iterable[Order]) -> Accounts:
     rows = [
-        replace(
+        structs.replace(
             sale,
             sale_id=hashlib.sha256(bytes([index]) + sale.sale_id).digest(),
             seller=order.seller,

@@ -12,6 +12,7 @@ from typing import Any, cast
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec import structs
 
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
@@ -83,7 +84,7 @@ def test_backdated_quote_does_not_change_fee_date() -> None:
     harness.send(OrderSide.SELLER, "shipment", shipment=1, status="shipped")
     harness.send(OrderSide.BUYER, "receive")
     first, quote, *rest = harness.messages
-    backdated = replace(quote, sent_at_ms=1)
+    backdated = structs.replace(quote, sent_at_ms=1)
     for messages, at_ms in ((harness.messages, quote.sent_at_ms), ([first, backdated, *rest], first.sent_at_ms)):
         sales.derive_order_sales(THREAD_ID, reduce_order(messages), lambda moment: lookups.append(moment) or 0, 0)  # type: ignore[func-returns-value]
         assert lookups.pop() == at_ms
@@ -232,7 +233,7 @@ def test_fee_accrues_without_the_sellers_help(side: OrderSide, event: dict[str, 
     (sale,) = get_sales(harness, days=days + 1)
     assert (sale.fee_minor, sale.at_ms) == (120, START_MS + days * DAY_MS + minutes * MINUTE_MS)
     harness.send(OrderSide.BUYER, "comment", text="Any news?")
-    late = replace(harness.messages[-1], sent_at_ms=START_MS + 99 * DAY_MS)
+    late = structs.replace(harness.messages[-1], sent_at_ms=START_MS + 99 * DAY_MS)
     order = reduce_order([*harness.messages[:-1], late])
     assert sales.derive_order_sales(THREAD_ID, order, lambda _: 200, 0) == [sale], "later messages do not move the sale"
 

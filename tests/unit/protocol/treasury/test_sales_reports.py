@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec import structs
 
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
@@ -112,8 +113,8 @@ def test_invented_returns_earn_no_credit() -> None:
 
 
 def test_huge_commissions_leave_the_record_valid() -> None:
-    sale = replace(make_sale(1, ANNA, BERT, 0), statement_minor=10**15)
-    sales = [replace(sale, sale_id=hashlib.sha256(bytes([number])).digest()) for number in range(10)]
+    sale = structs.replace(make_sale(1, ANNA, BERT, 0), statement_minor=10**15)
+    sales = [structs.replace(sale, sale_id=hashlib.sha256(bytes([number])).digest()) for number in range(10)]
     entry = sales_reports.build_account_entry(sales, [])
     assert sales_reports.parse_account_entry(entry.to_value()) == entry
 
@@ -183,14 +184,16 @@ def make_share_sale(
     number: int, organizer: bytes, buyer: bytes, net_minor: int = 1_000, month: int = 0
 ) -> RecognizedSale:
     base_sale = make_sale(number, organizer, buyer, net_minor)
-    return replace(base_sale, fee_minor=0, share_fee_minor=base_sale.fee_minor, at_ms=NOVEMBER_MS + month * 31 * DAY_MS)
+    return structs.replace(
+        base_sale, fee_minor=0, share_fee_minor=base_sale.fee_minor, at_ms=NOVEMBER_MS + month * 31 * DAY_MS
+    )
 
 
 def make_group_purchase(
     number: int, seller: bytes, organizer: bytes, net_minor: int = 1_000, month: int = 0
 ) -> RecognizedSale:
     base_sale = make_sale(number, seller, organizer, net_minor)
-    return replace(base_sale, group_buy_fee_minor=base_sale.fee_minor, at_ms=NOVEMBER_MS + month * 31 * DAY_MS)
+    return structs.replace(base_sale, group_buy_fee_minor=base_sale.fee_minor, at_ms=NOVEMBER_MS + month * 31 * DAY_MS)
 
 
 def test_shares_owe_no_fee_if_the_group_purchase_did() -> None:
@@ -236,7 +239,7 @@ def test_buyer_inventing_share_fees_is_reported() -> None:
 
 def test_unrelated_returns_do_not_create_share_fees() -> None:
     before, returned = make_sale(1, ANNA, BERT, 5_000), make_sale(2, ANNA, BERT, -5_000)
-    returned = replace(returned, at_ms=NOVEMBER_MS + 31 * DAY_MS)
+    returned = structs.replace(returned, at_ms=NOVEMBER_MS + 31 * DAY_MS)
     sales = [before, returned, make_group_purchase(3, ANNA, BERT, month=1), make_share_sale(4, BERT, CARA, month=1)]
     assert reconcile_accounts(make_ledgers(*sales)).totals[BERT, "EUR"].fee_minor == 0
     ledgers = make_ledgers(*sales, make_group_purchase(5, CARA, BERT, month=1))
@@ -270,7 +273,7 @@ def test_group_purchase_and_shares_may_be_in_different_months() -> None:
 @given(sales_lists, sales_lists)
 def test_totals_of_disjoint_sales_are_additive(sales: list[RecognizedSale], others: list[RecognizedSale]) -> None:
     """The two sets use different currencies so that no trade appears in both."""
-    others = [replace(item, currency="USD") for item in others]
+    others = [structs.replace(item, currency="USD") for item in others]
     combined = reconcile_accounts(make_ledgers(*sales, *others)).totals
     parts = {
         **reconcile_accounts(make_ledgers(*sales)).totals,

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from pathlib import Path
+
+from msgspec.structs import replace
 
 from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import MemberTotals

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import re
-from dataclasses import replace
 
 import pytest
+from msgspec.structs import replace
 
 from coopnode.integrations.rpc_schemas import ListApiTokens, ListWebhooks
 from coopnode.storage.tables.jobs import JobStatus

@@ -5,11 +5,11 @@ from __future__ import annotations
 import csv
 import io
 from collections.abc import AsyncIterator, Iterator
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from lxml import html
+from msgspec.structs import replace
 
 from coopnode.core.context import NodeContext
 from coopnode.modules.rfqs.rpc_schemas import QuoteRfq, SendRfq

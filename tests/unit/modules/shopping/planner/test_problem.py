@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
 from coopnode.common.distances import TravelMatrix
 from coopnode.modules.shopping.planner.problem import (
@@ -35,10 +36,10 @@ def test_valid_problem_passes() -> None:
 @pytest.mark.parametrize(
     ("problem", "message"),
     [
-        (replace(VALID, travel=replace(TRAVEL, durations_s=((0, 1),))), "square"),
-        (replace(VALID, travel=replace(TRAVEL, start=2)), "start"),
+        (replace(VALID, travel=structs.replace(TRAVEL, durations_s=((0, 1),))), "square"),
+        (replace(VALID, travel=structs.replace(TRAVEL, start=2)), "start"),
         (
-            replace(VALID, travel=replace(TRAVEL, distances_m=((0, -1), (1, 0)))),
+            replace(VALID, travel=structs.replace(TRAVEL, distances_m=((0, -1), (1, 0)))),
             "distances and durations must not be negative",
         ),
         (replace(VALID, costs=TravelCosts(per_km_minor=-1)), "travel costs must not be negative"),

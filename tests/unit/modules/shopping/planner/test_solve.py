@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 from hypothesis import HealthCheck, given, settings
+from msgspec import structs
 
 from benchmarks.planning_problems import generate_problem
 from coopnode.common.distances import TravelMatrix
@@ -168,7 +169,7 @@ def test_order_is_consolidated_for_free_shipping() -> None:
 
 
 def test_only_detour_counts_when_start_and_end_differ() -> None:
-    travel = replace(STREET, start=FARM, end=HOME)
+    travel = structs.replace(STREET, start=FARM, end=HOME)
     plan = solve_plan(make_problem(make_offer(0, 0, 350), travel=travel), PlanningMode.BEST, iterations=50)
     assert (plan.distance_m, plan.travel_minor) == (5000, 0)
 

@@ -9,7 +9,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
+
+from msgspec.structs import replace
 
 from coopnode.modules.simulator import metrics
 from coopnode.modules.simulator.cluster import NodeFactory, SimulatedCluster
@@ -109,7 +111,7 @@ class ViolationHarness:
         """Return the session credentials of *member*, with some fields overridden."""
         instance = self.cluster.coop.derive_bytes("adversary", self.member_index, self.expectation_count)[:8]
         valid = LocalPeer(self.cluster.coop.coop_id, member.identity, member.seed, instance)
-        return replace(valid, **overrides)  # type: ignore[arg-type]  # invalid overrides fail when they are used
+        return replace(valid, **overrides)  # invalid overrides fail when they are used
 
     def connect(
         self,

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import replace
 
 import pytest
+from msgspec.structs import replace
 
 from coopnode.protocol.crypto.belenios.ballots import check_ballot, get_credential, make_ballot
 from coopnode.protocol.crypto.belenios.election import (

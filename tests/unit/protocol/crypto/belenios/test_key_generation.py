@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from itertools import combinations
 
 import pytest
+from msgspec.structs import replace
 
 from coopnode.protocol.crypto.belenios import key_generation as dkg
 from coopnode.protocol.crypto.belenios.group import GENERATOR, IDENTITY, ORDER, add, decode_scalar, multiply

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from itertools import combinations
 
 import pytest
+from msgspec.structs import replace
 
 from coopnode.protocol.crypto.belenios import tally
 from coopnode.protocol.crypto.belenios.election import make_approval_question

@@ -8,6 +8,7 @@ from fractions import Fraction
 from typing import Any
 
 import pytest
+from msgspec import structs
 
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
@@ -56,7 +57,7 @@ def test_open_poll_is_unaffected_by_later_rule_changes() -> None:
     harness.enact("set_rule", decision="ordinary", rule=[0, 1_000, [1, 1], [1, 1], 0])
     harness.enact("set_parameter", name="poll_extension_ms", value=0)
     old, new = harness.state.polls[poll.poll_id], harness.open_poll()
-    assert replace(old, count_index=0, last_count=None) == poll
+    assert structs.replace(old, count_index=0, last_count=None) == poll
     assert (new.rule.quorum, new.extension_ms, len(new.voters)) == (Fraction(1), 0, 4)
 
 
@@ -190,7 +191,7 @@ def test_open_polls_per_member_are_limited() -> None:
 def test_total_open_polls_are_limited() -> None:
     harness = make_coop(2)
     poll = harness.open_poll(proposer=harness.members[0])
-    full = {derive_bytes(number): replace(poll) for number in range(MAX_OPEN_POLLS)}
+    full = {derive_bytes(number): structs.replace(poll) for number in range(MAX_OPEN_POLLS)}
     proposal = harness.make_proposal(proposer=harness.members[1])
     with raises_rejection(RejectionReason.BAD_ACTION):
         poll_lifecycle.create_poll(proposal, replace(harness.state, polls=full))
