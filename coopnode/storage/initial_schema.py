@@ -343,6 +343,7 @@ CREATE INDEX inventory_by_price ON inventory_index (part, currency, price_minor,
 CREATE INDEX inventory_by_quantity ON inventory_index (
     part, quantity_milli, sku, has_listing, is_published
 ) WHERE has_listing = 1;
+CREATE INDEX inventory_without_listing ON inventory_index (has_listing) WHERE has_listing = 0;
 CREATE INDEX inventory_by_category ON inventory_index (category) WHERE category > '';
 CREATE INDEX inventory_by_variant ON inventory_index (part, variant_of, sort_title) WHERE variant_of <> '';
 

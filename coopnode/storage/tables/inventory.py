@@ -47,8 +47,10 @@ _UNKNOWN_MILLI, _UNCOUNTED_MILLI = -1, 2**62
 """Stand-ins for a product without stock information, and for one that is in stock without a quantity."""
 _IN_EVERY_PART = f"part IN {tuple(range(256))}"
 """Always true, but lets SQLite seek in each part of an index, and leave it once its rows are too late for the page."""
+_SEEK, _SCAN = f"has_listing = 1 AND {_IN_EVERY_PART}", "has_listing + 0 = 1"
+"""Text and categories are found faster by reading the table. The sum keeps the planner off the indexes."""
 _SORT_CHARS = 60
-_MAX_SORTED_MATCHES, _MIN_SKIPPED_ROWS, _SAMPLE_RATIO = 3_000, 1_000, 16
+_MAX_SORTED_MATCHES, _MIN_SKIPPED_ROWS, _SAMPLE_RATIO = 8_000, 1_000, 16
 _KEYS_PER_QUERY = 250
 _NO_LISTING = (0, 0, "", "", "", "", "", -1)
 _LISTING_COLUMNS = (
@@ -92,44 +94,50 @@ class InventoryTable(Table):
     ) -> tuple[list[str], int]:
         """Return a page of the SKUs of matching products, and their total number. *sort* is a key of `SORT_ORDERS`."""
         (condition, values), order = _build_where(inventory_filter), SORT_ORDERS[sort]
-        if inventory_filter.text.strip():  # It takes a scan, so let one scan count a modest result too.
-            matches = f"SELECT * FROM inventory_index WHERE {condition} LIMIT {_MAX_SORTED_MATCHES}"
-            skus = self._list(str, f"SELECT sku FROM ({matches}) AS matches ORDER BY {order}", values)
-            if len(skus) < _MAX_SORTED_MATCHES:
-                return skus[offset : offset + limit], len(skus)
-        is_first_page = not offset
-        if offset >= _MIN_SKIPPED_ROWS:
-            condition, values, offset = self._skip_rows(condition, values, order, offset)
-        sql = f"SELECT sku FROM inventory_index WHERE {condition} ORDER BY {order} LIMIT ? OFFSET ?"
-        skus = self._list(str, sql, (*values, limit, offset))
-        return skus, len(skus) if is_first_page and len(skus) < limit else self.count(inventory_filter)
+        is_text = bool(inventory_filter.text.strip())
+        if is_text and self._count(_to_sample(condition), values) * _SAMPLE_RATIO < _MAX_SORTED_MATCHES:
+            skus = self._list(str, f"SELECT sku FROM inventory_index WHERE {condition} ORDER BY {order}", values)
+            return skus[offset : offset + limit], len(skus)  # One scan has both found and counted them.
+        skus = [row[0] for row in self._select_page(condition, values, order, limit, offset)]
+        return skus, len(skus) if not offset and len(skus) < limit else self._count(condition, values)
 
-    def _skip_rows(self, condition: str, values: list[Any], order: str, offset: int) -> tuple[str, list[Any], int]:
-        """Return a narrower condition with its values, and a smaller offset that selects the same rows.
+    def _select_page(self, condition: str, values: list[Any], order: str, limit: int, offset: int) -> list[Any]:
+        """Return the rows of a page without sorting all rows before it, or all matches of a filter.
 
-        An offset makes the database sort all rows before it, whereas counting them is cheap. A few parts are a random
-        sample, which tells roughly at which row the page begins.
+        A few parts are a random sample, which tells between which rows the page most likely lies.
         """
-        columns, (before, after) = order.replace(" DESC", ""), "><" if "DESC" in order else "<>"
-        sample = condition.replace(_IN_EVERY_PART, "1 = 1") + f" AND part IN {tuple(range(256 // _SAMPLE_RATIO))}"
-        position = offset // _SAMPLE_RATIO
-        while (position := position - isqrt(position) - 1) > 0:  # one standard deviation at a time
-            sql = f"SELECT {columns} FROM inventory_index WHERE {sample} ORDER BY {order} LIMIT 1 OFFSET ?"
-            if (pivot := self._execute(sql, (*values, position)).fetchone()) is None:
-                position = self._get_int(f"SELECT count(*) FROM inventory_index WHERE {sample}", values)
-                continue
-            bound = f"{condition} AND ({columns}) {{}} ({', '.join('?' * len(pivot))})"
-            skipped = self._get_int(
-                f"SELECT count(*) FROM inventory_index WHERE {bound.format(before)}", (*values, *pivot)
-            )
-            if skipped <= offset:
-                return bound.format(f"{after}="), [*values, *pivot], offset - skipped
-        return condition, values, offset
+        columns = order.replace(" DESC", "").replace("title, sku", "title")  # Titles rarely tie, and one is faster.
+        before, after = "><" if "DESC" in order else "<>"
+        bound = f" AND ({columns}) {{}} ({', '.join('?' for _ in columns.split(','))})"
+        first = max(0, 2 * (offset // _SAMPLE_RATIO) - _add_margin(offset // _SAMPLE_RATIO))
+        last = _add_margin((offset + limit) // _SAMPLE_RATIO)
+        sample = self._select(columns, _to_sample(condition), order, (*values, last - first, first))
+        end = last - first - 1
+        for start in range(len(sample))[len(sample) // 3 :: -isqrt(first)] if offset >= _MIN_SKIPPED_ROWS else ():
+            if (skipped := self._count(condition + bound.format(before), (*values, *sample[start]))) <= offset:
+                condition, values = condition + bound.format(f"{after}="), [*values, *sample[start]]
+                end = min(end, start + _add_margin(((offset := offset - skipped) + limit) // _SAMPLE_RATIO))
+                break
+        if end < len(sample):
+            bounded = condition.replace(_SCAN, _SEEK) + bound.format(before)
+            if len(rows := self._select("sku", bounded, order, (*values, *sample[end], limit, offset))) == limit:
+                return rows
+        return self._select("sku", condition, order, (*values, limit, offset))
 
     def count(self, inventory_filter: InventoryFilter) -> int:
         """Return the number of matching products."""
-        condition, values = _build_where(inventory_filter)
-        return int(self._execute(f"SELECT count(*) FROM inventory_index WHERE {condition}", values).fetchone()[0])
+        return self._count(*_build_where(inventory_filter))
+
+    def _count(self, condition: str, values: Sequence[Any]) -> int:
+        if condition == _SEEK:  # SQLite counts a whole table without reading its rows.
+            everything = "SELECT count(*) FROM inventory_index"
+            return self._get_int(f"SELECT /* cached */ ({everything}) - ({everything} WHERE has_listing = 0)")
+        return self._get_int(f"SELECT /* cached */ count(*) FROM inventory_index WHERE {condition}", tuple(values))
+
+    def _select(self, columns: str, condition: str, order: str, values: Sequence[Any]) -> list[Any]:
+        """Return rows. The last two *values* are the limit and the offset."""
+        sql = f"SELECT {columns} FROM inventory_index WHERE {condition} ORDER BY {order} LIMIT ? OFFSET ?"
+        return self._execute(sql, values).fetchall()
 
     def list_categories(self, limit: int) -> list[str]:
         """Return the category paths in use, sorted."""
@@ -322,13 +330,18 @@ def _to_listing_row(key: bytes, value: bytes | None, *, is_published: bool) -> t
     )
 
 
+def _add_margin(position: int) -> int:
+    """Add three standard deviations to the expected position of a row in the sample."""
+    return position + 3 * isqrt(position) + 3
+
+
+def _to_sample(condition: str) -> str:
+    return f"{condition.replace(_IN_EVERY_PART, '1 = 1')} AND part IN {tuple(range(256 // _SAMPLE_RATIO))}"
+
+
 def _build_where(inventory_filter: InventoryFilter) -> tuple[str, list[Any]]:
     values: list[Any] = [to_search_pattern(word) for word in inventory_filter.text[:MAX_QUERY_CHARS].split()]
-    # Text is found faster by reading the table. The sum keeps the planner off the indexes.
-    conditions = [
-        *[SEARCH_CONDITION] * len(values),
-        "has_listing + 0 = 1" if values else f"has_listing = 1 AND {_IN_EVERY_PART}",
-    ]
+    conditions = [*[SEARCH_CONDITION] * len(values), _SCAN if values or inventory_filter.category else _SEEK]
     if inventory_filter.is_published is not None:
         conditions.append("is_published = ?")
         values.append(int(inventory_filter.is_published))
