@@ -24,7 +24,14 @@ from coopnode.common.environment import Environment
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext, open_context
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
-from coopnode.inventory.rpc_schemas import AddImportRows, BeginImport, FinishImport
+from coopnode.inventory.rpc_schemas import (
+    AddImportRows,
+    BeginImport,
+    CommitImport,
+    ContinueImport,
+    ImportReport,
+    PreviewImport,
+)
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.join import join_coop
 from coopnode.protocol.catalog.records import LISTING
@@ -89,7 +96,9 @@ async def run_author(context: NodeContext, count: int, seed: int) -> None:
         await node.execute(BeginImport())
         for rows in read_listing_batches(listings_path):
             await node.execute(AddImportRows(rows))
-        await node.execute(FinishImport())
+        await node.execute(CommitImport((await node.execute(PreviewImport())).plan_id, "", ImportReport(), b""))
+        while (await node.execute(ContinueImport())).remaining_batches:
+            pass
         durable_s = time.perf_counter() - started
         await wait_until_indexed(node)
         searchable_s = time.perf_counter() - started

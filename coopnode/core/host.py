@@ -37,5 +37,8 @@ class NodeHost(Protocol):
     async def run_action(self, action: Callable[[Transaction], T]) -> T:
         """Run `action` in a write transaction, then its post-commit work."""
 
+    async def yield_to_writers(self) -> None:
+        """Call this before each transaction of bulk work. It pauses if anything else has written since the last."""
+
     def start_task(self, name: str, work: TaskWork) -> None:
         """Run *work* in the background until the node stops."""

@@ -331,14 +331,6 @@ class ImportProgress(Struct):
     records: int
 
 
-class ImportPublished(PublishResult):
-    """The result of a completed import."""
-
-    published_records: int
-    unknown_skus: int
-    """The number of products that were skipped because they do not exist and have no title in the file."""
-
-
 class ExportedFile(Struct):
     """The file that an export wrote."""
 
@@ -401,6 +393,8 @@ class CommitImport(RpcRequest[ImportStatus], tag="import.commit"):
     file_name: str
     report: ImportReport
     fingerprint: bytes
+    is_undoable: bool = True
+    """If not, as for a feed, the previous import stays the one that can be undone."""
 
 
 class ContinueImport(RpcRequest[ImportStatus], tag="import.continue"):
@@ -408,13 +402,6 @@ class ContinueImport(RpcRequest[ImportStatus], tag="import.continue"):
 
     permission = Permission.PRODUCTS_WRITE
     is_audited = False
-    is_long_running = True
-
-
-class FinishImport(RpcRequest[ImportPublished], tag="import.finish"):
-    """Publish the staged import in one transaction, without a preview. It cannot be undone."""
-
-    permission = Permission.PRODUCTS_WRITE
     is_long_running = True
 
 

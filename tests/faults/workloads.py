@@ -19,7 +19,7 @@ from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.inventory.importers.runner import ImportOptions, run_import
 from coopnode.inventory.periodic_tasks import run_due_work
-from coopnode.inventory.rpc_schemas import AddImportRows, AddListing, BeginImport, FinishImport
+from coopnode.inventory.rpc_schemas import AddImportRows, AddListing, BeginImport
 from coopnode.node.registry import get_operation
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
@@ -27,6 +27,7 @@ from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from coopnode.storage import Transaction
 from coopnode.storage.image_store import ImageStore
+from tests.support.imports import finish_import
 from tests.support.members import BEGIN_US, FakeClock, InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, open_poll
@@ -108,7 +109,7 @@ def import_catalog(market: OrderEnvironment) -> None:
                 )
             )
         market.net.run_operation("anna", rpc(AddImportRows), rows=rows)
-    market.net.run_operation("anna", rpc(FinishImport))
+    market.net.run_operation("anna", finish_import)
 
 
 def import_file(market: OrderEnvironment) -> None:

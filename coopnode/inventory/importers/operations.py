@@ -18,18 +18,16 @@ from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.inventory.importers import journal, patches, reimport_protection
 from coopnode.inventory.importers.journal import KnownFile
-from coopnode.inventory.importers.plan import ChangeBlock, ImportPlanner
+from coopnode.inventory.importers.plan import ImportPlanner
 from coopnode.inventory.rpc_schemas import (
     AddImportRows,
     BeginImport,
     CommitImport,
     ContinueImport,
-    FinishImport,
     GetLastImport,
     ImportPrepared,
     ImportPreview,
     ImportProgress,
-    ImportPublished,
     ImportStarted,
     ImportStatus,
     LastImport,
@@ -137,7 +135,7 @@ def commit_import(tx: Transaction, context: NodeContext, request: CommitImport) 
         pass
     plan, now_ms = _read_summary(path), context.env.now_ms()
     preview, summary, known_file = plan.preview, None, None
-    if preview.new or preview.changed or preview.withdrawn:
+    if request.is_undoable and (preview.new or preview.changed or preview.withdrawn):
         summary = LastImport(request.file_name, now_ms, preview.new, preview.changed, preview.withdrawn)
     is_exact = not (request.report.invalid or preview.unknown_skus)
     if is_exact and plan.inventory_version == journal.get_inventory_version(tx, context):
@@ -152,21 +150,6 @@ def commit_import(tx: Transaction, context: NodeContext, request: CommitImport) 
 def continue_import(tx: Transaction, context: NodeContext, request: ContinueImport) -> ImportStatus:
     """Apply the next changes of a committed import or undo, if any remain."""
     return _apply_next(tx, context) if journal.is_applying(tx) else _get_status(tx, context)
-
-
-def finish_import(tx: Transaction, context: NodeContext, request: FinishImport) -> ImportPublished:
-    """Publish the draft in this one transaction, without questions. It cannot be undone."""
-    journal.complete_import(tx, context)
-    planner, published_count = ImportPlanner(tx, context), 0
-    # Planned first, because the planner reads what the changes write.
-    for encoded in [block.encode() for block in planner.iter_blocks()]:
-        block = ChangeBlock.decode(encoded)
-        journal.apply_block(tx, context, block, *tx.imports.add_blobs([encoded]))
-        published_count += len(block.keys)
-    own_records.check_listing_quota(tx, context)
-    context.publish(tx)
-    context.import_draft.clear()
-    return ImportPublished(get_publication_status(tx, context), published_count, planner.unknown_count)
 
 
 def get_last_import(tx: Transaction, context: NodeContext, request: GetLastImport) -> ImportStatus:
@@ -263,7 +246,6 @@ OPERATIONS = (
     mutation(PrepareImport, prepare_import),
     mutation(CommitImport, commit_import),
     mutation(ContinueImport, continue_import),
-    mutation(FinishImport, finish_import),
     query(GetLastImport, get_last_import),
     mutation(UndoImport, undo_import),
 )

@@ -132,11 +132,6 @@ class ImportPlanner:
             current = load_own_records(self._tx, self._stream, STOCK, list(rows), is_sorted=True)
             yield from (RecordDiff(key, current.get(key), value) for key, value in rows.items())
 
-    @property
-    def unknown_count(self) -> int:
-        """The number of SKUs that could be neither updated nor created."""
-        return self._diff.unknown_skus
-
     def build_preview(self) -> ImportPreview:
         """Return what the import does."""
         preview = self._diff.to_preview()

@@ -7,23 +7,25 @@ is taken off sale until it can be read again, because its old price and stock ma
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
-from functools import reduce
+from functools import partial, reduce
 from itertools import chain
+from typing import TypeVar
 
 from msgspec import structs
 
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
+from coopnode.core.host import NodeHost
 from coopnode.core.own_records import load_own_records
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers.diff import ImportDiff, RecordDiff
 from coopnode.inventory.importers.patches import WITHDRAWAL, decode_patch
 from coopnode.inventory.importers.pipeline import ImportReport
 from coopnode.inventory.importers.plan import ImportPlanner
-from coopnode.inventory.rpc_schemas import FinishImport
+from coopnode.inventory.rpc_schemas import CommitImport, ContinueImport, ImportStatus, PrepareImport, PreviewImport
 from coopnode.modules.feeds.download import FetchResult
 from coopnode.modules.feeds.models import CONFIRMED_DOUBTS_PREFIX, FeedConfig, MissingProductPolicy
 from coopnode.modules.feeds.run_log import MAX_LOGGED_DETAILS, FeedRunResult, FeedRunStatus
@@ -39,6 +41,8 @@ from coopnode.storage.import_draft import ImportDraft
 
 RemovedKeys = list[tuple[str, bytes]]
 """(collection, key) of records that are no longer in the source."""
+T = TypeVar("T")
+STEP_RECORDS = 5_000
 _PRICE_KEY = b"price_minor"
 """A byte string in every encoded listing that has a price. Searching for it is faster than decoding."""
 
@@ -123,24 +127,69 @@ def plan_feed_run(
     return FeedPlan(run, impact, removed, paused)
 
 
-def apply_feed_plan(
-    tx: Transaction, context: NodeContext, feed: FeedConfig, source: FetchResult, plan: FeedPlan
+async def apply_feed_plan(
+    host: NodeHost, feed: FeedConfig, source: FetchResult, plan: FeedPlan, deduct_sales: Callable[[Transaction], None]
 ) -> None:
-    """Publish the records that a feed imported. The removed ones are deleted or marked sold out, as configured."""
+    """Publish a feed's draft like an imported file, in short transactions. Raises NodeError.
+
+    Removed records are deleted or marked sold out, as configured. They stay the feed's until that is committed, so that
+    the next run finds them again after a crash.
+    """
+    context = host.context
+
+    async def run_step(step: Callable[[Transaction], T]) -> T:
+        await host.yield_to_writers()
+        return await host.run_action(step)
+
+    def preview(tx: Transaction) -> tuple[str, dict[str, list[bytes]]]:
+        deduct_sales(tx)  # in the snapshot of the plan, since applying that accounts for all later ones
+        return _preview_draft(tx, context, feed, source, plan)
+
+    def commit(tx: Transaction) -> ImportStatus:
+        _require_feed(tx, feed).release_records(feed.name, plan.removed)
+        confirmed = sorted({*_load_confirmed_doubts(tx, feed), *plan.impact.doubts})
+        tx.meta.set(CONFIRMED_DOUBTS_PREFIX + feed.name, json.dumps(confirmed).encode() if confirmed else None)
+        request = CommitImport(plan_id, feed.name, source.report, b"", is_undoable=False)
+        return import_operations.commit_import(tx, context, request)
+
+    plan_id, unclaimed = await host.read(preview)
+    remote_ids = [] if source.shop_sync is None else list(source.shop_sync.remote_ids.items())
+    for collection, keys in unclaimed.items():
+        for start in range(0, len(keys), STEP_RECORDS):
+            await run_step(partial(_claim_records, feed, collection, keys[start : start + STEP_RECORDS]))
+    for start in range(0, len(remote_ids), STEP_RECORDS):
+        await run_step(partial(_set_remote_ids, feed, dict(remote_ids[start : start + STEP_RECORDS])))
+    while not await run_step(lambda tx: import_operations.prepare_import(tx, context, PrepareImport(plan_id)).is_ready):
+        pass
+    status = await run_step(commit)
+    while status.remaining_batches:
+        status = await run_step(lambda tx: import_operations.continue_import(tx, context, ContinueImport()))
+
+
+def _preview_draft(
+    tx: Transaction, context: NodeContext, feed: FeedConfig, source: FetchResult, plan: FeedPlan
+) -> tuple[str, dict[str, list[bytes]]]:
+    """Complete the draft. Return the ID of its plan, and the keys that the feed has yet to claim, by collection."""
+    draft = context.import_draft
+    unclaimed = {name: tx.table(FeedTable).list_unclaimed(feed.name, name, draft) for name in (LISTING, STOCK)}
+    if plan.removed and source.shop_sync is None and _lacks_titles(draft):
+        feed = structs.replace(feed, missing_policy=MissingProductPolicy.SOLD_OUT)
+    draft.add([*_removal_records(context, feed, plan.removed), *((LISTING, key, WITHDRAWAL) for key in plan.paused)])
+    return import_operations.preview_import(tx, context, PreviewImport()).plan_id, unclaimed
+
+
+def _claim_records(feed: FeedConfig, collection: str, keys: list[bytes], tx: Transaction) -> None:
+    _require_feed(tx, feed).claim_records(feed.name, collection, keys)
+
+
+def _set_remote_ids(feed: FeedConfig, remote_ids: dict[str, str], tx: Transaction) -> None:
+    tx.table(FeedTable).set_remote_ids(feed.name, remote_ids)
+
+
+def _require_feed(tx: Transaction, feed: FeedConfig) -> FeedTable:
     if tx.table(FeedTable).get(feed.name) is None:
         raise NotFoundError("The feed was removed during the run. Nothing was changed.")
-    confirmed = sorted({*_load_confirmed_doubts(tx, feed), *plan.impact.doubts})
-    tx.meta.set(CONFIRMED_DOUBTS_PREFIX + feed.name, json.dumps(confirmed).encode() if confirmed else None)
-    tx.table(FeedTable).release_records(feed.name, plan.removed)
-    tx.table(FeedTable).claim_draft(
-        feed.name, context.import_draft, is_incremental=source.shop_sync is not None and source.shop_sync.is_incremental
-    )
-    tx.table(FeedTable).set_remote_ids(feed.name, {} if source.shop_sync is None else source.shop_sync.remote_ids)
-    if plan.removed and source.shop_sync is None and _lacks_titles(context.import_draft):
-        feed = structs.replace(feed, missing_policy=MissingProductPolicy.SOLD_OUT)
-    context.import_draft.add(list(_removal_records(context, feed, plan.removed)))
-    context.import_draft.add([(LISTING, key, WITHDRAWAL) for key in plan.paused])
-    import_operations.finish_import(tx, context, FinishImport())
+    return tx.table(FeedTable)
 
 
 def _get_doubt_id(doubt: Message) -> str:

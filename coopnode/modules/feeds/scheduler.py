@@ -13,6 +13,7 @@ import logging
 import tempfile
 from collections import defaultdict
 from dataclasses import asdict, replace
+from functools import partial
 from pathlib import Path
 
 from msgspec import structs
@@ -26,7 +27,7 @@ from coopnode.inventory.importers import pipeline as import_pipeline
 from coopnode.inventory.importers import reimport_protection
 from coopnode.inventory.importers.models import ReadContext
 from coopnode.inventory.importers.tables import UnreadableFileError
-from coopnode.inventory.rpc_schemas import AddImportRows
+from coopnode.inventory.rpc_schemas import AddImportRows, BeginImport
 from coopnode.modules.feeds import credentials, file_source, models
 from coopnode.modules.feeds.apply_changes import FeedPlan, apply_feed_plan, plan_feed_run
 from coopnode.modules.feeds.download import (
@@ -265,7 +266,7 @@ class FeedScheduler:
     ) -> FeedPlan:
         """Import the fetched file into a staging area, then publish or discard the changes."""
         context = self._host.context
-        await self._clear_draft()
+        await self._host.run_action(lambda tx: import_operations.begin_import(tx, context, BeginImport()))
         try:
             doubts, foreign_count = await self._stage(config.name, fetched, currency)
             check_unchanged(config, fetched)
@@ -277,14 +278,19 @@ class FeedScheduler:
             if export_format:
                 unchanged = await self._host.read(reimport_protection.find_unchanged_records, context, export_format)
                 await self._host.write(lambda tx: reimport_protection.keep_published_records(tx, context, unchanged))
-            await self._host.write(
-                lambda tx: deduct_pending_sales(tx, context.import_draft, config.name, run.started_at_ms)
+            deduct_sales = partial(
+                deduct_pending_sales,
+                draft=context.import_draft,
+                name=config.name,
+                since_ms=run.started_at_ms,
+                originals={},
             )
+            await self._host.read(deduct_sales)
             plan = await self._host.read(
                 lambda tx: plan_feed_run(tx, context, config, run, fetched, doubts, accepted=accepted, dry_run=dry_run)
             )
             if plan.can_publish:
-                await self._host.run_action(lambda tx: apply_feed_plan(tx, context, config, fetched, plan))
+                await apply_feed_plan(self._host, config, fetched, plan, deduct_sales)
             else:
                 await self._clear_draft()
             return replace(plan, run=structs.replace(plan.run, foreign_records=foreign_count))

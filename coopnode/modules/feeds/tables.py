@@ -6,12 +6,11 @@ never overwrite each other and deletions at the source can be detected.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
 from coopnode.common.i18n import Message
-from coopnode.inventory.importers.sku_index import CompactIndex
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.storage.import_draft import ImportDraft
 from coopnode.storage.module_table import ModuleTable
@@ -109,26 +108,24 @@ class FeedTable(ModuleTable):
         """Return (collection, key) for records that a feed imported earlier but that its current import lacks."""
         missing: list[tuple[str, bytes]] = []
         for collection in (LISTING, STOCK):
-            drafted = CompactIndex()
-            for _, key, _ in draft.iter_records(collection):
-                drafted.add(key, 0)
-            sql = "SELECT /* many */ key FROM feed_records WHERE feed = ? AND collection = ? ORDER BY key"
-            missing += (
-                (collection, key) for (key,) in self._execute(sql, (name, collection)) if drafted.get(key) is None
-            )
+            drafted = {key for _, key, _ in draft.iter_records(collection)}
+            missing += ((collection, key) for key in self._iter_owned(name, collection) if key not in drafted)
         return missing
 
-    def claim_draft(self, name: str, draft: ImportDraft, *, is_incremental: bool = False) -> None:
-        """Record that a feed owns the catalog records of its current import, except those that already have an owner.
+    def list_unclaimed(self, name: str, collection: str, draft: ImportDraft) -> list[bytes]:
+        """Return the sorted keys of the records in a feed's current import that it does not own yet."""
+        keys = {key for _, key, value in draft.iter_records(collection) if value is not None}
+        keys.difference_update(self._iter_owned(name, collection))
+        return sorted(keys)
 
-        First call `release_records` for the records that the import no longer contains. *is_incremental* means that the
-        import contains only changed records.
-        """
-        for collection in (LISTING, STOCK):
-            if is_incremental or draft.count(collection) != self.count_owned_records(name, collection):
-                keys = sorted(key for _, key, value in draft.iter_records(collection) if value is not None)
-                sql = "INSERT OR IGNORE INTO feed_records (collection, key, feed) VALUES (?, ?, ?)"
-                self._execute_many(sql, ((collection, key, name) for key in keys))
+    def claim_records(self, name: str, collection: str, keys: Iterable[bytes]) -> None:
+        """Record that a feed owns these catalog records, except those that already have an owner."""
+        sql = "INSERT OR IGNORE INTO feed_records (collection, key, feed) VALUES (?, ?, ?)"
+        self._execute_many(sql, ((collection, key, name) for key in keys))
+
+    def _iter_owned(self, name: str, collection: str) -> Iterator[bytes]:
+        sql = "SELECT /* many */ key FROM feed_records WHERE feed = ? AND collection = ? ORDER BY key"
+        return (row[0] for row in self._execute(sql, (name, collection)))
 
     def set_remote_ids(self, name: str, remote_ids: Mapping[str, str]) -> None:
         """Store the IDs that imported listings have in the external system, given as {SKU: external ID}."""

@@ -125,11 +125,14 @@ def get_idempotency_key(reference: str) -> str:
     return "-".join((digest[:8], digest[8:12], digest[12:16], digest[16:20], digest[20:32]))
 
 
-def deduct_pending_sales(tx: Transaction, draft: ImportDraft, name: str, since_ms: int) -> None:
+def deduct_pending_sales(
+    tx: Transaction, draft: ImportDraft, name: str, since_ms: int, originals: dict[bytes, bytes]
+) -> None:
     """Subtract recent local sales from the stock that a feed has just imported, to prevent overselling.
 
     Only sales that had not reached the feed's source by `since_ms` are subtracted. If the source had already counted
-    one of them, the stock is too low until the next sync.
+    one of them, the stock is too low until the next sync. `originals` starts empty and keeps the source's values, so
+    that this can be repeated.
     """
     sold: defaultdict[bytes, int] = defaultdict(int)
     for sale in tx.table(FeedSaleTable).list_unreported(name, since_ms):
@@ -139,7 +142,7 @@ def deduct_pending_sales(tx: Transaction, draft: ImportDraft, name: str, since_m
     rows: list[tuple[str, bytes, bytes | None]] = []
     drafted = {key: value for _, key, value in draft.iter_records(STOCK) if key in sold and value is not None}
     for key, value in drafted.items():
-        stock = records.decode_record(STOCK, key, value)
+        stock = records.decode_record(STOCK, key, originals.setdefault(key, value))
         if "quantity_milli" in stock:
             quantity_milli = min(max(0, stock["quantity_milli"] + 1_000 * sold[key]), MAX_QUANTITY_MILLI)
             rows.append((STOCK, key, records.encode_record(STOCK, key, stock | {"quantity_milli": quantity_milli})))

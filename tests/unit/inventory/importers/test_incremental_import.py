@@ -9,12 +9,13 @@ import pytest
 
 from coopnode.core.context import NodeContext
 from coopnode.inventory.importers.plan import STOCK_REFRESH_MS
-from coopnode.inventory.rpc_schemas import AddImportRows, BeginImport, FinishImport
+from coopnode.inventory.rpc_schemas import AddImportRows, BeginImport
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
+from tests.support.imports import finish_import
 from tests.support.members import FakeClock, InMemoryCoop, create_data_dir, open_member
 from tests.support.rpc import rpc
 
@@ -47,7 +48,7 @@ class ImportingMember:
         def run(tx: Transaction) -> tuple[dict[str, Any], int]:
             rpc(BeginImport)(tx, self.context)
             rpc(AddImportRows)(tx, self.context, rows=[row for group in rows for row in group])
-            response = rpc(FinishImport)(tx, self.context)
+            response = finish_import(tx, self.context)
             return response, sum(published.head.delta_op_count for published in tx.post_commit.published)
 
         return self.context.write(run)
@@ -97,7 +98,7 @@ def test_import_stays_pending_until_node_joins_a_coop(tmp_path: Path) -> None:
         for rows in ([*make_rows("A1", 1_000, 5), *make_rows("B2", 1_000, 5)], [*make_rows("A1", 2_000, 6)[1:]]):
             rpc(BeginImport)(tx, member.context)
             rpc(AddImportRows)(tx, member.context, rows=rows)
-            assert rpc(FinishImport)(tx, member.context)["unknown_skus"] == 0
+            assert finish_import(tx, member.context)["unknown_skus"] == 0
         return tx.pending_edits.count()
 
     assert member.context.write(run) == 4

@@ -67,6 +67,9 @@ class FeedHarness:
     async def write(self, function: Callable[..., T], *args: Any) -> T:
         return self.context.write(function, *args)
 
+    async def yield_to_writers(self) -> None:
+        """Let a test act between the steps of an import."""
+
     async def run_action(self, action: Callable[[Transaction], T]) -> T:
         result, post_commit = self.context.commit(action)
         self.published += [head.head.delta_op_count for head in post_commit.published]

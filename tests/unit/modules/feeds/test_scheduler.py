@@ -6,6 +6,7 @@ import asyncio
 import io
 import os
 import zipfile
+from functools import partial
 from unittest.mock import Mock
 
 import pytest
@@ -16,12 +17,13 @@ from coopnode.common.i18n import Message, use_locale
 from coopnode.inventory.exporters import operations as export_operations
 from coopnode.inventory.exporters.registry import FORMATS
 from coopnode.inventory.importers import pipeline as import_pipeline
-from coopnode.inventory.rpc_schemas import AddListing
+from coopnode.inventory.rpc_schemas import AddListing, ChangeStock, GetInventoryItem, GetLastImport
 from coopnode.modules.feeds import file_source, safety_checks
 from coopnode.modules.feeds.hooks import list_warnings
 from coopnode.modules.feeds.models import build_feed_config
 from coopnode.modules.feeds.rpc_schemas import GetFeedLog, PauseFeed, RemoveFeed
 from coopnode.modules.feeds.run_log import FeedRunStatus
+from coopnode.modules.feeds.tables import FeedSaleTable
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.protocol.durations import MINUTE_S
 from coopnode.storage import Transaction
@@ -372,6 +374,31 @@ async def test_confirmation_stays_pending_while_source_is_unchanged(member: Feed
             (note,) = member.context.database.read(rpc(GetStatus), member.context)["warnings"]
             assert "9 of 10 products have disappeared at once." in note
     assert [run.status for run in member.run_log()] == ["needs_confirmation", "published"]
+
+
+async def test_sales_between_any_two_steps_are_deducted_once(
+    member: FeedHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    member.add_feed(member.write_csv("x,X,1.00,500"))
+    await member.run_feed()
+    member.write_csv("x,X,1.00,600", *(f"n{number},Nail,1.00,1" for number in range(4_000)))
+    steps: list[str] = []
+
+    def sell(tx: Transaction) -> None:
+        rpc(ChangeStock)(tx, member.context, changes=[{"sku": "x", "delta_milli": -1_000}])
+        assert tx.table(FeedSaleTable).add(f"sale {len(steps)}", "x", "", -1, member.context.env.now_ms())
+
+    def sell_first(name: str, *arguments: object) -> object:
+        steps.append(name)
+        member.context.write(sell)
+        return getattr(FeedHarness, name)(member, *arguments)
+
+    for name in ("read", "write", "run_action"):
+        monkeypatch.setattr(member, name, partial(sell_first, name))
+    assert (await member.run_feed()).new == 4_000
+    assert steps.count("run_action") > 8
+    assert member.execute(rpc(GetInventoryItem), sku="x")["quantity"] == str(600 - len(steps))
+    assert member.execute(rpc(GetLastImport))["last"] is None
 
 
 async def test_feed_removed_during_run_changes_nothing(member: FeedHarness) -> None:

@@ -14,7 +14,6 @@ from coopnode.inventory.rpc_schemas import (
     AddImportRows,
     AddListing,
     BeginImport,
-    FinishImport,
     ListInventory,
     RemoveListing,
 )
@@ -22,6 +21,7 @@ from coopnode.modules.feeds.rpc_schemas import AddFeed
 from coopnode.modules.feeds.run_log import FeedTrigger
 from coopnode.modules.feeds.service import get_scheduler
 from coopnode.node.runtime import NodeRuntime
+from tests.support.imports import finish_import
 from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, MemberNode, listing_record
 
@@ -48,7 +48,7 @@ def test_exceeding_listing_limit_is_rejected_atomically(shop: MemberNode) -> Non
     shop.run_operation(rpc(BeginImport))
     shop.run_operation(rpc(AddImportRows), rows=[listing_record(sku, "A jug") for sku in ("P2", "P3", "P4")])
     with pytest.raises(InvalidInputError, match="This would bring you to 4 products"):
-        shop.run_operation(rpc(FinishImport))
+        shop.run_operation(finish_import)
     assert list_skus(shop) == ["P1", "P2"]
 
 
@@ -96,4 +96,4 @@ async def test_disk_quota_applies_to_imports_and_feeds(shop: MemberNode, tmp_pat
     assert list_skus(shop) == ["P2"]
     shop.context.config = replace(shop.context.config, max_disk_mb=100)  # Control: succeeds with a larger quota.
     shop.run_operation(rpc(AddImportRows), rows=[listing_record("P3", "A jug")])
-    assert shop.run_operation(rpc(FinishImport))["published_records"] == 1
+    assert shop.run_operation(finish_import)["published_records"] == 1

@@ -206,10 +206,8 @@ def test_each_sale_is_reported_to_the_source_feed_once(order_env: OrderEnvironme
     context = order_env.net["anna"].context
 
     def assign_to_feed(tx: Transaction) -> None:
-        context.import_draft.add([(LISTING, b"flour", b"")])
-        tx.table(FeedTable).claim_draft("till", context.import_draft)
+        tx.table(FeedTable).claim_records("till", LISTING, [b"flour"])
         tx.table(FeedTable).set_remote_ids("till", {"flour": "product 7"})
-        context.import_draft.clear()
 
     def get_stock_changes() -> list[int]:
         return [

@@ -10,7 +10,6 @@ import pytest
 from coopnode.modules.feeds.tables import FeedTable
 from coopnode.modules.feeds.writeback.tables import RETENTION_MS, FeedSaleStatus, FeedSaleTable
 from coopnode.storage import Database, Transaction, open_database
-from coopnode.storage.import_draft import ImportDraft
 
 
 @pytest.fixture
@@ -18,9 +17,7 @@ def database(tmp_path: Path) -> Database:
     database = open_database(tmp_path / "node.db")
 
     def fill(tx: Transaction) -> None:
-        draft = ImportDraft(tmp_path / "draft")
-        draft.add([("listing", b"bread", b"x"), ("listing", b"salt", b"x")])
-        tx.table(FeedTable).claim_draft("shop", draft)
+        tx.table(FeedTable).claim_records("shop", "listing", [b"bread", b"salt"])
         tx.table(FeedTable).set_remote_ids("shop", {"bread": "1/2", "salt": "3"})
 
     database.write(fill)
