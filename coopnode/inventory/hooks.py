@@ -1,4 +1,4 @@
-"""The hook for products whose stock another system keeps."""
+"""The hooks for products whose stock another system keeps."""
 
 from __future__ import annotations
 
@@ -17,3 +17,8 @@ class ReportSale(Protocol):
 @Hook
 def find_stock_source(tx: Transaction, sku: str) -> ReportSale | None:
     """Return how to tell the system that a product comes from about a sale, or None if it comes from none."""
+
+
+@Hook
+def deduct_unreported_sales(tx: Transaction, source: bytes, stock: dict[bytes, bytes | None]) -> None:
+    """Adjust encoded *stock* records by key for the sales that their `CommitImport.source` did not know of."""

@@ -393,8 +393,8 @@ class CommitImport(RpcRequest[ImportStatus], tag="import.commit"):
     file_name: str
     report: ImportReport
     fingerprint: bytes
-    is_undoable: bool = True
-    """If not, as for a feed, the previous import stays the one that can be undone."""
+    source: bytes = b""
+    """Set by a module for a system that keeps the stock, whose quantities then prevail. It cannot be undone."""
 
 
 class ContinueImport(RpcRequest[ImportStatus], tag="import.continue"):

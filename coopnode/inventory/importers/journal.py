@@ -9,6 +9,7 @@ when applying and when undoing.
 
 from __future__ import annotations
 
+from functools import partial
 from hashlib import sha256
 
 import msgspec
@@ -16,6 +17,7 @@ import msgspec
 from coopnode.core.context import PUBLISHING_PAUSED_KEY, NodeContext
 from coopnode.core.own_records import INDEX_REBUILT_KEY, load_own_records
 from coopnode.core.publisher import PublisherPhase
+from coopnode.inventory.hooks import deduct_unreported_sales
 from coopnode.inventory.importers.diff import decode_stock
 from coopnode.inventory.importers.models import PRICE_FIELDS
 from coopnode.inventory.importers.plan import BATCH_RECORDS, BLOCKS_PER_BATCH, ChangeBlock, StockChange
@@ -79,6 +81,8 @@ class ImportJournal(msgspec.Struct):
     """After the batches, the parts of the catalog that are yet to be prepared for publishing."""
     is_undoing: bool = False
     known_file: KnownFile | None = None
+    source: bytes = b""
+    """The `CommitImport.source` of the remaining changes, unless they are an undo."""
 
     @property
     def remaining_steps(self) -> int:
@@ -106,11 +110,12 @@ def is_applying(tx: Transaction) -> bool:
 
 
 def commit_batches(
-    tx: Transaction, blob_ids: list[int], summary: LastImport | None, known_file: KnownFile | None
+    tx: Transaction, blob_ids: list[int], summary: LastImport | None, known_file: KnownFile | None, source: bytes
 ) -> None:
     """Hand stored changes to `apply_next_batches`. Without a *summary*, the previous import stays undoable."""
     journal = load_journal(tx) if summary is None else ImportJournal(summary, blob_ids)
     journal.remaining, journal.is_undoing, journal.known_file, journal.stored_plan = blob_ids, False, known_file, None
+    journal.source = source
     save_journal(tx, journal)
 
 
@@ -121,7 +126,9 @@ def apply_next_batches(tx: Transaction, context: NodeContext) -> None:
     while journal.remaining and applied_count < BATCH_RECORDS:
         if (encoded := tx.imports.get_blob(blob_id := journal.remaining.pop(0))) is not None:
             block = ChangeBlock.decode(encoded)
-            kept_count = apply_block(tx, context, block, blob_id, undo_since_ms)
+            kept_count = _apply_block(
+                tx, context, block, blob_id, undo_since_ms, b"" if journal.is_undoing else journal.source
+            )
             if journal.is_undoing and journal.last:
                 journal.last.kept += kept_count
             # Even a block with few changes may need many chunks to be read.
@@ -178,19 +185,15 @@ def get_inventory_version(tx: Transaction, context: NodeContext) -> bytes | None
 # Three-way merge
 
 
-def apply_block(
-    tx: Transaction,
-    context: NodeContext,
-    block: ChangeBlock,
-    blob_id: int,
-    undo_since_ms: int | None = None,
+def _apply_block(
+    tx: Transaction, context: NodeContext, block: ChangeBlock, blob_id: int, undo_since_ms: int | None, source: bytes
 ) -> int:
     """Queue changes, or their reverse if *undo_since_ms* is the time of their import. They are stored as *blob_id*.
 
     Returns the number of records in which a later sale or edit was kept.
     """
     edits = dict(zip(block.keys, block.values if undo_since_ms is None else block.previous, strict=True))
-    reconcile = _reconcile_products if block.collection == LISTING else _reconcile_stock
+    reconcile = _reconcile_products if block.collection == LISTING else partial(_reconcile_stock, source=source)
     kept_count = reconcile(tx, context, block, edits, undo_since_ms)
     queued = EditBlock(list(edits), list(edits.values()))
     tx.pending_edits.add_block(
@@ -206,7 +209,7 @@ def _reconcile_products(
     edits: dict[bytes, bytes | None],
     undo_since_ms: int | None,
 ) -> int:
-    """Adjust a block's *edits* to the products as they are now, and index them. Returns as `apply_block` does."""
+    """Adjust a block's *edits* to the products as they are now, and index them. Returns as `_apply_block` does."""
     now_ms, is_undo, kept_count = context.env.now_ms(), undo_since_ms is not None, 0
     states, products = load_products(tx, context, block.keys, now_ms, is_sorted=True), list[ProductChange]()
     for position, (key, previous) in enumerate(zip(block.keys, block.previous, strict=True)):
@@ -239,19 +242,23 @@ def _reconcile_stock(
     block: ChangeBlock,
     edits: dict[bytes, bytes | None],
     undo_since_ms: int | None,
+    source: bytes,
 ) -> int:
     """Like `_reconcile_products`. Stock that ends up as planned was indexed with the listings."""
     now_ms, is_undo, kept_count, unplanned = context.env.now_ms(), undo_since_ms is not None, 0, {}
     values = load_own_records(tx, StreamId(context.member_id, STREAM_PUBLIC), STOCK, block.keys, is_sorted=True)
-    for key, base in zip(block.keys, block.values if is_undo else block.previous, strict=True):
-        target, current = edits[key], values.get(key)
+    if source:
+        deduct_unreported_sales.run(tx, source, edits)
+    bases, targets = (block.values, block.previous) if is_undo else (block.previous, block.values)
+    for key, base, target in zip(block.keys, bases, targets, strict=True):
         if is_undo and _get_level(base) == _get_level(target):
             del edits[key]
-        elif is_undo or current != base:
+            continue
+        if ((current := values.get(key)) != base or is_undo) and not source:
             edits[key] = _merge_stock(tx, (key, base, target), current, undo_since_ms, now_ms)
             kept_count += _get_level(edits[key]) != _get_level(target)
-            if (current, edits[key]) != (base, target):
-                unplanned[key] = edits[key]
+        if current != base or edits[key] != target:
+            unplanned[key] = edits[key]
     tx.inventory.save_products({}, to_levels((edits if tx.meta.get(INDEX_REBUILT_KEY) else unplanned).items()))
     return kept_count
 

@@ -135,14 +135,14 @@ def commit_import(tx: Transaction, context: NodeContext, request: CommitImport) 
         pass
     plan, now_ms = _read_summary(path), context.env.now_ms()
     preview, summary, known_file = plan.preview, None, None
-    if request.is_undoable and (preview.new or preview.changed or preview.withdrawn):
+    if not request.source and (preview.new or preview.changed or preview.withdrawn):
         summary = LastImport(request.file_name, now_ms, preview.new, preview.changed, preview.withdrawn)
     is_exact = not (request.report.invalid or preview.unknown_skus)
     if is_exact and plan.inventory_version == journal.get_inventory_version(tx, context):
         unchanged = preview.new + preview.changed + preview.unchanged
         repeated = ImportPreview(unchanged=unchanged, missing=preview.missing, scheduled=preview.scheduled)
         known_file = KnownFile(request.fingerprint, request.report, repeated, plan.refresh_due_ms)
-    journal.commit_batches(tx, blob_ids, summary, known_file)
+    journal.commit_batches(tx, blob_ids, summary, known_file, request.source)
     path.unlink()
     return _apply_next(tx, context)
 

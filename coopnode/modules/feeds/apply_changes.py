@@ -13,6 +13,7 @@ from functools import partial, reduce
 from itertools import chain
 from typing import TypeVar
 
+import msgspec
 from msgspec import structs
 
 from coopnode.common.errors import NotFoundError
@@ -32,6 +33,7 @@ from coopnode.modules.feeds.run_log import MAX_LOGGED_DETAILS, FeedRunResult, Fe
 from coopnode.modules.feeds.safety_checks import FeedImpact, check_impact
 from coopnode.modules.feeds.shop_product_validator import get_product_id
 from coopnode.modules.feeds.tables import FeedTable
+from coopnode.modules.feeds.writeback.deductions import SalesDeduction
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
@@ -42,7 +44,7 @@ from coopnode.storage.import_draft import ImportDraft
 RemovedKeys = list[tuple[str, bytes]]
 """(collection, key) of records that are no longer in the source."""
 T = TypeVar("T")
-STEP_RECORDS = 5_000
+STEP_RECORDS = 2_500
 _PRICE_KEY = b"price_minor"
 """A byte string in every encoded listing that has a price. Searching for it is faster than decoding."""
 
@@ -128,40 +130,52 @@ def plan_feed_run(
 
 
 async def apply_feed_plan(
-    host: NodeHost, feed: FeedConfig, source: FetchResult, plan: FeedPlan, deduct_sales: Callable[[Transaction], None]
+    host: NodeHost, feed: FeedConfig, source: FetchResult, plan: FeedPlan, deduction: SalesDeduction
 ) -> None:
     """Publish a feed's draft like an imported file, in short transactions. Raises NodeError.
 
-    Removed records are deleted or marked sold out, as configured. They stay the feed's until that is committed, so that
-    the next run finds them again after a crash.
+    Removed records are deleted or marked sold out, as configured. A feed claims records only from the commit on, since
+    it may later delete them. If a crash leaves some unclaimed, the run is repeated.
     """
-    context = host.context
+    context, remote_ids = host.context, {} if source.shop_sync is None else source.shop_sync.remote_ids
 
     async def run_step(step: Callable[[Transaction], T]) -> T:
         await host.yield_to_writers()
         return await host.run_action(step)
 
-    def preview(tx: Transaction) -> tuple[str, dict[str, list[bytes]]]:
-        deduct_sales(tx)  # in the snapshot of the plan, since applying that accounts for all later ones
-        return _preview_draft(tx, context, feed, source, plan)
+    def claim(start: int, tx: Transaction) -> None:
+        if (table := tx.table(FeedTable)).get(feed.name) is not None:
+            for collection, keys in unclaimed.items():
+                table.claim_records(feed.name, collection, keys[start : start + STEP_RECORDS])
+            table.set_remote_ids(
+                feed.name, {sku: remote_ids[sku] for sku in skus[start : start + STEP_RECORDS] if sku in remote_ids}
+            )
 
     def commit(tx: Transaction) -> ImportStatus:
-        _require_feed(tx, feed).release_records(feed.name, plan.removed)
+        if tx.table(FeedTable).get(feed.name) is None:
+            raise NotFoundError("The feed was removed during the run. Nothing was changed.")
+        tx.table(FeedTable).release_records(feed.name, plan.removed)
+        claim(0, tx)
         confirmed = sorted({*_load_confirmed_doubts(tx, feed), *plan.impact.doubts})
         tx.meta.set(CONFIRMED_DOUBTS_PREFIX + feed.name, json.dumps(confirmed).encode() if confirmed else None)
-        request = CommitImport(plan_id, feed.name, source.report, b"", is_undoable=False)
+        request = CommitImport(plan_id, feed.name, source.report, b"", msgspec.msgpack.encode(deduction))
         return import_operations.commit_import(tx, context, request)
 
-    plan_id, unclaimed = await host.read(preview)
-    remote_ids = [] if source.shop_sync is None else list(source.shop_sync.remote_ids.items())
-    for collection, keys in unclaimed.items():
-        for start in range(0, len(keys), STEP_RECORDS):
-            await run_step(partial(_claim_records, feed, collection, keys[start : start + STEP_RECORDS]))
-    for start in range(0, len(remote_ids), STEP_RECORDS):
-        await run_step(partial(_set_remote_ids, feed, dict(remote_ids[start : start + STEP_RECORDS])))
+    def preview(tx: Transaction) -> tuple[str, dict[str, list[bytes]], list[str]]:
+        deduction.adjust_draft(tx, context.import_draft)  # A sale may have made an outdated quantity seem unchanged.
+        plan_id, keys = _preview_draft(tx, context, feed, source, plan)
+        return (
+            plan_id,
+            keys,
+            list(dict.fromkeys(chain(map(bytes.decode, keys[LISTING]), remote_ids)) if remote_ids else ()),
+        )
+
+    plan_id, unclaimed, skus = await host.read(preview)
     while not await run_step(lambda tx: import_operations.prepare_import(tx, context, PrepareImport(plan_id)).is_ready):
         pass
     status = await run_step(commit)
+    for start in range(STEP_RECORDS, max(len(skus), *map(len, unclaimed.values())), STEP_RECORDS):
+        await run_step(partial(claim, start))
     while status.remaining_batches:
         status = await run_step(lambda tx: import_operations.continue_import(tx, context, ContinueImport()))
 
@@ -176,20 +190,6 @@ def _preview_draft(
         feed = structs.replace(feed, missing_policy=MissingProductPolicy.SOLD_OUT)
     draft.add([*_removal_records(context, feed, plan.removed), *((LISTING, key, WITHDRAWAL) for key in plan.paused)])
     return import_operations.preview_import(tx, context, PreviewImport()).plan_id, unclaimed
-
-
-def _claim_records(feed: FeedConfig, collection: str, keys: list[bytes], tx: Transaction) -> None:
-    _require_feed(tx, feed).claim_records(feed.name, collection, keys)
-
-
-def _set_remote_ids(feed: FeedConfig, remote_ids: dict[str, str], tx: Transaction) -> None:
-    tx.table(FeedTable).set_remote_ids(feed.name, remote_ids)
-
-
-def _require_feed(tx: Transaction, feed: FeedConfig) -> FeedTable:
-    if tx.table(FeedTable).get(feed.name) is None:
-        raise NotFoundError("The feed was removed during the run. Nothing was changed.")
-    return tx.table(FeedTable)
 
 
 def _get_doubt_id(doubt: Message) -> str:

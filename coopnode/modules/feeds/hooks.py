@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import msgspec
+
 from coopnode.common.i18n import Message, _, ngettext, translate_message
 from coopnode.core import hooks as core_hooks
 from coopnode.core.context import NodeContext
 from coopnode.inventory import hooks as inventory_hooks
 from coopnode.modules.feeds.tables import FeedTable
+from coopnode.modules.feeds.writeback.deductions import SalesDeduction
 from coopnode.modules.feeds.writeback.tables import FeedSaleTable
 from coopnode.storage import Transaction
 
@@ -44,6 +47,12 @@ def list_warnings(tx: Transaction) -> list[str]:
             )
         )
     return warnings
+
+
+@inventory_hooks.deduct_unreported_sales.implement
+def deduct_unreported_sales(tx: Transaction, source: bytes, stock: dict[bytes, bytes | None]) -> None:
+    """Account for the sales and returns up to the moment at which a feed's stock is applied."""
+    stock |= msgspec.msgpack.decode(source, type=SalesDeduction).adjust(tx, stock.items())
 
 
 @inventory_hooks.find_stock_source.implement

@@ -1,8 +1,8 @@
 """Feed scheduler: runs due feeds and records the results.
 
-Feeds are fetched concurrently and applied one at a time, each published in a single transaction, so a slow shop blocks
-nothing and an interrupted run changes nothing. Failures are retried with exponential backoff and shown in `coopnode
-status`.
+Feeds are fetched concurrently and applied one at a time, so a slow shop blocks nothing. Like a file import, an
+interrupted run either changes nothing or is completed. Failures are retried with exponential backoff and shown in
+`coopnode status`.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ import logging
 import tempfile
 from collections import defaultdict
 from dataclasses import asdict, replace
-from functools import partial
 from pathlib import Path
 
 from msgspec import structs
@@ -44,7 +43,8 @@ from coopnode.modules.feeds.run_log import FeedRunResult, FeedRunStatus, FeedTri
 from coopnode.modules.feeds.safety_checks import FeedImpact
 from coopnode.modules.feeds.tables import FeedRow, FeedTable
 from coopnode.modules.feeds.views import build_sale_view, get_last_run, require_feed
-from coopnode.modules.feeds.writeback.service import SalesWriteback, deduct_pending_sales
+from coopnode.modules.feeds.writeback.deductions import SalesDeduction
+from coopnode.modules.feeds.writeback.service import SalesWriteback
 from coopnode.modules.feeds.writeback.tables import FeedSaleTable
 from coopnode.protocol.durations import MINUTE_S
 from coopnode.storage import StorageError, Transaction
@@ -278,19 +278,13 @@ class FeedScheduler:
             if export_format:
                 unchanged = await self._host.read(reimport_protection.find_unchanged_records, context, export_format)
                 await self._host.write(lambda tx: reimport_protection.keep_published_records(tx, context, unchanged))
-            deduct_sales = partial(
-                deduct_pending_sales,
-                draft=context.import_draft,
-                name=config.name,
-                since_ms=run.started_at_ms,
-                originals={},
-            )
-            await self._host.read(deduct_sales)
+            deduction = SalesDeduction(config.name, run.started_at_ms)
+            await self._host.read(deduction.adjust_draft, context.import_draft)
             plan = await self._host.read(
                 lambda tx: plan_feed_run(tx, context, config, run, fetched, doubts, accepted=accepted, dry_run=dry_run)
             )
             if plan.can_publish:
-                await apply_feed_plan(self._host, config, fetched, plan, deduct_sales)
+                await apply_feed_plan(self._host, config, fetched, plan, deduction)
             else:
                 await self._clear_draft()
             return replace(plan, run=structs.replace(plan.run, foreign_records=foreign_count))

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
-from collections import defaultdict
 from dataclasses import replace
 from decimal import Decimal
 
@@ -27,7 +26,6 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import STOCK
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI
 from coopnode.storage import Transaction
-from coopnode.storage.import_draft import ImportDraft
 from coopnode.storage.tables.jobs import JobRow
 
 RETRY_DELAYS_S = (60, 120, 240, 480, 960, 1_920, 3_600)
@@ -123,30 +121,6 @@ def get_idempotency_key(reference: str) -> str:
     """Derive a sale's idempotency key in UUID format, which all supported systems accept."""
     digest = hashlib.sha256(f"coopnode sale {reference}".encode()).hexdigest()
     return "-".join((digest[:8], digest[8:12], digest[12:16], digest[16:20], digest[20:32]))
-
-
-def deduct_pending_sales(
-    tx: Transaction, draft: ImportDraft, name: str, since_ms: int, originals: dict[bytes, bytes]
-) -> None:
-    """Subtract recent local sales from the stock that a feed has just imported, to prevent overselling.
-
-    Only sales that had not reached the feed's source by `since_ms` are subtracted. If the source had already counted
-    one of them, the stock is too low until the next sync. `originals` starts empty and keeps the source's values, so
-    that this can be repeated.
-    """
-    sold: defaultdict[bytes, int] = defaultdict(int)
-    for sale in tx.table(FeedSaleTable).list_unreported(name, since_ms):
-        sold[records.make_stock_key(sale.sku, sale.location)] += sale.quantity_change
-    if not sold:
-        return
-    rows: list[tuple[str, bytes, bytes | None]] = []
-    drafted = {key: value for _, key, value in draft.iter_records(STOCK) if key in sold and value is not None}
-    for key, value in drafted.items():
-        stock = records.decode_record(STOCK, key, originals.setdefault(key, value))
-        if "quantity_milli" in stock:
-            quantity_milli = min(max(0, stock["quantity_milli"] + 1_000 * sold[key]), MAX_QUANTITY_MILLI)
-            rows.append((STOCK, key, records.encode_record(STOCK, key, stock | {"quantity_milli": quantity_milli})))
-    draft.add(rows)
 
 
 def publish_remaining_stock(tx: Transaction, context: NodeContext, sale: FeedSaleRow) -> None:

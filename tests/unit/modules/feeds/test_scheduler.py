@@ -7,7 +7,7 @@ import io
 import os
 import zipfile
 from functools import partial
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 import pytest
 from aiohttp import web
@@ -23,7 +23,8 @@ from coopnode.modules.feeds.hooks import list_warnings
 from coopnode.modules.feeds.models import build_feed_config
 from coopnode.modules.feeds.rpc_schemas import GetFeedLog, PauseFeed, RemoveFeed
 from coopnode.modules.feeds.run_log import FeedRunStatus
-from coopnode.modules.feeds.tables import FeedSaleTable
+from coopnode.modules.feeds.tables import FeedTable
+from coopnode.modules.feeds.writeback.tables import FeedSaleTable
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.protocol.durations import MINUTE_S
 from coopnode.storage import Transaction
@@ -376,29 +377,47 @@ async def test_confirmation_stays_pending_while_source_is_unchanged(member: Feed
     assert [run.status for run in member.run_log()] == ["needs_confirmation", "published"]
 
 
+@pytest.mark.parametrize(
+    ("change", "local_change"),
+    [(-1, -1), (1, 1), (-1, -9), (-1, 0)],
+    ids=["sale", "return", "answer of the shop", "not counted here"],
+)
 async def test_sales_between_any_two_steps_are_deducted_once(
-    member: FeedHarness, monkeypatch: pytest.MonkeyPatch
+    member: FeedHarness, monkeypatch: pytest.MonkeyPatch, change: int, local_change: int
 ) -> None:
     member.add_feed(member.write_csv("x,X,1.00,500"))
     await member.run_feed()
     member.write_csv("x,X,1.00,600", *(f"n{number},Nail,1.00,1" for number in range(4_000)))
-    steps: list[str] = []
+    steps, sales = list[str](), list[str]()
 
     def sell(tx: Transaction) -> None:
-        rpc(ChangeStock)(tx, member.context, changes=[{"sku": "x", "delta_milli": -1_000}])
-        assert tx.table(FeedSaleTable).add(f"sale {len(steps)}", "x", "", -1, member.context.env.now_ms())
+        rpc(ChangeStock)(tx, member.context, changes=[{"sku": "x", "delta_milli": 1_000 * local_change}])
+        assert tx.table(FeedSaleTable).add(f"sale {len(steps)}", "x", "", change, member.context.env.now_ms())
 
     def sell_first(name: str, *arguments: object) -> object:
         steps.append(name)
-        member.context.write(sell)
+        if change == local_change or int(member.execute(rpc(GetInventoryItem), sku="x")["quantity"]) <= 500:
+            sales.append(name)
+            member.context.write(sell)
         return getattr(FeedHarness, name)(member, *arguments)
 
     for name in ("read", "write", "run_action"):
         monkeypatch.setattr(member, name, partial(sell_first, name))
     assert (await member.run_feed()).new == 4_000
     assert steps.count("run_action") > 8
-    assert member.execute(rpc(GetInventoryItem), sku="x")["quantity"] == str(600 - len(steps))
+    assert member.context.write(lambda tx: tx.table(FeedTable).count_owned_records("till", "stock")) == 4_001
+    assert member.execute(rpc(GetInventoryItem), sku="x")["quantity"] == str(600 + change * len(sales))
     assert member.execute(rpc(GetLastImport))["last"] is None
+
+
+async def test_run_that_was_never_committed_claims_nothing(member: FeedHarness) -> None:
+    member.execute(rpc(AddListing), sku="own", listing={"title": "Own"})
+    member.add_feed(member.write_csv(*make_rows(20), "own,Other,1.00,5"))
+    with patch("coopnode.inventory.importers.operations.commit_import", side_effect=NodeError("Disk full.")):
+        assert (await member.run_feed()).error_message
+    member.write_csv(*make_rows(20))
+    assert (await member.run_feed()).new == 20
+    assert "own" in member.stock()
 
 
 async def test_feed_removed_during_run_changes_nothing(member: FeedHarness) -> None:
