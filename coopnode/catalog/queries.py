@@ -29,6 +29,7 @@ from coopnode.catalog.unit_prices import format_listing_price
 from coopnode.catalog.visibility import load_visibility
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message
+from coopnode.common.inline_work import check_deadline
 from coopnode.common.money import format_milli
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
@@ -501,6 +502,7 @@ class CatalogReader:
 
     def _load_listing(self, member_id: bytes, sku: str) -> ListingView | None:
         """Load a listing with its stock. The `age_s` fields are left out, because they depend on the current time."""
+        check_deadline()
         seller = self._get_seller(member_id)
         try:
             key = records.make_listing_key(sku)

@@ -28,9 +28,14 @@ def check_deadline() -> None:
         raise _DeadlineError
 
 
+def is_inline() -> bool:
+    """Return whether the current work runs on the event loop."""
+    return _is_overdue.get() is not None
+
+
 def require_thread() -> None:
-    """Abandon the current work if it runs on the event loop. Call it before a step that is always slow."""
-    if _is_overdue.get() is not None:
+    """Abandon the current work if it runs on the event loop. Call it before a step that may be slow."""
+    if is_inline():
         raise _DeadlineError
 
 

@@ -51,7 +51,7 @@ from coopnode.catalog.search.text_query import TextQuery
 from coopnode.catalog.search.top_k import MAX_HITS, ROUND_SIZE, HitOrder, RankedHit, RankedHits
 from coopnode.catalog.search.vocabulary import Vocabulary
 from coopnode.catalog.seller_share import get_seller_share
-from coopnode.common.inline_work import check_deadline
+from coopnode.common.inline_work import check_deadline, require_thread
 from coopnode.common.units import BaseUnit
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.durations import HOUR_MS
@@ -100,6 +100,8 @@ class SearchExecutor:
         seed = self._cursor.seed if self._cursor else ranking.derive_query_seed(self._context.seed, search.text)
         window = _STOCK_FILTER_WINDOW if search.in_stock else max(_MIN_WINDOW, 3 * self._limit)
         level, is_partial_match, hits = self._find_matches(seed, window)
+        if hits.total > MAX_HITS:
+            require_thread()
         page, last = self._collect_products(hits)
         shown = self._cursor.shown if self._cursor else frozenset()
         counts = self._count_facets(level) if search.facets and hits.total else []

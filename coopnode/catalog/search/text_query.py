@@ -20,7 +20,16 @@ from coopnode.catalog.search.query_parser import ParsedQuery, QueryWord
 from coopnode.catalog.search.ranking import SCORE_SCALE, RankingWeights, ScoreComponent
 from coopnode.catalog.search.synonyms import load_thesaurus
 from coopnode.catalog.search.title_terms import ABSENT, PAIR, REPEATED_PAIR, to_key
-from coopnode.catalog.search.vocabulary import CODE_KINDS, RARE_COUNT, MatchKind, Vocabulary, WordExpansion, WordMatch
+from coopnode.catalog.search.vocabulary import (
+    CODE_KINDS,
+    MAX_INLINE_POSTINGS,
+    RARE_COUNT,
+    MatchKind,
+    Vocabulary,
+    WordExpansion,
+    WordMatch,
+)
+from coopnode.common.inline_work import require_thread
 
 _MIN_CODE_LENGTH = 4
 _FIELD_NAMES = {TITLE: "the title", LABEL: "the brand, category or tags", TEXT: "the description or attributes"}
@@ -76,6 +85,8 @@ class TextQuery:
         self._matches = [list(expansion.matches) for expansion in expansions]
         self._bonuses: list[ScoredClause] = []
         self._add_spanning_matches(expansions)
+        if sum([match.doc_count for matches in self._matches for match in matches]) > MAX_INLINE_POSTINGS:
+            require_thread()
         if len(idfs) != len(expansions):
             total = vocabulary.searcher.num_docs - 1  # One document holds the checkpoint.
             counts = (
@@ -217,6 +228,7 @@ class TextQuery:
         """Return a query for the listings that have *word*, and add a bonus for those that say that they do not."""
         expansion = self._vocabulary.expand_word(QueryWord(word))
         matches = [match for match in expansion.matches if match.field != TEXT and match.kind is not MatchKind.TYPO]
+        require_thread()
         keys = {to_key(word), *(to_key(match.term) for match in matches if match.term)}
         markers = self._vocabulary.look_up_derived(MatchKind.EXACT, sorted(ABSENT + key for key in keys))
         absent = QueryWord(word, is_absent=True)

@@ -20,13 +20,13 @@ from tantivy import Order, Query
 from coopnode.catalog.search import documents, engine, facets, ranking
 from coopnode.catalog.search.cursor import SortKey
 from coopnode.catalog.search.documents import BUCKET_COUNT, FAMILY, LISTING_HASH, PRODUCT, SELLER, SELLER_BITS, TERMS
-from coopnode.common.inline_work import check_deadline
+from coopnode.common.inline_work import check_deadline, require_thread
 
 MAX_HITS = 20_000
 """The ranking ends after about this many matches."""
 ROUND_SIZE = 512
 """The largest tie that is shuffled as a whole, and the approximate number of matches in a round."""
-_WINDOW_GROWTH = 6
+_WINDOW_GROWTH, _MAX_INLINE_WINDOW = 6, 4_000
 _SELLER_MASK = 2**SELLER_BITS - 1
 _Match = tuple[int, int, int, int | None, tantivy.DocAddress]
 """(sort value, listing hash, product ID, family ID, address)"""
@@ -113,7 +113,8 @@ class RankedHits:
                 done = value
             if boundary is None or window >= MAX_HITS:
                 return
-            window = min(window * _WINDOW_GROWTH, MAX_HITS)
+            if (window := min(window * _WINDOW_GROWTH, MAX_HITS)) > _MAX_INLINE_WINDOW:
+                require_thread()
             matches = self._read(self._search(self._query, window))
 
     def _search(self, query: Query, limit: int) -> tantivy.SearchResult:

@@ -34,7 +34,7 @@ from coopnode.catalog.search.query_parser import QueryWord
 from coopnode.catalog.search.stemming import LANGUAGES, generate_inflections, stem_word
 from coopnode.catalog.search.synonyms import ConceptName, ConceptPhrase, load_thesaurus
 from coopnode.catalog.search.title_terms import ABSENT, PAIR, PART, to_key
-from coopnode.common.inline_work import check_deadline, require_thread
+from coopnode.common.inline_work import check_deadline, is_inline, require_thread
 
 MAX_EXPANSIONS = 16
 """Most terms of one kind that a word expands to; the most frequent are taken."""
@@ -42,6 +42,8 @@ RARE_COUNT = 20
 """A word in fewer listings than this may be the start of another word."""
 TYPO_RATIO = 8
 """How many times more frequent than a word its correction must be."""
+MAX_INLINE_POSTINGS = 300_000
+"""A step that reads more pairs of a term and a listing must not run on the event loop."""
 _MAX_TYPO_COUNT = 10
 _MAX_CORRECTIONS = 3
 _SECOND_EDIT_ODDS = 30
@@ -105,6 +107,8 @@ class Vocabulary:
         self._quick_fields = QUICK_FIELDS if self.unranked_count else {}
         self._default_currency: str | None = None
         self._cache: dict[object, WordExpansion] = {}
+        self._has_few_terms: dict[tuple[str, str], bool] = {}
+        self._is_used_inline = False
         self._terms_by_initial: dict[str, dict[str, int]] = {}
 
     def expand_word(self, word: QueryWord, *, is_open_ended: bool = False) -> WordExpansion:
@@ -156,12 +160,25 @@ class Vocabulary:
 
     def _count_terms(self, field: str, prefix: str, limit: int) -> dict[str, int]:
         """Like `complete`, with each term's frequency. The terms of quick documents follow, and displace none."""
-        check_deadline()
-        counts = dict(self.searcher.terms_with_prefix(field, prefix, limit=limit))
+        counts = dict(self._scan_terms(field, prefix, limit))
         if field in self._quick_fields:
-            for term, count in self.searcher.terms_with_prefix(self._quick_fields[field], prefix, limit=limit):
+            for term, count in self._scan_terms(self._quick_fields[field], prefix, limit):
                 counts[term] = counts.get(term, 0) + count
         return counts
+
+    def _scan_terms(self, field: str, prefix: str, limit: int, within: Query | None = None) -> list[tuple[str, int]]:
+        """Visit all terms with a prefix. A seller could invent millions, so a thread counts them first."""
+        group = field, prefix[: 3 if field == TERMS else 1]
+        self._is_used_inline |= is_inline()
+        if not (has_few := self._has_few_terms.get(group)):
+            require_thread()
+        if has_few is None and self._is_used_inline and len(self._has_few_terms) < _CACHE_SIZE:
+            terms = self.searcher.terms_with_prefix(*group, limit=_MAX_TERMS_PER_INITIAL)
+            self._has_few_terms[group] = (
+                len(terms) < _MAX_TERMS_PER_INITIAL and sum(dict(terms).values()) < MAX_INLINE_POSTINGS
+            )
+        check_deadline()
+        return self.searcher.terms_with_prefix(field, prefix, within, limit)
 
     def _complete_fairly(self, field: str, prefix: str, limit: int = MAX_EXPANSIONS) -> list[str]:
         """Like `complete`, but if one seller's words take the last places, also return those of the other sellers."""
@@ -173,7 +190,7 @@ class Vocabulary:
         if 2 * max(counts.values(), default=0) <= sum(counts.values()):
             return terms
         others = engine.exclude_sellers(Query.all_query(), [max(counts, key=counts.__getitem__)])
-        displaced = [term for term, count in self.searcher.terms_with_prefix(field, prefix, others, limit) if count]
+        displaced = [term for term, count in self._scan_terms(field, prefix, limit, others) if count]
         return list(dict.fromkeys(terms + displaced))
 
     def get_default_currency(self, own_seller: str) -> str:

@@ -24,14 +24,14 @@ class WorkerClient:
     async def get(self, target: str, headers: Iterable[tuple[str, str]]) -> web.Response:
         """Send a GET request for a percent-encoded *target*. Raises OSError, EOFError or ValueError."""
         lines = [f"GET {target} HTTP/1.1", "Host: worker", *map(": ".join, headers), "", ""]
-        if not "".join(lines).isprintable():  # A line break would smuggle in a second request.
-            raise ValueError("the request has a control character")
+        if any(map("".join(lines).__contains__, "\r\n")):  # It would smuggle in a second request.
+            raise ValueError("the request has a line break")
         while self._idle and self._idle[-1][0].at_eof():
             self._idle.pop()[1].close()
         reader, writer = self._idle.pop() if self._idle else await asyncio.open_unix_connection(self._path)
         is_reusable = False
         try:
-            writer.write("\r\n".join(lines).encode())
+            writer.write("\r\n".join(lines).encode(errors="surrogateescape"))
             status_line, *fields = (await reader.readuntil(b"\r\n\r\n"))[:-4].decode().split("\r\n")
             response = web.Response(
                 status=int(status_line[9:12]), headers=[field.partition(": ")[::2] for field in fields]

@@ -27,9 +27,9 @@ async def test_connection_is_reused_until_an_answer_is_unusable() -> None:
     with tempfile.TemporaryDirectory() as directory, closing(WorkerClient(path := Path(directory, "s"))) as client:
         await web.UnixSite(runner, path).start()
         for status, size in ((200, 200_000), (304, 0), (404, 200_000)):
-            response = await client.get(f"/{status}", [])
+            response = await client.get(f"/{status}", [("Accept", "a,\tb\udcff")])
             assert (response.status, response.body, response.headers["Link"]) == (status, b"x" * size, "a: b")
-        with pytest.raises(ValueError, match="control character"):
+        with pytest.raises(ValueError, match="line break"):
             await client.get("/200", [("Accept", "a\r\n\r\nGET /500")])
         with pytest.raises(ValueError, match="invalid literal"):
             await client.get("/200?chunked", [])
