@@ -182,7 +182,10 @@ def _report_disk_error() -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        raise NodeError("Cannot prepare the import: {reason}. Nothing was changed.", reason=error.strerror) from error
+        raise NodeError(
+            "Cannot prepare the import: {reason}. Nothing was changed. Check the free disk space.",
+            reason=error.strerror,
+        ) from error
 
 
 def _apply_next(tx: Transaction, context: NodeContext) -> ImportStatus:

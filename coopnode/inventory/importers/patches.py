@@ -116,7 +116,10 @@ class _RowEncoder:
 
     def _encode_stock(self, key: bytes, level: ImportedStockLevel) -> bytes:
         cache_key = level, type(level.quantity_milli), type(level.available)  # 1 equals 1.0 and True
-        value = self._stock_values.get(cache_key)
+        try:
+            value = self._stock_values.get(cache_key)
+        except TypeError:  # NDJSON can have a list or a map anywhere, which the encoder reports.
+            return records.encode_record(STOCK, key, level.to_record_fields(self._updated_at_ms))
         if value is None:
             value = records.encode_record(STOCK, key, level.to_record_fields(self._updated_at_ms))
             if len(self._stock_values) < _MAX_CACHED_LEVELS:
