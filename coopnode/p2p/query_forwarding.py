@@ -332,5 +332,4 @@ def _load_addresses_and_replicas(tx: Transaction) -> tuple[list[PeerAddressRow],
 
 def load_invitation_urls(tx: Transaction) -> list[str]:
     """Return the peer URLs from the invitation. They affect whether loopback addresses may be dialed."""
-    addresses = load_peer_addresses(tx)
-    return [address.url for address in addresses if address.is_from_invitation]
+    return [address.url for address in tx.peers.list_addresses() if address.is_from_invitation]
