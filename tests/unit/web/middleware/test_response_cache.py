@@ -31,13 +31,14 @@ async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
 
 @pytest.fixture
 def searches(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """The search texts that reach the catalog, in order."""
+    """The search texts that the catalog has answered, in order. One that moves to a thread counts once."""
     texts: list[str] = []
     original = SearchService.search
 
     def answer(self: SearchService, tx: object, query: object) -> object:
+        result = original(self, tx, query)  # type: ignore[arg-type]
         texts.append(query.text)  # type: ignore[attr-defined]
-        return original(self, tx, query)  # type: ignore[arg-type]
+        return result
 
     monkeypatch.setattr(SearchService, "search", answer)
     return texts
