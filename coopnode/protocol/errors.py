@@ -34,6 +34,7 @@ class RejectionReason(StrEnum):
     NOT_SUCCESSOR = "not_successor"
     EPOCH_NOT_FENCED = "epoch_not_fenced"
     IDENTITY_FROZEN = "identity_frozen"
+    KEY_REPLACED = "key_replaced"
     NEEDS_VOTE = "needs_vote"
     # Statements
     NOT_MEMBER = "not_member"

@@ -172,6 +172,7 @@ MAX_PAYMENT_METHODS = 16  # Per quote.
 
 # Goal rooms
 EPOCHS_PER_KEY = 1_000_000  # Epochs reserved for each key of a member.
+EPOCHS_PER_ERA = 1_000_000_000  # Only the recovery key or a vote can move a member to a later era.
 MAX_ENTRY_BYTES = 4 * KIB  # Excluding the text.
 MAX_ENTRY_TEXT_BYTES = 64 * KIB
 MAX_ENTRY_CHANGES = 64

@@ -11,6 +11,8 @@ protocol/spec/messaging.md.
 
 from __future__ import annotations
 
+import hmac
+
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X25519PublicKey
 from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
@@ -29,6 +31,11 @@ _NONCE = bytes(12)  # A fixed nonce is safe because each content key encrypts on
 def derive_encryption_public_key(private_key: bytes) -> bytes:
     """Return the 32-byte public key for an X25519 private key."""
     return X25519PrivateKey.from_private_bytes(private_key).public_key().public_bytes_raw()
+
+
+def derive_backup_secret(recovery_seed: bytes) -> bytes:
+    """Return the X25519 private key that decrypts a member's backups. See protocol/spec/backups.md."""
+    return hmac.digest(recovery_seed, b"coopnode/backup-key/v1", "sha256")
 
 
 def build_hpke_info(coop_id: bytes, sender: bytes, recipient: bytes, message_id: bytes) -> bytes:

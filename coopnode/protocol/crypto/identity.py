@@ -6,15 +6,17 @@ matter.
 
 The log can fork, for example after key theft. The branch signed by the higher-priority key wins: first the offline key
 whose hash the previous statement announced, then the rotation keys that it lists, in order. On a tie, the identity is
-frozen until a finalized block *records* (picks) one statement. See protocol/spec/identity.md.
+frozen until a finalized block *records* (picks) one statement. The offline recovery key also overrides recorded
+changes, and no rotation key can remove it or use up the epochs. See protocol/spec/identity.md.
 """
 
 from __future__ import annotations
 
 import hashlib
 from bisect import bisect_right
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import pairwise
 from typing import Any
 
 from msgspec import Struct
@@ -24,7 +26,7 @@ from coopnode.protocol.crypto import keys, signing
 from coopnode.protocol.crypto.signing import NO_COOP, SignedObject
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.limits import MAX_ROTATION_KEYS, MAX_STATEMENT_BYTES
+from coopnode.protocol.limits import EPOCHS_PER_ERA, MAX_ROTATION_KEYS, MAX_STATEMENT_BYTES
 
 IDENTITY_DOMAIN = "identity"
 MEMBER_ID_BYTES = 20
@@ -60,6 +62,15 @@ class IdentityStatement(Struct, frozen=True):
     def member_id(self) -> bytes:
         """The 20-byte member ID that this statement creates, if it is the first in the member's key history."""
         return self.statement_id[:MEMBER_ID_BYTES]
+
+    @property
+    def era(self) -> int:
+        """A number that grows with each recovery. Keys that were stolen from a machine stay within their era."""
+        return self.epoch // EPOCHS_PER_ERA
+
+    def overrides(self, recorded: IdentityStatement) -> bool:
+        """Return whether this is a later change by the recovery key that the statement `recorded` announces."""
+        return self.epoch > recorded.epoch and hashlib.sha256(self.signer_key).digest() == recorded.next_hash
 
 
 @dataclass(frozen=True, slots=True)
@@ -211,8 +222,10 @@ def get_signer_priority(statement: IdentityStatement, previous: IdentityStatemen
             RejectionReason.NEEDS_VOTE,
             "the statement has the wrong sequence number and is only valid if approved by vote",
         )
-    if previous.next_hash is not None and hashlib.sha256(statement.signer_key).digest() == previous.next_hash:
+    if statement.overrides(previous):
         return 0
+    if previous.next_hash is not None and (statement.next_hash, statement.era) != (previous.next_hash, previous.era):
+        raise ProtocolError(RejectionReason.NEEDS_VOTE, "only the recovery key can replace itself or start a new era")
     if statement.signer_key in previous.rotation:
         return 1 + previous.rotation.index(statement.signer_key)
     raise ProtocolError(
@@ -235,9 +248,9 @@ def resolve_identity(
 ) -> MemberIdentity:
     """Build a member's identity from their signed key changes (identity statements), given in any order.
 
-    If the history forks, the branch with the statement `recorded_id`, confirmed by a finalized block, wins. Statements
-    with a missing predecessor are ignored. Raises ProtocolError (not_successor) unless exactly one statement starts the
-    history (of `member_id`, if given).
+    If the history forks, the branch with the statement `recorded_id`, confirmed by a finalized block, wins unless the
+    recovery key overrides it. Statements with a missing predecessor are ignored. Raises ProtocolError (not_successor)
+    unless exactly one statement starts the history (of `member_id`, if given).
     """
     by_id = {statement.statement_id: statement for statement in statements}
     roots = [
@@ -253,14 +266,26 @@ def resolve_identity(
     while True:
         successors = _rank_successors(by_id.values(), log[-1])
         recorded = _get_recorded_successors(recorded_path, log[-1])
-        if recorded:
-            log.append(recorded[0])
-        elif not successors:
-            return MemberIdentity(first.member_id, tuple(log), False, branches)
-        elif len(successors) > 1 and successors[0][0] == successors[1][0]:
-            return MemberIdentity(first.member_id, tuple(log), True, branches)
-        else:
-            log.append(successors[0][1])
+        is_tie = len(successors) > 1 and successors[0][0] == successors[1][0]
+        best = successors[0][1] if successors and not is_tie else None
+        if recorded and not (best and best.overrides(recorded_path[0])):
+            best = recorded[0]
+        if best is None:
+            return MemberIdentity(first.member_id, tuple(log), is_tie, branches)
+        log.append(best)
+
+
+def check_recordable(log: Sequence[IdentityStatement], known: Iterable[IdentityStatement], recorded_id: bytes) -> None:
+    """Check that a block may record the key changes in `log`, given the member's `known` statements.
+
+    Raises ProtocolError (unknown_author) if `recorded_id` is not among them, or as `get_signer_priority` does.
+    """
+    path = _get_ancestry({statement.statement_id: statement for statement in known}, recorded_id)
+    if not path:
+        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the recorded identity statement is unknown to this node")
+    forks = (ancestor for ancestor in path if ancestor.statement_id == log[0].prev and log[0].overrides(path[0]))
+    for previous, statement in pairwise([next(forks, path[0]), *log]):
+        get_signer_priority(statement, previous)
 
 
 def _rank_successors(
@@ -270,7 +295,8 @@ def _rank_successors(
     for statement in statements:
         if statement.prev == previous.statement_id:
             try:
-                ranked.append((get_signer_priority(statement, previous), statement))
+                # Of two recoveries the later wins, so that an interrupted one can be repeated.
+                ranked.append((get_signer_priority(statement, previous) or -statement.epoch, statement))
             except ProtocolError:
                 continue  # Ignore unauthorized successors.
     return sorted(ranked, key=lambda entry: (entry[0], entry[1].statement_id))

@@ -116,6 +116,13 @@ class Appeal(TypedDict):
 
 
 @final
+class VoteGrant(TypedDict):
+    """Lets an invited newcomer become a voter. Proposing it is an objection to their doing so without a poll."""
+
+    kind: Literal["grant_vote"]
+    member: bytes
+
+
 class Reinstatement(TypedDict):
     """Restores a member's rights."""
 
@@ -146,6 +153,7 @@ Effect = (
     | Expulsion
     | Appeal
     | Reinstatement
+    | VoteGrant
     | KeyReplacement
 )
 

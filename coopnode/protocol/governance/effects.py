@@ -15,7 +15,7 @@ from coopnode.protocol import validation
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.durations import DAY_MS, SECOND_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import charter, holds, member_effects, parameters
+from coopnode.protocol.governance import charter, holds, member_effects, parameters, probation
 from coopnode.protocol.governance.blocks import validate_policy_value
 from coopnode.protocol.governance.effect_types import (
     Admission,
@@ -33,6 +33,7 @@ from coopnode.protocol.governance.effect_types import (
     RuleChange,
     Spending,
     Suspension,
+    VoteGrant,
 )
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import CoopState, PolicyEntry
@@ -274,6 +275,9 @@ EFFECTS: dict[str, EffectDefinition[Any]] = {
     ),
     "reinstate": EffectDefinition[Reinstatement](
         {"member": _MEMBER}, charter.ADMISSION, member_effects.enact_reinstate, member_effects.check_reinstate
+    ),
+    "grant_vote": EffectDefinition[VoteGrant](
+        {"member": _MEMBER}, charter.ADMISSION, probation.enact_grant, probation.check_grant
     ),
     "rekey": EffectDefinition[KeyReplacement](
         member_effects.REKEY_FIELDS, charter.ADMISSION, member_effects.enact_rekey, member_effects.check_rekey

@@ -26,7 +26,7 @@ from coopnode.protocol.governance.effect_types import (
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import ACTIVE, DORMANT, EXPELLED, NEWCOMER, CoopState
 from coopnode.protocol.governance.statements import SignedStatement
-from coopnode.protocol.limits import MAX_SIGNED_BYTES
+from coopnode.protocol.limits import EPOCHS_PER_ERA, MAX_SIGNED_BYTES
 
 MAX_SUSPENSION_MS = 180 * DAY_MS
 _MEMBER = validation.binary(MEMBER_ID_BYTES)
@@ -202,9 +202,11 @@ def _decode_rekey_statement(effect: KeyReplacement, state: CoopState) -> Identit
 def record_key_change(state: CoopState, member_id: bytes, log: list[IdentityStatement]) -> CoopState:
     """Return the co-op state with the member's key set by the last key change in `log`.
 
-    The recorded change takes precedence over any conflicting ones.
+    The recorded change takes precedence over any conflicting ones. A recovery cancels a notice to leave.
     """
     last = log[-1]
+    if last.era > state.members[member_id].epoch // EPOCHS_PER_ERA:
+        state = state.with_departure(member_id, None)
     entry = replace(state.members[member_id], identity_id=last.statement_id, key=last.key, epoch=last.epoch)
     return replace(
         state.with_member(entry),

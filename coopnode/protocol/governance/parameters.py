@@ -137,6 +137,10 @@ PARAMETERS: dict[str, PolicyParameter] = {
     "max_proxies": PolicyParameter(2, "number of proxies that one member can hold (0 for no proxy voting)", 0, 10),
     "attesters": PolicyParameter(0, "how many members must confirm that an applicant meets each criterion", 0, 10),
     "wait_ms": PolicyParameter(30 * DAY_MS, "maximum waiting period before a new member can vote", 0, 366 * DAY_MS),
+    "founding_ms": PolicyParameter(
+        30 * DAY_MS, "time from the second admission in which an invitation alone leads to a vote", 0, 3_660 * DAY_MS
+    ),
+    "leave_ms": PolicyParameter(14 * DAY_MS, "notice period before a member's departure takes effect", 0, 366 * DAY_MS),
     "poll_extension_ms": PolicyParameter(
         DAY_MS,
         "a poll is extended once by this period if its result changes within this period before closing",

@@ -7,13 +7,12 @@ action and after each action. See protocol/spec/consensus.md.
 from __future__ import annotations
 
 from dataclasses import replace
-from itertools import takewhile
 
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects, holds, member_effects, parameters, proxies
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.secret_ballots.progress import MIN_TRUSTEES, SecretStep
-from coopnode.protocol.governance.state import ACTIVE, CoopState
+from coopnode.protocol.governance.state import ACTIVE, LEFT, NEWCOMER, CoopState
 
 
 def begin_block(state: CoopState) -> CoopState:
@@ -27,7 +26,7 @@ def begin_block(state: CoopState) -> CoopState:
 def apply_due_effects(state: CoopState) -> CoopState:
     """Apply all time-triggered changes that are due, such as passed polls taking effect, until none remain."""
     while True:
-        state = _end_terms(_restore_voting_rights(state))
+        state = _end_terms(_end_memberships(_restore_voting_rights(state)))
         due_polls = [poll for poll in state.polls.values() if _is_due(poll, state)]
         if not due_polls:
             return proxies.update_poll_proxies(state)
@@ -37,7 +36,7 @@ def apply_due_effects(state: CoopState) -> CoopState:
 def next_due_ms(state: CoopState) -> int | None:
     """Return when a time-triggered change, such as the end of a suspension, next requires a block, or None."""
     pending_expulsions = member_effects.get_pending_expulsions(state)
-    times = [state.get_voting_start_ms(entry) for entry in state.members.newcomers[:1]]
+    times = [*map(state.get_voting_start_ms, state.members.newcomers), *state.departures.values()]
     times.extend(
         entry.suspended_until_ms for entry in state.members.suspended if entry.member_id not in pending_expulsions
     )
@@ -63,7 +62,8 @@ def _get_lapse_ms(poll: PollState, state: CoopState) -> int:
 def _restore_voting_rights(state: CoopState) -> CoopState:
     """Activate newcomers whose waiting period is over and end expired suspensions."""
     now_ms, pending_expulsions = state.time_ms, member_effects.get_pending_expulsions(state)
-    eligible = takewhile(lambda entry: state.get_voting_start_ms(entry) <= now_ms, state.members.newcomers)
+    starts = ((entry, state.get_voting_start_ms(entry)) for entry in state.members.newcomers)
+    eligible = [entry for entry, start_ms in starts if start_ms is not None and start_ms <= now_ms]
     state = state.with_members(replace(entry, status=ACTIVE) for entry in eligible)
     # A member with a pending expulsion stays suspended, because an appeal may delay it.
     expired = (
@@ -72,6 +72,20 @@ def _restore_voting_rights(state: CoopState) -> CoopState:
         if entry.suspended_until_ms <= now_ms and entry.member_id not in pending_expulsions
     )
     return state.with_members(replace(entry, suspended_until_ms=0) for entry in expired)
+
+
+def _end_memberships(state: CoopState) -> CoopState:
+    """Apply the notices to leave that are due, and drop the notices and probations that no longer apply."""
+    for member_id, time_ms in sorted(state.departures.items()):
+        entry = state.members[member_id]
+        if time_ms <= state.time_ms or not entry.is_current:
+            state = state.with_departure(member_id, None)
+            if entry.is_current and state.active != (member_id,):
+                state = state.with_member(replace(entry.without_readiness(state.slot, LEFT), suspended_until_ms=0))
+    for member_id in state.probations:
+        if state.members[member_id].status != NEWCOMER:
+            state = state.with_probation(member_id, None)
+    return state
 
 
 def _end_terms(state: CoopState) -> CoopState:

@@ -11,7 +11,7 @@ two quorums share an honest teller, so no later block omits a finalized one. See
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from enum import StrEnum
 
 import msgspec
@@ -32,6 +32,15 @@ def quorum_size(teller_count: int) -> int:
     With three or fewer tellers, all of them are needed.
     """
     return teller_count if teller_count <= 3 else (teller_count + max_faulty(teller_count)) // 2 + 1
+
+
+def select_witnesses(tellers: Collection[bytes], restored: Collection[bytes]) -> frozenset[bytes] | None:
+    """Return the tellers whose unanimous votes the `restored` ones may repeat, or None if they must abstain.
+
+    They abstain as long as the others form a quorum that can record their return. See consensus.md section 9.6.
+    """
+    intact = frozenset(tellers).difference(restored)
+    return intact if len(intact) < quorum_size(len(tellers)) else None
 
 
 def can_store_proposal(stored_count: int, accept_count: int, teller_count: int) -> bool:
@@ -119,8 +128,9 @@ class SimplexConsensus:
     must include the teller's own, or it could contradict them.
 
     A teller restored from backup may have forgotten its votes and could contradict them, so it must call neither
-    `next_vote` nor `can_propose`. With more than three tellers, it waits for a finalized block that records its return.
-    With three or fewer, it waits until all other tellers have sent it copies of its earlier votes.
+    `next_vote` nor `can_propose`. With more than three tellers, it waits for a finalized block that records its return,
+    unless `select_witnesses` lets it repeat the others' votes. With three or fewer, it waits until all other tellers
+    have sent it copies of its earlier votes.
     """
 
     def __init__(self, tellers: Sequence[bytes], slot: int, block_id: bytes, own_id: bytes | None) -> None:
@@ -253,21 +263,32 @@ class SimplexConsensus:
     # Outputs
 
     def next_vote(
-        self, now_ms: int, *, is_pending: bool, can_accept: Callable[[bytes], bool] | None = None
+        self,
+        now_ms: int,
+        *,
+        is_pending: bool,
+        can_accept: Callable[[bytes], bool] | None = None,
+        witnesses: Iterable[bytes] = (),
     ) -> ConsensusVote | None:
         """Return the next vote to cast, or None. Sign and persist it, call `add_vote`, send it and repeat.
 
         Call after every input and at `next_deadline`. `now_ms` is monotonic. `is_pending` is true if there are changes
         waiting to go into a block. `can_accept` may return False for a block ID to postpone accepting that block.
+        Only a vote that all `witnesses` have cast is returned.
         """
         self._deadline_ms = None
         own_bit = self._own_bit
         if not own_bit:
             return None
+        required = sum(self._bits[teller] for teller in witnesses)
         for slot, slot_state in self._slots.items():
             # Voting final does not require having accepted the block. Otherwise tellers that accept quickly and never
             # vote final could end every slot before slower tellers accept, and nothing would be finalized.
-            if slot_state.notarized is not None and not (slot_state.final_voters | slot_state.skip_voters) & own_bit:
+            if (
+                slot_state.notarized is not None
+                and not (slot_state.final_voters | slot_state.skip_voters) & own_bit
+                and not required & ~slot_state.finals.get(slot_state.notarized.block_id, 0)
+            ):
                 return self._make_vote(VoteKind.FINAL, slot, slot_state.notarized.block_id)
         slot_state = self._slots[self._slot]
         if slot_state.skip_voters & own_bit:
@@ -280,14 +301,20 @@ class SimplexConsensus:
                 has_voted_final = slot_state.final_voters & own_bit
                 if has_voted_final and not slot_state.finals.get(proposal.block_id, 0) & own_bit:
                     continue
-                if self._is_justified(proposal) and (
-                    has_voted_final or can_accept is None or can_accept(proposal.block_id)
+                if (
+                    not required & ~slot_state.accepts.get(proposal.block_id, 0)
+                    and self._is_justified(proposal)
+                    and (has_voted_final or can_accept is None or can_accept(proposal.block_id))
                 ):
                     return self._make_vote(VoteKind.ACCEPT, self._slot, proposal.block_id)
-        if slot_state.final_voters & own_bit:
+        if slot_state.final_voters & own_bit or required & ~slot_state.skip_voters:
             return None
         # More than f skip votes mean that an honest teller has timed out.
-        if slot_state.skip_voters.bit_count() > self._faulty or self._has_timed_out(slot_state, now_ms, is_pending):
+        if (
+            required
+            or slot_state.skip_voters.bit_count() > self._faulty
+            or self._has_timed_out(slot_state, now_ms, is_pending)
+        ):
             return self._make_vote(VoteKind.SKIP, self._slot, None)
         return None
 

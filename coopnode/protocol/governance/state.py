@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from heapq import nsmallest
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 from msgspec import Struct, structs
 
@@ -29,6 +29,8 @@ from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.governance.polls import InterimResult, PollResult, PollState
 from coopnode.protocol.governance.statements import IdentityLookup, SignedStatement
 from coopnode.protocol.limits import MAX_RECORDED_NAMES, MAX_TELLERS
+
+T = TypeVar("T")
 
 ACTIVE = "active"
 NEWCOMER = "newcomer"
@@ -161,6 +163,15 @@ class ProxyEntry(NamedTuple):
     revision: int
 
 
+class ProbationEntry(NamedTuple):
+    """The support for an invited newcomer."""
+
+    supporter_id: bytes | None
+    """The first supporter, normally the inviter."""
+    supported_ms: int
+    """When a second member gave their support; 0 if none has."""
+
+
 class MemberRoster(dict[bytes, MemberEntry]):
     """Roster entries by member ID, with cached views. Shared between states while it is unchanged."""
 
@@ -251,6 +262,10 @@ class CoopState:
     """By poll ID. An unconfirmed hold is kept after its end, for the cooldown."""
     names: Mapping[bytes, tuple[NameEntry, ...]] = field(default_factory=dict)
     """Member ID -> the member's latest trading names, oldest first. Two members can have the same one."""
+    probations: Mapping[bytes, ProbationEntry] = field(default_factory=dict)
+    """By member ID."""
+    departures: Mapping[bytes, int] = field(default_factory=dict)
+    """Member ID -> when their notice to leave takes effect."""
     absence_salt: bytes = field(default=b"", compare=False)
     """Keeps outsiders from finding out who missed a poll by hashing their guesses."""
     proxy_salt: bytes = field(default=b"", compare=False)
@@ -314,13 +329,28 @@ class CoopState:
             >= needed
         )
 
-    def get_voting_start_ms(self, newcomer: MemberEntry) -> int:
-        """Return the time at which a new member gains voting rights.
+    @cached_property
+    def objections(self) -> dict[bytes, bytes]:
+        """Member ID -> the poll that decides whether this newcomer gets a vote."""
+        return {
+            poll.effect["member"]: poll.poll_id for poll in self.polls.values() if poll.effect["kind"] == "grant_vote"
+        }
+
+    def can_reactivate(self, entry: MemberEntry) -> bool:
+        """Return whether a member is dormant or has given notice to leave."""
+        return entry.status == DORMANT or entry.member_id in self.departures
+
+    def get_voting_start_ms(self, newcomer: MemberEntry) -> int | None:
+        """Return the time at which a new member gains voting rights, or None while that awaits support or a poll.
 
         The waiting period stops a group from joining just to win a vote. It is capped at the co-op's age when the
         member joined, counted from the second member's admission, so that a sole founder does not decide alone at
         first.
         """
+        if (probation := self.probations.get(newcomer.member_id)) is not None:
+            if not probation.supported_ms or newcomer.member_id in self.objections:
+                return None
+            return probation.supported_ms + parameters.get_int_parameter(self.policy, "wait_ms")
         coop_age_ms = newcomer.since_ms - self.members.second_member_since_ms
         return newcomer.since_ms + min(parameters.get_int_parameter(self.policy, "wait_ms"), coop_age_ms)
 
@@ -372,6 +402,14 @@ class CoopState:
         changed = {entry.member_id: entry for entry in entries}
         return replace(self, members=MemberRoster(self.members | changed)) if changed else self
 
+    def with_probation(self, member_id: bytes, entry: ProbationEntry | None) -> CoopState:
+        """Return the state with a member's probation set or ended."""
+        return replace(self, probations=_with_entry(self.probations, member_id, entry))
+
+    def with_departure(self, member_id: bytes, time_ms: int | None) -> CoopState:
+        """Return the state with a member's notice to leave set or removed."""
+        return replace(self, departures=_with_entry(self.departures, member_id, time_ms))
+
     def with_name(self, member_id: bytes, name: str) -> CoopState:
         """Return the state with a member's new trading name recorded."""
         history = (*self.names.get(member_id, ()), NameEntry(name, self.slot, self.time_ms))
@@ -393,13 +431,16 @@ class CoopState:
     def with_outcome(self, poll: PollState, result: PollResult) -> CoopState:
         """Return the state with the poll closed and its last count recorded as the outcome.
 
-        Unless the poll has passed, this lifts its interim hold.
+        Unless the poll has passed, this lifts its interim hold. A newcomer who is refused a vote becomes an associate.
         """
         count, amendment = poll.last_count or InterimResult(False, False, (), 0), poll.revisions.amendment
         summary = (count.voters, len(poll.voters), count.chosen, None if amendment is None else amendment.statement_id)
         outcome = PollOutcome(poll.poll_id, poll.decision, result, self.slot, self.time_ms, *summary)
         polls = {poll_id: other for poll_id, other in self.polls.items() if poll_id != poll.poll_id}
         closed = replace(self, polls=polls, outcomes={**self.outcomes, poll.poll_id: outcome})
+        is_refused, effect = result in (PollResult.REJECTED, PollResult.NO_QUORUM), poll.effect
+        if is_refused and effect["kind"] == "grant_vote" and effect["member"] in self.probations:
+            closed = closed.with_member(self.members[effect["member"]].without_readiness(self.slot, ASSOCIATE))
         return closed if result is PollResult.PASSED else closed.with_holds_lifted([poll.poll_id])
 
     def with_holds_lifted(self, poll_ids: Iterable[bytes]) -> CoopState:
@@ -471,12 +512,18 @@ _TABLE_ENCODERS: dict[str, Callable[[Any, Any], tuple[bytes, bytes]]] = {
     ),
     "invitation_uses": lambda invitation, uses: (b"invitation/" + invitation, encode(uses)),
     "resignations": lambda seat, times: (b"resigned/" + seat[0] + seat[1].encode(), encode(list(times))),
+    "probations": lambda member_id, entry: (b"probation/" + member_id, encode(list(entry))),
+    "departures": lambda member_id, time_ms: (b"departure/" + member_id, encode(time_ms)),
     "holds": lambda poll_id, hold: (
         b"hold/" + poll_id,
         encode([*hold.target[:2], list(hold.target.fingerprints), hold.until_ms, hold.is_confirmed]),
     ),
 }
 """State attribute -> function that encodes one of its items as a (key, value) entry."""
+
+
+def _with_entry(table: Mapping[bytes, T], key: bytes, value: T | None) -> dict[bytes, T]:
+    return {other: entry for other, entry in {**table, key: value}.items() if entry is not None}
 
 
 def count_teller_seats(candidate_count: int, configured_seats: int) -> int:

@@ -33,6 +33,7 @@ from coopnode.protocol.governance.state import (
     NameEntry,
     PolicyEntry,
     PollOutcome,
+    ProbationEntry,
     ProxyEntry,
 )
 
@@ -48,6 +49,8 @@ ENTRY_KINDS = (
     "invitation",
     "resigned",
     "hold",
+    "probation",
+    "departure",
 )
 
 
@@ -131,6 +134,8 @@ def _parse_state(encoded: Mapping[bytes, bytes], genesis: CoopGenesis, block: Bl
             (key[:MEMBER_ID_BYTES], key[MEMBER_ID_BYTES:].decode()): tuple(value)
             for key, value in by_kind["resigned"].items()
         },
+        probations={key: ProbationEntry(*value) for key, value in by_kind["probation"].items()},
+        departures=by_kind["departure"],
         absence_salt=absence_salt,
         proxy_salt=proxy_salt,
     )

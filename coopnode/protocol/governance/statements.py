@@ -54,7 +54,7 @@ WITHDRAWAL, AMENDMENT, ENDORSEMENT = "withdrawal", "amendment", "endorsement"
 NOMINATION, CANDIDACY, RESIGNATION, PROXY = "nomination", "candidacy", "resignation", "proxy"
 ATTESTATION, LEAVE, REACTIVATE = "attestation", "leave", "reactivate"
 BLOCK, ACCEPT, SKIP, FINAL, RETURN, RECONVENE = "block", "accept", "skip", "final", "return", "reconvene"
-READY, HEARTBEAT, RENAME = "ready", "heartbeat", "rename"
+READY, HEARTBEAT, RENAME, SUPPORT = "ready", "heartbeat", "rename", "support"
 
 _MS = validation.integer(0, 2**53)
 _HASH = validation.binary(32)
@@ -174,6 +174,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
     ),
     # Without a holder, it revokes the author's proxy.
     PROXY: StatementSchema({"until_ms": _MS}, optional={"holder": _MEMBER}),
+    SUPPORT: StatementSchema({"newcomer": _MEMBER}, slot_fields=("newcomer",)),
     SECOND: StatementSchema({"proposal": _HASH}, slot_fields=("proposal",)),
     BALLOT: StatementSchema(
         {"proposal": _HASH, "choice": _validate_choice},

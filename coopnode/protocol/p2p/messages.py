@@ -89,6 +89,8 @@ class StatusMessage(Struct, frozen=True):
     block_id: bytes
     store_nonce: bytes
     your_heads: list[bytes]
+    time_ms: int = 0
+    """The sender's wall clock, or 0 if it does not say."""
     replica: str = ReplicaMode.FULL
     number: ClassVar[int] = 10
     checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
@@ -96,6 +98,7 @@ class StatusMessage(Struct, frozen=True):
         HASH,
         SHORT_ID,
         validation.array(HEAD, 0, MAX_STREAM + 1),
+        U64,
         REPLICA,
     )
 

@@ -22,7 +22,13 @@ from tests.conformance.reference.encoding import (
     tuple_of,
     unhex,
 )
-from tests.conformance.reference.identity import MEMBER, parse_identity_statement, parse_statement, successor_priority
+from tests.conformance.reference.identity import (
+    MEMBER,
+    overrides,
+    parse_identity_statement,
+    parse_statement,
+    successor_priority,
+)
 from tests.conformance.reference.polls import count_poll, end_trustee_step, open_poll
 from tests.conformance.reference.state import ReferenceState, parse_genesis, state_from_input
 
@@ -91,6 +97,11 @@ def apply_admit(state: ReferenceState, invitation_data: bytes, application_data:
     state.admit(application, invitation["member"])
     state.uses[invitation["slot_id"]] = used + 1
 
+    founded_ms = sorted(row["since_ms"] for row in state.members.values())[1] + state.get_number("founding_ms")
+    is_founded = state.time_ms >= founded_ms or any(outcome[0] == "admission" for outcome in state.outcomes.values())
+    if is_founded and len(state.active()) > 1 and not application.get("associate"):
+        state.probations[application["member"]] = [invitation["member"] if inviter["status"] == "active" else None, 0]
+
 
 def apply_attestation(state: ReferenceState, data: bytes) -> None:
     parsed = parse_statement(data, "attestation")
@@ -117,6 +128,11 @@ def apply_key_change(state: ReferenceState, member: bytes, encoded_log: list[byt
     previous = state.logs.get(member, {}).get(member_row["identity"])
     require(previous is not None, "unknown_author")
     assert previous is not None
+    first, ancestor = parse_identity_statement(encoded_log[0]), previous
+    while ancestor["id"] != first["prev"] and ancestor["prev"] is not None:
+        ancestor = state.logs[member][ancestor["prev"]]
+    if ancestor["id"] == first["prev"] and overrides(first, previous):
+        previous = ancestor
     for current in map(parse_identity_statement, encoded_log):
         successor_priority(current, previous)
         previous = current
@@ -142,9 +158,10 @@ def apply_status_change(state: ReferenceState, kind: str, data: bytes) -> None:
     require(member_row["since_slot"] <= parsed["slot"] < state.slot, "bad_action")
     if kind == "leave":
         require(state.active() != [member], "bad_action")
-        member_row.update(status="left", suspended_ms=0, ready_ms=None)
+        state.departures[member] = state.time_ms + state.get_number("leave_ms")
     if kind == "reactivate":
-        require(member_row["status"] == "dormant", "bad_action")
+        require(state.departures.pop(member, None) is not None or member_row["status"] == "dormant", "bad_action")
+    if kind == "reactivate" and member_row["status"] == "dormant":
         member_row.update(status="active", absent_ms=0)
     if kind == "ready":
         apply_readiness(state, member_row, parsed["until_ms"])
@@ -210,18 +227,35 @@ def is_equivocation(first: dict[str, Any], second: dict[str, Any]) -> bool:
 # Scheduled effects
 
 
+def activate_newcomers(state: ReferenceState) -> None:
+    second_join_ms = sorted(row["since_ms"] for row in state.members.values())[:2][-1]
+    for member, row in state.members.items():
+        start_ms = row["since_ms"] + min(state.get_number("wait_ms"), row["since_ms"] - second_join_ms)
+        if member in state.probations:
+            if state.probations[member][1] == 0 or member in state.objections().values():
+                continue
+            start_ms = state.probations[member][1] + state.get_number("wait_ms")
+        if row["status"] == "newcomer" and start_ms <= state.time_ms:
+            row["status"] = "active"
+
+
+def end_memberships(state: ReferenceState) -> None:
+    for member in sorted(state.departures):
+        if state.departures[member] <= state.time_ms and state.is_member(member) and state.active() != [member]:
+            state.members[member].update(status="left", suspended_ms=0, ready_ms=None, since_slot=state.slot)
+    state.departures = {key: ms for key, ms in state.departures.items() if ms > state.time_ms and state.is_member(key)}
+    state.probations = {key: row for key, row in state.probations.items() if state.members[key]["status"] == "newcomer"}
+
+
 def apply_due_effects(state: ReferenceState) -> None:
     while True:
         now = state.time_ms
-        second_join_ms = sorted(member_row["since_ms"] for member_row in state.members.values())[:2][-1]
-        for member_row in state.members.values():
-            wait_ms = min(state.get_number("wait_ms"), member_row["since_ms"] - second_join_ms)
-            if member_row["status"] == "newcomer" and member_row["since_ms"] + wait_ms <= now:
-                member_row["status"] = "active"
+        activate_newcomers(state)
         leaving = pending_expulsions(state)
         for member, member_row in state.members.items():
             if member_row["suspended_ms"] <= now and member not in leaving:
                 member_row["suspended_ms"] = 0
+        end_memberships(state)
         for holders in state.offices.values():
             for member in [
                 member_id for member_id, until in holders.items() if until <= now or not state.is_member(member_id)

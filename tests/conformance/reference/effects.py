@@ -51,6 +51,7 @@ EFFECTS: dict[str, tuple[dict[str, Validator], str, tuple[str, ...]]] = {
     "hold": ({"member": MEMBER, "for_ms": integer(1, 366 * DAY), "interim": boolean}, "suspension", MOTION),
     "expel": ({"member": MEMBER}, "expulsion", MOTION),
     "appeal": ({"poll": KEY}, "appeal", MOTION),
+    "grant_vote": ({"member": MEMBER}, "admission", MOTION),
     "reinstate": ({"member": MEMBER}, "admission", MOTION),
     "rekey": ({"member": MEMBER, "statement": SIGNED}, "admission", MOTION),
 }
@@ -130,6 +131,9 @@ def check_effect(state: ReferenceState, proposal: dict[str, Any]) -> str:
             other_state = state.copy()
             other_state.polls = others
             require(not has_appeal(other_state, effect["poll"]), "bad_action")
+        case "grant_vote":
+            is_open = any(subject == member and key != proposal["id"] for key, subject in state.objections().items())
+            require(member in state.probations and not is_open, "bad_action")
         case "reinstate":
             require(member in state.members and member not in pending_expulsions(state), "bad_action")
             member_row = state.members[member]
@@ -217,6 +221,8 @@ def apply_effect(state: ReferenceState, proposal: dict[str, Any], chosen: list[i
             state.close_poll(effect["poll"], "void")
             if member not in pending_expulsions(state):
                 state.members[member]["suspended_ms"] = 0
+        case "grant_vote":
+            del state.probations[effect["member"]]
         case "reinstate" if member_row["suspended_ms"]:
             member_row["suspended_ms"] = 0
         case "reinstate" if state.holds_in_force(effect["member"]):

@@ -65,9 +65,16 @@ def successor_priority(successor: dict[str, Any], predecessor: dict[str, Any]) -
     require(successor["seq"] == predecessor["seq"] + 1, "needs_vote")
     if predecessor["next"] == sha256(successor["by"]):
         return 0
+    if predecessor["next"] is not None:
+        require(successor["next"] == predecessor["next"], "needs_vote")
+        require(successor["epoch"] // 10**9 == predecessor["epoch"] // 10**9, "needs_vote")
     require(successor["by"] in predecessor["rotation"], "needs_vote")
     rotation: list[bytes] = predecessor["rotation"]
     return 1 + rotation.index(successor["by"])
+
+
+def overrides(statement: dict[str, Any], recorded: dict[str, Any]) -> bool:
+    return bool(recorded["next"] == sha256(statement["by"]) and statement["epoch"] > recorded["epoch"])
 
 
 class ResolvedIdentity:
@@ -83,7 +90,7 @@ class ResolvedIdentity:
         require(len(firsts) == 1, "not_successor")
         first = firsts[0]
         require(first["by"] in first["rotation"], "not_successor")
-        path = set()
+        path, tip = set(), by_id.get(recorded_id)
         while recorded_id in by_id:
             assert recorded_id is not None
             path.add(recorded_id)
@@ -99,7 +106,11 @@ class ResolvedIdentity:
             last = self.log[-1]
             recorded = [entry for entry in by_id.values() if entry["id"] in path and entry["prev"] == last["id"]]
             recorded = [entry for entry in recorded if entry["epoch"] > last["epoch"]]
-            if recorded:
+            if 0 in by_priority:
+                latest = max(entry["epoch"] for entry in by_priority[0])
+                by_priority[0] = [entry for entry in by_priority[0] if entry["epoch"] == latest]
+            best = by_priority[min(by_priority)] if by_priority else []
+            if recorded and not (tip and len(best) == 1 and overrides(best[0], tip)):
                 self.log.append(recorded[0])
             elif not by_priority:
                 break
@@ -183,6 +194,7 @@ STATEMENT_SCHEMAS: dict[str, tuple[dict[str, Validator], list[str]]] = {
         ["about", "criterion"],
     ),
     "leave": ({"slot": CHAIN_SLOT, "reason": text_field(0, 2000)}, []),
+    "support": ({"newcomer": MEMBER}, ["newcomer"]),
     "reactivate": ({"slot": CHAIN_SLOT}, []),
     "rename": ({"slot": CHAIN_SLOT, "name": text_field(1, 120)}, []),
     "proposal": (

@@ -93,7 +93,11 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
         require(second["proposal"] == proposal["id"], "bad_action")
         require(state.is_active(second["member"]) and second["member"] != author, "not_entitled")
         state.verify(second)
-    needed = 0 if is_appeal or is_interim else min(state.get_number("seconders"), len(state.active()) - 1)
+    needed = (
+        0
+        if is_appeal or is_interim or proposal["effect"]["kind"] == "grant_vote"
+        else min(state.get_number("seconders"), len(state.active()) - 1)
+    )
     require(len({parse_statement(item)["member"] for item in seconds}) >= needed, "bad_action")
     state.polls[proposal["id"]] = poll
 

@@ -12,7 +12,7 @@ from tests.conformance.reference.polls import draw_lots, get_period, get_questio
 from tests.conformance.reference.state import DAY, ReferenceState, StateRow
 from tests.conformance.reference.tally import check_question
 
-KINDS = ("withdrawal", "amendment", "endorsement", "nomination", "candidacy", "resignation", "proxy")
+KINDS = ("withdrawal", "amendment", "endorsement", "nomination", "candidacy", "resignation", "proxy", "support")
 VERSION, AMENDMENT, BASE, ADOPTED, ENDORSEMENTS, NOMINATIONS, RESPONSES = range(7)
 Statement = dict[str, Any]
 
@@ -20,8 +20,8 @@ Statement = dict[str, Any]
 def apply_procedure(state: ReferenceState, kind: str, data: bytes) -> None:
     statement = parse_statement(data, kind)
     state.verify(statement)
-    if kind in ("resignation", "proxy"):
-        (resign if kind == "resignation" else give_proxy)(state, statement)
+    if kind in ("resignation", "proxy", "support"):
+        {"resignation": resign, "proxy": give_proxy, "support": support}[kind](state, statement)
         return
     poll = state.polls.get(statement["proposal"])
     require(statement["proposal"] not in state.outcomes and (poll is None or poll["enact"] is None), "poll_closed")
@@ -170,3 +170,11 @@ def update_proxies(state: ReferenceState) -> None:
             if has_room and giver in impartial and holder in impartial and state.proxies[giver][2] >= poll["closes"]:
                 pairs.append([giver, holder])
         poll["proxies"] = sorted(pairs)
+
+
+def support(state: ReferenceState, statement: dict[str, Any]) -> None:
+    require(state.is_active(statement["member"]), "not_entitled")
+    require(statement["newcomer"] in state.probations, "bad_action")
+    first, supported_ms = state.probations[statement["newcomer"]]
+    require(supported_ms == 0 and first != statement["member"], "bad_action")
+    state.probations[statement["newcomer"]] = [first, state.time_ms] if first else [statement["member"], 0]

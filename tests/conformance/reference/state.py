@@ -71,6 +71,8 @@ NUMERIC_PARAMETERS: dict[str, tuple[int, int, int, int, str]] = {
     "max_proxies": (2, 0, 10, 0, "charter"),
     "hold_ms": (10 * DAY, 0, 30 * DAY, 0, "charter"),
     "attesters": (0, 0, 10, 0, "charter"),
+    "founding_ms": (30 * DAY, 0, 3660 * DAY, 0, "charter"),
+    "leave_ms": (14 * DAY, 0, 366 * DAY, 0, "charter"),
     "wait_ms": (30 * DAY, 0, 366 * DAY, 0, "charter"),
     "poll_extension_ms": (DAY, 0, 7 * DAY, 0, "charter"),
     "dormant_ms": (180 * DAY, 0, 3660 * DAY, 0, "charter"),
@@ -195,6 +197,8 @@ class ReferenceState:
         self.attested: dict[tuple[bytes, str], dict[bytes, int]] = {}
         self.uses: dict[bytes, int] = {}
         self.proxies: dict[bytes, list[Any]] = {}
+        self.probations: dict[bytes, list[Any]] = {}
+        self.departures: dict[bytes, int] = {}
         self.resigned: dict[bytes, list[int]] = {}
         self.holds: dict[bytes, list[Any]] = {}
         """Poll ID -> [member, sku, fingerprints, until, confirmed]."""
@@ -237,6 +241,8 @@ class ReferenceState:
         if self.proxies:
             out[b"proxies"] = [self.proxy_salt, [[giver, *self.proxies[giver]] for giver in sorted(self.proxies)]]
         out |= {b"resigned/" + seat: times for seat, times in self.resigned.items()}
+        out |= {b"probation/" + item: value for item, value in self.probations.items()}
+        out |= {b"departure/" + item: value for item, value in self.departures.items()}
         out |= {b"hold/" + item: value for item, value in self.holds.items()}
         out |= {b"poll/" + item: [poll[name] for name in POLL_FIELDS] for item, poll in self.polls.items()}
         out |= {b"outcome/" + item: value for item, value in self.outcomes.items()}
@@ -273,10 +279,13 @@ class ReferenceState:
                     self.uses[rest] = value
                 case b"proxies":
                     self.proxy_salt, self.proxies = value[0], {row[0]: row[1:] for row in value[1]}
-                case b"resigned":
-                    self.resigned[rest] = value
-                case b"hold":
-                    self.holds[rest] = value
+                case b"resigned" | b"hold" | b"probation" | b"departure":
+                    tables: dict[bytes, Any] = {
+                        b"resigned": self.resigned,
+                        b"hold": self.holds,
+                        b"probation": self.probations,
+                    }
+                    tables.get(kind, self.departures)[rest] = value
                 case b"poll":
                     self.polls[rest] = dict(zip(POLL_FIELDS, value, strict=True))
                 case b"outcome":
@@ -350,7 +359,11 @@ class ReferenceState:
             for after in self.logs[member].values():
                 if after not in authorized and (after in identity.log or is_valid_successor(after, before)):
                     authorized.append(after)
-        keys = [candidate["key"] for candidate in authorized if candidate["epoch"] <= epoch]
+        keys = [
+            candidate["key"]
+            for candidate in authorized
+            if self.members.get(member, candidate)["epoch"] <= candidate["epoch"] <= epoch
+        ]
         require(any(has_valid_signature(key, signed["kind"], self.coop, data) for key in keys), "bad_signature")
 
     # Admission and key records
@@ -387,10 +400,22 @@ class ReferenceState:
         """Record the last of these identity statements as the member's current one."""
         self.add_identities(encoded)
         last = parse_identity_statement(encoded[-1])
+        if last["epoch"] // 10**9 > self.members[member]["epoch"] // 10**9:
+            self.departures.pop(member, None)
         self.members[member].update(identity=last["id"], key=last["key"], epoch=last["epoch"])
+
+    def objections(self) -> dict[bytes, bytes]:
+        """Return the subjects of the `grant_vote` polls, by poll ID."""
+        effects = {
+            key: parse_statement(poll["revisions"][1] or poll["proposal"])["effect"] for key, poll in self.polls.items()
+        }
+        return {key: effect["member"] for key, effect in effects.items() if effect["kind"] == "grant_vote"}
 
     def close_poll(self, poll_id: bytes, result: str) -> None:
         """Move a poll from the open polls to the outcomes."""
+        subject = self.objections().get(poll_id, b"")
+        if result in ("rejected", "no_quorum") and subject in self.probations:
+            self.members[subject].update(status="associate", since_slot=self.slot, ready_ms=None)
         poll = self.polls.pop(poll_id)
         _, _, chosen, voters = poll["lead"] or (False, False, [], 0)
         amendment = poll["revisions"][1] and parse_statement(poll["revisions"][1])["id"]

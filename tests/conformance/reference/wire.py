@@ -84,7 +84,7 @@ SEGMENT = tuple_of(COUNT, array_of(1, 32, tuple_of(text_field(1, 32), binary(1, 
 MESSAGE_SCHEMAS: dict[int, tuple[Validator, ...]] = {
     1: (integer(0, 255), KEY, MEMBER, binary(8), array_of(1, 256, SIGNED_OBJECT)),
     2: (binary(64),),
-    10: (COUNT, KEY, binary(8), array_of(0, 16, SIGNED_HEAD), text_field(1, 16)),
+    10: (COUNT, KEY, binary(8), array_of(0, 16, SIGNED_HEAD), COUNT, text_field(1, 16)),
     11: ITEM_LISTS,
     12: (U32, binary(8), COUNT, KEY),
     13: (U32, binary(8), COUNT, boolean, boolean, *ITEM_LISTS),

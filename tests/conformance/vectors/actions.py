@@ -84,6 +84,14 @@ def build_admission_vectors() -> list[Vector]:
     by_jane, jane = "jane rotation 1", make_identity("jane")
     changed = make_key_change("jane", jane, by_jane)
     add_case("admission", "a newcomer", "ok", make_admit_action(good))
+    for name, period_ms in (("during", 3_660 * DAY_MS), ("after", 0)):
+        add_case(
+            f"admission {name} the founding",
+            "probation begins after it",
+            "ok",
+            make_admit_action(good),
+            fixture=BASE_STATE.with_policy(founding_ms=period_ms),
+        )
     add_case(
         "admission as associate",
         "to trade without a vote",
@@ -356,11 +364,20 @@ def build_membership_vectors() -> list[Vector]:
             vectors, f"{kind}: {name}", description, [{"kind": kind, "statement": data}], expect, **options
         )
 
-    add_case("leave", "a founder", "the roster entry remains", "ok")
+    add_case("leave", "a founder", "gives notice", "ok")
+    add_case(
+        "leave", "without a notice period", "the roster entry remains", "ok", fixture=BASE_STATE.with_policy(leave_ms=0)
+    )
+    leaving = BASE_STATE.with_changes(departures={make_member_id("anna"): AT_MS + 1})
+    add_case("reactivate", "after giving notice", "cancels it", "ok", fixture=leaving)
+    everyone = BASE_STATE.with_changes(departures=dict.fromkeys(BASE_STATE.state.members, AT_MS))
+    add_block_vector(vectors, "all notices are due", "the last voter stays", [], fixture=everyone)
     suspended = BASE_STATE.with_changes(
         replace(BASE_STATE.state.members[make_member_id("bert")], suspended_until_ms=AT_MS + 1)
     )
-    add_case("leave", "suspended", "the suspension ends with it", "ok", "bert", fixture=suspended)
+    add_case(
+        "leave", "suspended", "the suspension ends with it", "ok", "bert", fixture=suspended.with_policy(leave_ms=0)
+    )
     add_case("leave", "associate", "any member of the co-op", "ok", "emil")
     add_case("leave", "already left", "does not belong to the co-op", "not_member", "hugo")
     single_voter = StateFixture(VectorCoop(("anna",))).with_changes(make_member_entry("emil", ASSOCIATE))
@@ -437,6 +454,14 @@ def build_key_change_vectors() -> list[Vector]:
     )
     add_case("key change of an applicant", "not on the roster", "not_member", first_change, who="jane")
     add_case("key change of another", "another log", "not_successor", first_change, who="bert")
+    recovery = make_key_change("anna", anna, "anna paper", epoch=10**9, next=make_bytes("next sheet", 32))
+    reused = make_key_change("anna", anna, "anna paper", epoch=2 * 10**9)
+    leaving = BASE_STATE.with_changes(departures={make_member_id("anna"): AT_MS + DAY_MS})
+    changes = [
+        {"kind": "key", "member": make_member_id("anna"), "log": [data]} for data in (first_change, recovery, reused)
+    ]
+    add_block_vector(vectors, "recovery after a recorded theft", "also cancels a notice", changes[:2], fixture=leaving)
+    add_block_vector(vectors, "recovery with a replaced sheet", "overrides nothing", changes, "not_successor")
     add_case("nine key changes", "eight at most", "out_of_range", *[first_change] * 9)
     statement = COOP.sign_statement("return", "anna", {"slot": 100, "nonce": make_bytes("return", 16)}, epoch=1, key=1)
     actions = [

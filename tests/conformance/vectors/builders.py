@@ -145,7 +145,6 @@ def make_key_change(name: str, previous: bytes, by: str, seq: int = 1, epoch: in
         epoch=epoch,
         key=make_public_key(f"{name} key {epoch}"),
         by=make_public_key(by),
-        next=None,
     )
     return sign_object("identity", by, {**value, **changes})
 

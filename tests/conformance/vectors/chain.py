@@ -29,7 +29,7 @@ from tests.conformance.vectors.builders import (
 )
 from tests.conformance.vectors.coop_builders import ALL_NAMES, DAY_MS, FOUNDED_MS, THREE_NAMES, VectorCoop, get_block_id
 
-SMALL_COOP = VectorCoop()
+SMALL_COOP = VectorCoop(policy={"fee_bp": 150, "leave_ms": 0})
 
 
 def get_member_name(member_id: bytes) -> str:

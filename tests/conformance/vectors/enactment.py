@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.state import ProbationEntry
 from tests.conformance.vectors.actions import (
     AT_MS,
     BASE_STATE,
@@ -40,8 +41,43 @@ def make_passed_poll(
     return mark_passed(make_poll(make_proposal(effect, by, **options), fixture), enact_ms, chosen)
 
 
-def build_enactment_vectors() -> list[Vector]:
+def build_probation_vectors() -> list[Vector]:
     vectors: list[Vector] = []
+    gina, anna = make_member_id("gina"), make_member_id("anna")
+    unsupported = BASE_STATE.with_policy(wait_ms=0).with_changes(probations={gina: ProbationEntry(None, 0)})
+    for names, description, expect in (
+        (["anna"], "is not enough", "ok"),
+        (["anna", "bert"], "starts the waiting period", "ok"),
+        (["anna", "anna"], "counts once", "bad_action"),
+        (["emil"], "an associate has no say", "not_entitled"),
+    ):
+        actions = [
+            {"kind": "support", "statement": COOP.sign_statement("support", name, {"newcomer": gina})} for name in names
+        ]
+        add_block_vector(
+            vectors, f"support by {' and '.join(names)}", description, actions, expect, fixture=unsupported
+        )
+    effect = make_member_effect("grant_vote", "gina")
+    objection = [{"kind": "open", "proposal": make_proposal(effect, "anna"), "seconds": []}]
+    add_block_vector(vectors, "objection", "needs no seconder", objection, fixture=unsupported.with_policy(seconders=2))
+    add_block_vector(vectors, "objection without probation", "too late", objection, "bad_action")
+    supported = unsupported.with_changes(probations={gina: ProbationEntry(anna, 1)})
+    for name, description, enact_ms in (
+        ("objection pending", "the newcomer waits", AT_MS + 1),
+        ("vote granted", "ends the probation", AT_MS),
+    ):
+        add_block_vector(
+            vectors,
+            name,
+            description,
+            [],
+            fixture=supported.with_polls(make_passed_poll(effect, enact_ms=enact_ms, fixture=supported)),
+        )
+    return vectors
+
+
+def build_enactment_vectors() -> list[Vector]:
+    vectors = build_probation_vectors()
 
     def add_case(
         name: str, description: str, *polls: PollState, fixture: StateFixture = BASE_STATE, **options: Any

@@ -376,6 +376,27 @@ def build_identity_vectors() -> list[Vector]:
         make_log_case(
             "resolved by something unknown", "changes nothing", [start, by_one], recorded_id=make_bytes("unknown", 32)
         ),
+        make_log_case(
+            "recovery overrides the record",
+            "it has a later epoch",
+            [start, by_one, make_key_change("anna", start, "anna paper", epoch=10**9)],
+            recorded_id=get_object_id(by_one),
+        ),
+        make_log_case(
+            "two recoveries",
+            "the later wins",
+            [start, by_paper, make_key_change("anna", start, "anna paper", epoch=10**9)],
+        ),
+        make_log_case(
+            "rotation drops the recovery key",
+            "is ignored",
+            [start, make_key_change("anna", start, "anna rotation 1", next=None)],
+        ),
+        make_log_case(
+            "rotation into a new era",
+            "is ignored",
+            [start, make_key_change("anna", start, "anna rotation 1", epoch=10**9)],
+        ),
         make_log_case("unauthorized signer", "is ignored", [start, stranger, unfenced, jump]),
         make_log_case("gap", "a statement whose predecessor is missing waits", [start, later]),
         make_log_case("no first", "the log does not begin", [by_one], "not_successor"),

@@ -44,7 +44,7 @@ def build_wire_message_vectors() -> list[Vector]:
     rows: dict[str, list[Any]] = {
         "Hello": [1, 1, COOP, make_member_id("anna"), id_, [make_identity("anna")]],
         "Auth": [2, a_head[:64]],
-        "Status": [10, 1, COOP, id_, [a_head]],
+        "Status": [10, 1, COOP, id_, [a_head], 1_800_000_000_000],
         "Push": [11, [a_head], [a_statement], [make_identity("anna")]],
         "ChangesRequest": [12, 1, id_, 77, hash_],
         "ChangesResponse": [13, 1, id_, 80, False, True, [a_head], [a_statement], []],

@@ -128,6 +128,7 @@ class IdentityScenario:
 
     def __init__(self, notation: str) -> None:
         self.statements: dict[str, IdentityStatement] = {}
+        self._sheets: dict[str | None, str] = {}
         for chain in notation.split(","):
             previous: str | None = None
             for step in chain.split("->"):
@@ -148,18 +149,20 @@ class IdentityScenario:
                 signer = option
             elif option[0] == "e":
                 epoch = int(option[1:])
-            else:
+            elif option != "new":  # announces a new recovery key
                 seq = int(option.removeprefix("s"))
-        signer_seed = {"paper": derive_bytes(f"paper {previous}"), "stranger": derive_bytes("stranger")}.get(
-            signer
-        ) or derive_bytes(signer)
+        self._sheets[name] = name if parent is None or signer == "paper" or "new" in options else self._sheets[previous]
+        signer_seed = {
+            "paper": derive_bytes(f"paper {self._sheets.get(previous)}"),
+            "stranger": derive_bytes("stranger"),
+        }.get(signer) or derive_bytes(signer)
         body = identity.encode_identity_body(
             seq=seq,
             prev=None if parent is None else parent.statement_id,
             rotation=[keys.derive_public_key(rotation_seed) for rotation_seed in self.ROTATION],
             key=keys.derive_public_key(self.signing_seed(name)),
             epoch=epoch,
-            next_hash=hashlib.sha256(keys.derive_public_key(derive_bytes(f"paper {name}"))).digest(),
+            next_hash=hashlib.sha256(keys.derive_public_key(derive_bytes(f"paper {self._sheets[name]}"))).digest(),
             signer_key=keys.derive_public_key(signer_seed),
         )
         return identity.decode_identity_statement(
@@ -482,7 +485,8 @@ def make_coop(
     members = (
         [make_member(number) for number in range(1, founders + 1)] if isinstance(founders, int) else list(founders)
     )
-    policy = {"fee_bp": 100, "motto": "one member, one vote", **policy}
+    # Members come and go in one step here. The vectors cover probation and the notice period.
+    policy = {"fee_bp": 100, "motto": "one member, one vote", "leave_ms": 0, "founding_ms": 3_660 * DAY_MS, **policy}
     genesis = governance_blocks.verify_genesis(*make_genesis(members, policy=policy, charter=charter))
     return CoopHarness(
         members, genesis, create_genesis_state(genesis), {founder.member_id: founder for founder in genesis.founders}

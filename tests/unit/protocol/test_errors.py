@@ -299,6 +299,7 @@ NODE_ONLY_REASONS = {
     RejectionReason.DELTA_MISMATCH,
     RejectionReason.FORGED,
     RejectionReason.COUNT_IN_PROGRESS,
+    RejectionReason.KEY_REPLACED,
     RejectionReason.WRONG_RELAY,
 }
 """Reasons that depend on storage, connections or ballot intake, which the protocol package cannot know about."""

@@ -13,10 +13,10 @@ from coopnode.protocol import validation
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import admission, parameters, presence, reconvene, statements
+from coopnode.protocol.governance import admission, parameters, presence, probation, reconvene, statements
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.member_effects import record_key_change
-from coopnode.protocol.governance.state import ACTIVE, DORMANT, LEFT, CoopState
+from coopnode.protocol.governance.state import ACTIVE, DORMANT, CoopState
 from coopnode.protocol.governance.statements import (
     ACCEPT,
     BLOCK,
@@ -65,9 +65,9 @@ def apply_admit(action: Action, state: CoopState, block_context: BlockContext) -
         raise ProtocolError(RejectionReason.BAD_ACTION, "this co-op admits members by vote")
     newcomer, application = admission.verify_application(action["application"], state)
     invitation = admission.check_invitation(action["invitation"], application, state, block_context.get_identity)
-    return admission.record_invitation_use(
-        admission.admit_member(state, newcomer, application, invitation.member_id), invitation
-    )
+    state = admission.admit_member(state, newcomer, application, invitation.member_id)
+    state = probation.begin_probation(state, newcomer.member_id, invitation.member_id)
+    return admission.record_invitation_use(state, invitation)
 
 
 def apply_attest(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
@@ -86,36 +86,34 @@ def apply_key_change(action: Action, state: CoopState, block_context: BlockConte
     if entry is None:
         raise ProtocolError(RejectionReason.NOT_MEMBER, "the member is not on the roster")
     member_identity = block_context.get_identity(entry.member_id)
-    previous = (
-        next((statement for statement in member_identity.branches if statement.statement_id == entry.identity_id), None)
-        if member_identity
-        else None
-    )
-    if previous is None:
-        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the recorded identity statement is unknown to this node")
     log = [identity.decode_identity_statement(data) for data in action["log"]]
-    for statement in log:
-        identity.get_signer_priority(statement, previous)
-        previous = statement
+    identity.check_recordable(log, member_identity.branches if member_identity else (), entry.identity_id)
     return record_key_change(state, entry.member_id, log)
 
 
 def apply_leave(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
-    """Remove a member at their request. Raises ProtocolError (not_member; bad_action for the last voter)."""
+    """Record a member's notice to leave. The delay lets them undo a notice given with a stolen key.
+
+    Raises ProtocolError (not_member; bad_action for the last voter).
+    """
     statement = _verify_self_statement(action, LEAVE, state, block_context)
     if state.active == (statement.member_id,):
         raise ProtocolError(RejectionReason.BAD_ACTION, "the last active member cannot leave: no teller would remain")
-    entry = state.require_member(statement.member_id).without_readiness(state.slot, LEFT)
-    return state.with_member(replace(entry, suspended_until_ms=0))
+    state = state.with_member(replace(state.members[statement.member_id], since_slot=state.slot))
+    return state.with_departure(
+        statement.member_id, state.time_ms + parameters.get_int_parameter(state.policy, "leave_ms")
+    )
 
 
 def apply_reactivate(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
-    """Restore voting rights that a member lost by not voting. Raises ProtocolError (bad_action) if not dormant."""
+    """End a dormancy and cancel a notice to leave. Raises ProtocolError (bad_action) if there is neither."""
     statement = _verify_self_statement(action, REACTIVATE, state, block_context)
     entry = state.require_member(statement.member_id)
-    if entry.status != DORMANT:
+    if not state.can_reactivate(entry):
         raise ProtocolError(RejectionReason.BAD_ACTION, "the member is not dormant")
-    return state.with_member(replace(entry, status=ACTIVE, absent_since_ms=0, since_slot=state.slot))
+    if entry.status == DORMANT:
+        entry = replace(entry, status=ACTIVE, absent_since_ms=0)
+    return state.with_member(replace(entry, since_slot=state.slot)).with_departure(entry.member_id, None)
 
 
 def apply_ready(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:

@@ -112,9 +112,9 @@ def apply_open_poll(action: dict[str, Any], state: CoopState, block_context: Blo
 def count_required_seconds(proposal: SignedStatement, state: CoopState) -> int:
     """Return how many members must second a proposal, at most all other active members.
 
-    Appeals and interim holds need none.
+    Appeals, objections to a newcomer and interim holds need none.
     """
-    if proposal.effect["kind"] == "appeal" or holds.is_interim(proposal.effect):
+    if proposal.effect["kind"] in ("appeal", "grant_vote") or holds.is_interim(proposal.effect):
         return 0
     return min(parameters.get_int_parameter(state.policy, "seconders"), len(state.active) - 1)
 

@@ -30,6 +30,8 @@ class BlockContext(Struct, frozen=True):
     get_identity: IdentityLookup
     get_ballots: BallotLookup = no_ballots
 
+    accepts_any_branch: bool = False
+
     def get_updated_identities(self, state: CoopState) -> dict[bytes, MemberIdentity]:
         """Return the key history of each member who got a new signing key in the blocks just applied to `state`."""
         logs: dict[bytes, list[IdentityStatement]] = {}
@@ -47,14 +49,13 @@ class BlockContext(Struct, frozen=True):
     def with_block_identities(self, state: CoopState) -> BlockContext:
         """Return a copy of this context that also knows the member keys that the latest blocks introduced."""
         updated = self.get_updated_identities(state)
-        return (
-            replace(self, get_identity=lambda member_id: updated.get(member_id) or self.get_identity(member_id))
-            if updated
-            else self
-        )
+        if not updated:
+            return self
+        extended = replace(self, get_identity=lambda member_id: updated.get(member_id) or self.get_identity(member_id))
+        return extended.for_finalized_blocks() if self.accepts_any_branch else extended
 
     def for_finalized_blocks(self) -> BlockContext:
-        """Return a copy of this context for validating blocks that are already final.
+        """Return a copy of this context for validating blocks that are final, or that other tellers may finalize.
 
         If a member has published conflicting key changes, the copy accepts all of those keys. The tellers who signed
         the blocks may have seen a different change than we did.
@@ -64,4 +65,4 @@ class BlockContext(Struct, frozen=True):
             current = self.get_identity(member_id)
             return None if current is None else current.with_any_branch()
 
-        return replace(self, get_identity=get_identity)
+        return replace(self, get_identity=get_identity, accepts_any_branch=True)

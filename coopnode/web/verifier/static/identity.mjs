@@ -10,6 +10,7 @@ import { MAX_EPOCH, array, binary, integer, mapOf, nullable, oneOf } from "./val
 
 export const MAX_STATEMENT_BYTES = 16384;
 export const MEMBER_ID_BYTES = 20;
+const EPOCHS_PER_ERA = 1e9;
 
 const validateKeyField = (value) => validatePublicKey(binary(32)(value));
 const IDENTITY_FIELDS = mapOf({
@@ -46,12 +47,23 @@ export async function decodeIdentityStatement(data) {
   return { ...fields, id };
 }
 
+const getEra = (statement) => Math.floor(statement.epoch / EPOCHS_PER_ERA);
+
+/** Return whether `statement` is a later change by the recovery key that `recorded` announces. */
+function overrides(statement, recorded) {
+  return statement.epoch > recorded.epoch && recorded.next !== null && bytesEqual(recorded.next, sha256(statement.by));
+}
+
 /** Return the priority of the key that signed `successor`; 0 is highest. Throws if it cannot follow `previous`. */
 export function getSignerPriority(successor, previous) {
   ensure(successor.prev !== null && bytesEqual(successor.prev, previous.id), "not_successor");
   ensure(successor.epoch > previous.epoch, "epoch_not_fenced");
   ensure(successor.seq === previous.seq + 1, "needs_vote");
-  if (previous.next !== null && bytesEqual(previous.next, sha256(successor.by))) return 0;
+  if (overrides(successor, previous)) return 0;
+  if (previous.next !== null) {
+    ensure(successor.next !== null && bytesEqual(successor.next, previous.next), "needs_vote");
+    ensure(getEra(successor) === getEra(previous), "needs_vote");
+  }
   const index = previous.rotation.findIndex((key) => bytesEqual(key, successor.by));
   ensure(index >= 0, "needs_vote");
   return index + 1;
@@ -59,7 +71,7 @@ export function getSignerPriority(successor, previous) {
 
 function getPriorityOrNull(successor, previous) {
   try {
-    return getSignerPriority(successor, previous);
+    return getSignerPriority(successor, previous) || -successor.epoch; // the later of two recoveries wins
   } catch (error) {
     if (error instanceof ProtocolError) return null;
     throw error;
@@ -76,6 +88,7 @@ class IdentityGraph {
     ensure(roots.length === 1, "not_successor", "no first statement, or several");
     this.first = roots[0];
     this.statements = [...byId.values()];
+    this.recorded = recordedId === null ? undefined : byId.get(toHex(recordedId));
     this.recordedAncestry = new Set();
     for (
       let id = recordedId;
@@ -116,7 +129,8 @@ export function resolveIdentity(statements, memberId = null, recordedId = null) 
     if (!recorded && winners.length !== 1) {
       return { memberId: graph.first.id.subarray(0, MEMBER_ID_BYTES), log, isFrozen: winners.length > 1 };
     }
-    log.push(recorded ?? winners[0].statement);
+    const isRecovery = recorded && winners.length === 1 && overrides(winners[0].statement, graph.recorded);
+    log.push(recorded && !isRecovery ? recorded : winners[0].statement);
   }
 }
 

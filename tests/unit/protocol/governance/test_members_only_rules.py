@@ -12,7 +12,7 @@ from tests.unit.protocol.builders import make_coop
 
 
 def test_effects_about_a_person() -> None:
-    personal = {"elect", "recall", "admit", "reinstate", "rekey", "suspend", "expel", "hold", "appeal"}
+    personal = {"grant_vote", "elect", "recall", "admit", "reinstate", "rekey", "suspend", "expel", "hold", "appeal"}
     assert {kind for kind in EFFECTS if is_about_person(kind)} == personal
 
 

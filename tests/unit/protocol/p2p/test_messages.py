@@ -63,18 +63,18 @@ def encode_unchecked(message: WireMessage, **changes: Any) -> bytes:
 
 
 def test_full_node_status_omits_mode_field() -> None:
-    full, light = messages.StatusMessage(7, HASH, SHORT, []), messages.StatusMessage(7, HASH, SHORT, [], "light")
-    assert messages.encode_wire_message(full) == msgpack.packb([10, 7, HASH, SHORT, []])
-    assert messages.encode_wire_message(light) == msgpack.packb([10, 7, HASH, SHORT, [], "light"])
+    full, light = messages.StatusMessage(7, HASH, SHORT, []), messages.StatusMessage(7, HASH, SHORT, [], 0, "light")
+    assert messages.encode_wire_message(full) == msgpack.packb([10, 7, HASH, SHORT, [], 0])
+    assert messages.encode_wire_message(light) == msgpack.packb([10, 7, HASH, SHORT, [], 0, "light"])
     assert messages.decode_wire_message(messages.encode_wire_message(light)) == light
-    assert messages.decode_wire_message(msgpack.packb([10, 7, HASH, SHORT, [], "full"])) == full
-    assert messages.decode_wire_message(msgpack.packb([10, 7, HASH, SHORT, [], "a later word"])) != full
-    for values in ([10, 7, HASH, SHORT], [10, 7, HASH, SHORT, [], "light", None], [11, [], []]):
+    assert messages.decode_wire_message(msgpack.packb([10, 7, HASH, SHORT, [], 0, "full"])) == full
+    assert messages.decode_wire_message(msgpack.packb([10, 7, HASH, SHORT, [], 0, "a later word"])) != full
+    for values in ([10, 7, HASH, SHORT], [10, 7, HASH, SHORT, [], 0, "light", None], [11, [], []]):
         with raises_rejection(RejectionReason.WRONG_SHAPE):
             messages.decode_wire_message(msgpack.packb(values))
     for mode in ("", "a" * 17):
         with raises_rejection(RejectionReason.OUT_OF_RANGE):
-            messages.decode_wire_message(msgpack.packb([10, 7, HASH, SHORT, [], mode]))
+            messages.decode_wire_message(msgpack.packb([10, 7, HASH, SHORT, [], 0, mode]))
 
 
 def get_example(kind: type[WireMessage]) -> WireMessage:

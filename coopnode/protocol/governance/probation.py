@@ -1,0 +1,56 @@
+"""Probation: once a co-op is past its founding, one member's invitation alone does not create a voter.
+
+The newcomer trades at once. Their waiting period starts when two active members support them, and until it ends any
+member can force a poll. See protocol/spec/consensus.md §4.5.
+"""
+
+from __future__ import annotations
+
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance.charter import ADMISSION
+from coopnode.protocol.governance.effect_types import VoteGrant
+from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.state import NEWCOMER, CoopState, ProbationEntry
+from coopnode.protocol.governance.statements import SignedStatement
+
+REQUIRED_SUPPORTERS = 2
+
+
+def begin_probation(state: CoopState, member_id: bytes, inviter_id: bytes) -> CoopState:
+    """Put a member whom an invitation has just admitted on probation, if that applies."""
+    if state.members[member_id].status != NEWCOMER or len(state.active) < REQUIRED_SUPPORTERS or _is_founding(state):
+        return state
+    # An inviter without a vote may be the supporter's own creation.
+    return state.with_probation(member_id, ProbationEntry(inviter_id if state.is_active(inviter_id) else None, 0))
+
+
+def _is_founding(state: CoopState) -> bool:
+    end_ms = state.members.second_member_since_ms + parameters.get_int_parameter(state.policy, "founding_ms")
+    # A reinstatement changes a date of admission, which must not make the co-op young again.
+    return state.time_ms < end_ms and all(outcome.decision != ADMISSION for outcome in state.outcomes.values())
+
+
+def record_support(statement: SignedStatement, state: CoopState) -> CoopState:
+    """Apply a verified `support` statement. Raises ProtocolError (not_entitled, bad_action)."""
+    member_id, supporter_id = statement.fields["newcomer"], statement.member_id
+    if not state.is_active(supporter_id):
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, "only an active member can support a newcomer")
+    entry = state.probations.get(member_id)
+    if entry is None or entry.supported_ms or entry.supporter_id == supporter_id:
+        raise ProtocolError(RejectionReason.BAD_ACTION, "the member needs no support, or that of someone else")
+    if entry.supporter_id is None:
+        return state.with_probation(member_id, ProbationEntry(supporter_id, 0))
+    return state.with_probation(member_id, ProbationEntry(entry.supporter_id, state.time_ms))
+
+
+def check_grant(effect: VoteGrant, proposal: SignedStatement, state: CoopState) -> None:
+    """Raise ProtocolError (bad_action) unless the member is on probation and no other such poll is open."""
+    poll_id = state.objections.get(effect["member"], proposal.statement_id)
+    if effect["member"] not in state.probations or poll_id != proposal.statement_id:
+        raise ProtocolError(RejectionReason.BAD_ACTION, "the member is not on probation, or a poll is already open")
+
+
+def enact_grant(effect: VoteGrant, poll: PollState, state: CoopState) -> CoopState:
+    """End the probation. The waiting period then counts from the admission."""
+    return state.with_probation(effect["member"], None)
