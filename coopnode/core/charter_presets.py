@@ -83,6 +83,7 @@ def _build_fast_preset() -> CharterPreset:
     policy: dict[str, PolicyValue] = {
         "fee_bp": 0,
         "wait_ms": 0,
+        "leave_ms": 0,
         "poll_extension_ms": 0,
         "ballot_grace_ms": 500,
         "trustee_step_ms": 5_000,

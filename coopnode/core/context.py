@@ -19,6 +19,7 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.core import charter_presets, keystore, local_coop_state, restore_detection
+from coopnode.core.consensus import block_dates
 from coopnode.core.consensus.engine import ConsensusEngine
 from coopnode.core.genesis import sign_sole_genesis
 from coopnode.core.ingest.pipeline import DEFERRED_KEY, IngestPipeline, IngestResult, IngestStatus, get_head_slot
@@ -48,7 +49,7 @@ from coopnode.protocol.governance import blocks, invitation, statements
 from coopnode.protocol.governance.effect_types import get_parameter_name
 from coopnode.protocol.governance.invitation import InvitationCode
 from coopnode.protocol.governance.state import CoopState
-from coopnode.protocol.limits import MAX_DELTA_OPS
+from coopnode.protocol.limits import MAX_BLOCK_AGE_MS, MAX_DELTA_OPS
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from coopnode.storage import Database, Transaction, disk_reserve, open_database
 from coopnode.storage.import_draft import ImportDraft
@@ -91,6 +92,8 @@ class NodeContext:
         """Monotonic time at which edits held back by our quota may be published."""
         self.consensus_due_ms: int | None = None
         """Monotonic time at which the consensus engine must run next."""
+        self.peer_clock_base_ms: int | None = None
+        """Added to the monotonic time, gives the time that the other members' clocks show. None if unknown."""
         self.exhausted_bucket = ""
         """Which publishing limit pending edits are waiting for: the name of a `QuotaCost` field."""
         self._trading_names: tuple[CoopState, TradingNames] | None = None
@@ -196,7 +199,10 @@ class NodeContext:
         effects = [
             poll.effect for poll in state.polls.values() if get_parameter_name(poll.effect) == BRANDING_PARAMETER
         ]
-        values = [state.policy.get(BRANDING_PARAMETER), *(effect["value"] for effect in effects if "value" in effect)]
+        values = [
+            state.policy.get(BRANDING_PARAMETER),
+            *(effect["value"] for effect in effects if effect["kind"] == "set_parameter"),
+        ]
         return {read_branding(value).logo for value in values} - {""}
 
     def require_membership(self) -> CoopMembership:
@@ -223,6 +229,15 @@ class NodeContext:
             and current_membership.roster.is_member(self.member_id)
             and not self.publisher.is_awaiting_key_vote(current_membership)
         )
+
+    def is_clock_ahead(self) -> bool:
+        """Return whether our clock is over a day ahead of what peers have confirmed. Nothing may expire meanwhile."""
+        base_ms = self.peer_clock_base_ms
+        return base_ms is not None and self.env.now_ms() > base_ms + self.env.monotonic_ms() + DAY_MS
+
+    def get_confirmed_time_ms(self) -> int:
+        """Return the time by which to delete things: ours, or the peers' while `is_clock_ahead`."""
+        return (self.peer_clock_base_ms or 0) + self.env.monotonic_ms() if self.is_clock_ahead() else self.env.now_ms()
 
     def get_quota(self, member_id: bytes) -> AuthorQuota:
         """Return a member's publishing quota under the current policy."""
@@ -466,8 +481,7 @@ class NodeContext:
     def create_invitation(self, tx: Transaction, uses: int, days: int, endpoints: Sequence[str]) -> str:
         """Sign an invitation and return its text form."""
         current_membership = self.require_membership()
-        self.require_member()
-        item = self.consensus.publish_statement(
+        item = self.sign_statement(
             tx,
             statements.INVITATION,
             {
@@ -476,11 +490,9 @@ class NodeContext:
                 "uses": uses,
             },
         )
-        text = invitation.format_invitation(
+        return invitation.format_invitation(
             InvitationCode(current_membership.coop_id, statements.decode_statement(item.data), tuple(endpoints))
         )
-        tx.post_commit.own_items.append(item)
-        return text
 
     def create_application(
         self, tx: Transaction, parsed_invitation: InvitationCode, *, associate: bool = False
@@ -513,6 +525,8 @@ class NodeContext:
         """Publish this node's name, URLs and settings for receiving direct messages, if any of them has changed."""
         if not self.is_member or self.publisher.phase is PublisherPhase.HALTED:
             return
+        if not self.publisher.can_sign(tx, self.require_membership()):
+            return
         self._request_rename(tx)
         fields = {"name": self.config.name, "endpoints": list(endpoints), **messaging_fields}
         if self.scope.replica is not ReplicaMode.FULL:
@@ -539,8 +553,8 @@ class NodeContext:
 
     def rotate_key(self, tx: Transaction, new_keys: keystore.MemberKeys) -> None:
         """Switch to a new signing key for everything signed from now on. The key file must already be written."""
-        self.keys = new_keys
-        self.publisher.keys = new_keys
+        is_recovery = new_keys.identity.current.era > self.keys.identity.current.era
+        self.keys = self.publisher.keys = new_keys
         if self.membership is None:
             return
         result = self.ingest.ingest(tx, ItemKind.IDENTITY, new_keys.identity_log[-1])
@@ -548,6 +562,7 @@ class NodeContext:
             raise NodeError("The new key was rejected: {detail}.", detail=result.detail)
         tx.meta.set_int("own_epoch", identity.decode_identity_statement(new_keys.identity_log[-1]).epoch)
         tx.post_commit.own_items.append(result.item)
+        self.publisher.resume_with_new_key(tx, self.membership, is_recovery=is_recovery)
         self.process_pending(tx)
 
     # Helpers
@@ -563,14 +578,13 @@ class NodeContext:
                 raise NodeError("This member has left the co-op or was expelled. Readmission requires a vote.")
             raise NodeError("This node is not a member: the tellers have not finalized a block that admits it.")
         if self.publisher.halt_reason is not None:
-            raise NodeError(
-                "Publishing has stopped: {reason}. Stop the other node, then run `coopnode takeover` here.",
-                reason=self.publisher.halt_reason.label,
-            )
+            raise NodeError(self.publisher.halt_reason.description)
 
     def sign_statement(self, tx: Transaction, kind: str, fields: dict[str, Any], revision: int = 0) -> GossipItem:
         """Sign and broadcast a statement, such as a ballot. Raises InvalidInputError if the protocol rejects it."""
         self.require_member()
+        if (chain_ms := self.require_membership().roster.time_ms) > self.env.now_ms() + MAX_BLOCK_AGE_MS:
+            raise NodeError(block_dates.describe_future_chain(chain_ms, self.env.now_ms()))
         try:
             item = self.consensus.publish_statement(tx, kind, fields, revision)
         except ProtocolError as error:

@@ -15,6 +15,7 @@ import hashlib
 import hmac
 import json
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
@@ -25,12 +26,15 @@ from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 from cryptography.hazmat.primitives.kdf.argon2 import Argon2id
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.common.data_dir import write_durably
 from coopnode.common.errors import NodeError
 from coopnode.protocol.crypto import identity, keys, signing
+from coopnode.protocol.crypto.encryption import derive_backup_secret, derive_encryption_public_key
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
 from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import EPOCHS_PER_ERA, MAX_IDENTITY_STATEMENTS
 
 # RFC 9106 section 4, second recommended option (for memory-constrained machines).
 ARGON2_PASSES = 3
@@ -52,6 +56,11 @@ class MemberKeys(Struct, frozen=True):
     identity_log: tuple[bytes, ...]
     claim_id: bytes | None = None
     """ID of the key change in `identity_log` that needs a vote to take effect, if any."""
+
+    vault_seeds: tuple[bytes, ...] = ()
+    """Protect the secrets in the database, newest first. The older ones only decrypt."""
+    backup_key: bytes = b""
+    """The X25519 public key to which backups are encrypted. Only the recovery key yields its private half."""
 
     @property
     def identity(self) -> MemberIdentity:
@@ -86,29 +95,32 @@ def rotate_keys(
     """Return the member's keys with a new signing key, valid from *epoch* (the major version number) onward.
 
     The change is signed with the rotation key. If *recovery_seed* is given, it signs instead, and the rotation key is
-    replaced too. A recovery key works only once, so pass the seed of the next one as *next_seed*.
+    replaced too. With *next_seed*, so are the recovery key and every secret that `derive_secret` returns.
     """
     last = current.identity.current
     new_signing = random_bytes(32)
     signer_seed = current.rotation_seed if recovery_seed is None else recovery_seed
     rotation_seed = current.rotation_seed if recovery_seed is None else random_bytes(32)
-    next_hash = last.next_hash if recovery_seed is None else None
     body = identity.encode_identity_body(
         seq=last.seq + 1,
         prev=last.statement_id,
         rotation=[keys.derive_public_key(rotation_seed)],
         key=keys.derive_public_key(new_signing),
         epoch=epoch,
-        next_hash=next_hash if next_seed is None else _sha256(keys.derive_public_key(next_seed)),
+        next_hash=last.next_hash if next_seed is None else _sha256(keys.derive_public_key(next_seed)),
         signer_key=keys.derive_public_key(signer_seed),
     )
     signed = signing.sign_object(identity.IDENTITY_DOMAIN, signing.NO_COOP, body, signer_seed).to_bytes()
-    new_keys = MemberKeys(new_signing, rotation_seed, (*current.identity_log, signed), current.claim_id)
+    new_keys = replace(
+        current, signing_seed=new_signing, rotation_seed=rotation_seed, identity_log=(*current.identity_log, signed)
+    )
+    if next_seed is not None:
+        new_keys = _with_recovery_key(new_keys, next_seed)
     if new_keys.identity.current.key != keys.derive_public_key(new_signing):
         if recovery_seed is None:
             raise NodeError(
-                "This node's keys are no longer valid: they were replaced using the recovery key. Do the same "
-                "here with the latest recovery sheet: `coopnode key rotate --recovery`."
+                "This node's keys are no longer valid: they were replaced. To use it again, run "
+                "`coopnode key rotate --recovery` with the latest recovery sheet."
             )
         raise NodeError("This recovery key does not belong to this member. Check the recovery sheet.")
     return new_keys
@@ -136,7 +148,33 @@ def generate_claim_keys(
     signed = signing.sign_object(identity.IDENTITY_DOMAIN, signing.NO_COOP, body, rotation_seed)
     existing_log = tuple(statement.signed.to_bytes() for statement in log)
     claim_id = signed.object_id if log else None
-    return MemberKeys(signing_seed, rotation_seed, (*existing_log, signed.to_bytes()), claim_id), recovery_seed
+    new_keys = MemberKeys(signing_seed, rotation_seed, (*existing_log, signed.to_bytes()), claim_id)
+    return _with_recovery_key(new_keys, recovery_seed), recovery_seed
+
+
+def _with_recovery_key(member_keys: MemberKeys, recovery_seed: bytes) -> MemberKeys:
+    backup_key = derive_encryption_public_key(derive_backup_secret(recovery_seed))
+    return replace(
+        member_keys, vault_seeds=(member_keys.rotation_seed, *member_keys.vault_seeds), backup_key=backup_key
+    )
+
+
+def recover_keys(
+    current: MemberKeys, known: MemberIdentity, random_bytes: RandomBytes, recovery_seed: bytes, next_seed: bytes | None
+) -> MemberKeys:
+    """Return keys that override every change made with a machine's keys, including those that are not *known* yet.
+
+    *known* is the co-op's view of the member. Raises NodeError if the recovery key is not the current one.
+    """
+    log = known.log
+    while len(log) > MAX_IDENTITY_STATEMENTS // 2 and log[-2].era == log[-1].era:
+        log = log[:-1]  # a thief has filled the log, which must fit in a handshake
+    own_log = current.identity.log if current.identity_log else ()
+    era = 1 + max(statement.era for statement in (*known.log, *own_log))
+    base = replace(current, identity_log=tuple(entry.signed.to_bytes() for entry in log), claim_id=log[-1].statement_id)
+    recovered = rotate_keys(base, era * EPOCHS_PER_ERA, random_bytes, recovery_seed, next_seed)
+    needs_claim = _reduce_identity(recovered.identity_log, None) != recovered.identity
+    return recovered if needs_claim else replace(recovered, claim_id=None)
 
 
 def is_current_recovery_key(member_keys: MemberKeys, recovery_seed: bytes) -> bool:
@@ -152,6 +190,8 @@ def save_keys(path: Path, member_keys: MemberKeys, passphrase: str | None, rando
             "rotation": _encode_base64(member_keys.rotation_seed),
             "log": [_encode_base64(statement) for statement in member_keys.identity_log],
             "claim": None if member_keys.claim_id is None else _encode_base64(member_keys.claim_id),
+            "vault": [_encode_base64(seed) for seed in member_keys.vault_seeds],
+            "backup": _encode_base64(member_keys.backup_key),
         }
     ).encode()
     if passphrase is None:
@@ -212,12 +252,14 @@ def load_keys(path: Path, passphrase: str | None) -> MemberKeys:
             secret = cipher.decrypt(_decode_base64(content["nonce"]), secret, b"coopnode keys v1")
         value = json.loads(secret)
         log = tuple(_decode_base64(statement) for statement in value["log"])
-        claim = value.get("claim")  # absent in older files
+        claim = value["claim"]
         member_keys = MemberKeys(
             _decode_base64(value["signing"]),
             _decode_base64(value["rotation"]),
             log,
             None if claim is None else _decode_base64(claim),
+            tuple(map(_decode_base64, value["vault"])),
+            _decode_base64(value["backup"]),
         )
         current_key = member_keys.identity.current.key
         matches = (
@@ -318,21 +360,20 @@ class SecretDecryptionError(NodeError):
 def encrypt_secret(member_keys: MemberKeys, secret: bytes, label: str, random_bytes: RandomBytes) -> bytes:
     """Encrypt a secret, such as a shop password, for storage in the database.
 
-    Decryption needs the same *label*. The key is derived from the member's long-term rotation key, so the secret stays
-    readable when the signing key changes.
+    Decryption needs the same *label*. The secret stays readable when the member's keys change.
     """
     nonce = random_bytes(12)
-    return nonce + ChaCha20Poly1305(_derive_vault_key(member_keys)).encrypt(nonce, secret, label.encode())
+    return nonce + ChaCha20Poly1305(_derive_vault_key(member_keys.vault_seeds[0])).encrypt(
+        nonce, secret, label.encode()
+    )
 
 
 def decrypt_secret(member_keys: MemberKeys, ciphertext: bytes, label: str) -> bytes:
-    """Decrypt a stored secret. Raises SecretDecryptionError if the rotation key or *label* differs."""
-    try:
-        return ChaCha20Poly1305(_derive_vault_key(member_keys)).decrypt(
-            ciphertext[:12], ciphertext[12:], label.encode()
-        )
-    except (InvalidTag, ValueError) as error:
-        raise SecretDecryptionError("It was encrypted with keys that this node no longer has.") from error
+    """Decrypt a stored secret. Raises SecretDecryptionError if the keys or *label* differ."""
+    for seed in member_keys.vault_seeds:
+        with suppress(InvalidTag, ValueError):
+            return ChaCha20Poly1305(_derive_vault_key(seed)).decrypt(ciphertext[:12], ciphertext[12:], label.encode())
+    raise SecretDecryptionError("It was encrypted with keys that this node no longer has.")
 
 
 def encrypt_with_passphrase(passphrase: str, data: bytes, label: bytes, random_bytes: RandomBytes) -> bytes:
@@ -362,10 +403,10 @@ def _iter_chunks(data: memoryview, size: int) -> Iterator[tuple[bytes, memoryvie
         yield number.to_bytes(11, "big") + bytes([start + size >= len(data)]), data[start : start + size]
 
 
-def _derive_vault_key(member_keys: MemberKeys) -> bytes:
-    return HKDF(hashes.SHA256(), 32, salt=None, info=b"coopnode vault v1").derive(member_keys.rotation_seed)
+def _derive_vault_key(seed: bytes) -> bytes:
+    return HKDF(hashes.SHA256(), 32, salt=None, info=b"coopnode vault v1").derive(seed)
 
 
 def derive_secret(member_keys: MemberKeys, label: str) -> str:
     """Derive a reproducible secret of 64 hex digits from the keys, so that it need not be stored."""
-    return hmac.digest(_derive_vault_key(member_keys), label.encode(), "sha256").hex()
+    return hmac.digest(_derive_vault_key(member_keys.vault_seeds[0]), label.encode(), "sha256").hex()

@@ -69,7 +69,21 @@ class HaltReason(Enum):
         """The reason for the halt, as a phrase to include in messages to the operator."""
         if self is HaltReason.DUPLICATE_NODE:
             return Message("another node is running with this member's keys")
-        return Message("the co-op has a different key on record for this member; install the key file that contains it")
+        return Message("this node's key was replaced")
+
+    @property
+    def description(self) -> Message:
+        """What has happened and what to do."""
+        if self is HaltReason.DUPLICATE_NODE:
+            return Message(
+                "Publishing has stopped: {reason}. Stop the other node, then run `coopnode takeover` here.",
+                reason=self.label,
+            )
+        return Message(
+            "This node's key was replaced, so the co-op no longer accepts it. If you restored the shop on another "
+            "machine, switch this one off. Otherwise someone may have stolen your keys: run "
+            "`coopnode key rotate --recovery` with your recovery sheet now."
+        )
 
 
 class PublisherPhase(Enum):
@@ -123,6 +137,8 @@ class CatalogPublisher:
         self._head_cache: dict[int, tuple[bytes, SignedHead]] = {}
         self._key_match_cache: tuple[MemberIdentity | None, bool] = (None, False)
         """Our identity as the co-op records it, and whether our signing key is its current key."""
+        self.awaited_tellers: frozenset[bytes] = frozenset()
+        """The tellers that this restored teller must hear from before it can help to end a stall."""
         self.needs_rebroadcast = False
         """Set after a detected restore, since peers may have ignored the statements published since."""
         self.may_have_voted = False
@@ -222,9 +238,9 @@ class CatalogPublisher:
         )
 
     def list_awaited_peers(self, membership: CoopMembership) -> frozenset[bytes]:
-        """Return the members with whom a sync would bring this node closer to publishing."""
+        """Return the members with whom a sync would bring this node closer to publishing or voting."""
         if self.phase is not PublisherPhase.WAITING:
-            return frozenset()
+            return self.awaited_tellers - self._synced_peers
         return membership.roster.members.teller_candidates.difference(self._synced_peers, [self.stream.member_id])
 
     @property
@@ -265,6 +281,11 @@ class CatalogPublisher:
         """
         return not self._overridden or self._get_reachable_members(tx, tellers) <= self._synced_peers
 
+    def await_tellers(self, tx: Transaction, tellers: Collection[bytes]) -> bool:
+        """Ask for a sync with every reachable teller, and return whether each has had one since startup."""
+        self.awaited_tellers = frozenset(self._get_reachable_members(tx, tellers) - self._synced_peers)
+        return not self.awaited_tellers
+
     def _get_reachable_members(self, tx: Transaction, members: Collection[bytes]) -> set[bytes]:
         """Return those of *members* that this node can connect with, excluding itself.
 
@@ -297,7 +318,7 @@ class CatalogPublisher:
             self._key_match_cache = identity, identity.current.key == derive_public_key(self.keys.signing_seed)
         if identity.is_frozen:  # a vote may still decide in favor of our key
             return self._key_match_cache[1] and self.get_epoch(tx) <= identity.current.epoch
-        if not self._key_match_cache[1] and self.phase is not PublisherPhase.HALTED:
+        if not self._key_match_cache[1] and self.halt_reason is not HaltReason.KEY_MISMATCH:
             self.halt(tx, HaltReason.KEY_MISMATCH)
         return self._key_match_cache[1]
 
@@ -368,7 +389,7 @@ class CatalogPublisher:
         self.phase, self.halt_reason = PublisherPhase.HALTED, reason
         tx.meta.set("halted", reason.value.encode())
 
-    def take_over(self, tx: Transaction, membership: CoopMembership | None) -> None:
+    def take_over(self, tx: Transaction, membership: CoopMembership | None, *, waits_for_peers: bool = False) -> None:
         """Resume publishing after a halt, for example one caused by a second node that ran with this member's key.
 
         Any newer catalog versions are first recovered from peers.
@@ -377,11 +398,22 @@ class CatalogPublisher:
         # Use a new instance ID, to distinguish this node from a duplicate that shared the old one.
         self.instance = self._env.random_bytes(8)
         instance_ids.record_id(tx.meta, instance_ids.RUN_IDS_KEY, self.instance)
-        self._restored = self._overridden = True
+        self._restored, self._overridden = True, not waits_for_peers
         self.halt_reason = None
         self.phase = PublisherPhase.BEHIND if self.recovery_targets else PublisherPhase.WAITING
         self.on_own_stream_synced(tx, membership)  # the newer states may have been synced while halted
         self.update_phase(tx, membership)
+
+    def resume_with_new_key(self, tx: Transaction, membership: CoopMembership, *, is_recovery: bool) -> None:
+        """End a halt that a key change resolves. After a recovery, this node's catalog supersedes a thief's."""
+        self._key_match_cache = None, False
+        is_stopped = self.phase in (PublisherPhase.HALTED, PublisherPhase.BEHIND)
+        if self.halt_reason is HaltReason.KEY_MISMATCH or (is_recovery and is_stopped):
+            if is_recovery:
+                self.recovery_targets = {}
+            self._synced_peers = set()  # the other holder of our keys may have voted since
+            self.take_over(tx, membership, waits_for_peers=not is_recovery)
+            tx.post_commit.heads.extend(self.recovery_targets.values())
 
     def on_own_stream_synced(self, tx: Transaction, membership: CoopMembership | None) -> None:
         """After a restore from backup, allow publishing again once peers have sent our whole catalog back."""
@@ -481,7 +513,7 @@ class CatalogPublisher:
         stream_state, now_us = draft.stream_state, self._env.now_us()
         if previous is not None and previous.version.rev > now_us + MAX_CLOCK_SKEW_MS * 1000:
             # Our clock was ahead, so peers would defer any later revision. A new epoch resets the revisions.
-            self._advance_epoch(tx)
+            self.advance_epoch(tx)
         version = catalog_head.next_version(None if previous is None else previous.version, self.get_epoch(tx), now_us)
         bodies = chunks.encode_delta(draft.ops)
         summary = chunks.summarize_delta(bodies)
@@ -538,7 +570,7 @@ class CatalogPublisher:
 
         Raises the catalog's major version (epoch), resyncs with peers and asks them to resend recent direct messages.
         """
-        self._advance_epoch(tx)
+        self.advance_epoch(tx)
         self._start_store_generation(tx)
         now_ms, since_ms = self._env.now_ms(), self._last_known_ms - RECOVERY_MARGIN_MS
         if (
@@ -552,7 +584,8 @@ class CatalogPublisher:
         database_rollback_reports.accept_reports(tx.meta, now_ms)
         self._recovery_requested = self.needs_rebroadcast = True
 
-    def _advance_epoch(self, tx: Transaction) -> None:
+    def advance_epoch(self, tx: Transaction) -> None:
+        """Start a new epoch, whose versions supersede all earlier ones whatever their revision."""
         tx.meta.set_int("own_epoch", self.get_epoch(tx) + 1)
 
     def _record_recovery_target(self, head: SignedHead) -> None:

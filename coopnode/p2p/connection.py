@@ -104,6 +104,12 @@ class PeerConnection:
         self.instance: bytes | None = None
         self.store_nonce: bytes | None = None
         """The random ID of the peer's database, from its latest status message. It changes after a restore."""
+        self.own_key = b""
+        """The key with which we opened the session."""
+        self.chain_slot = 0
+        """The peer's latest block, from its latest status message."""
+        self.clock_base_ms: int | None = None
+        """Added to our monotonic time, gives the time on the peer's clock."""
         self.replica = ReplicaMode.FULL
         """How much of the catalogs the peer replicates, from its latest status message."""
         self.opened_ms = 0

@@ -66,7 +66,11 @@ class CutOffMonitor:
         elif self.list_connected_members():
             if self._since_ms is not None:
                 log.info("Connected to the co-op again")
-            self._since_ms, self._last_contact_ms, self._was_connected = None, env.now_ms(), True
+            self._since_ms, self._last_contact_ms, self._was_connected = (
+                None,
+                self._context.get_confirmed_time_ms(),
+                True,
+            )
         elif self._since_ms is None:
             if self._waiting_since_ms is None:
                 self._waiting_since_ms = env.monotonic_ms()

@@ -116,6 +116,11 @@ class PeerDialer:
         if self._pinned_peers - previous:
             self.wake()
 
+    def end_backoff(self) -> None:
+        """Dial again at once, because this node has a new key."""
+        self._backoffs.clear()
+        self.wake()
+
     async def run(self) -> None:
         """Dial whenever a desired connection is missing. Never returns."""
         while True:

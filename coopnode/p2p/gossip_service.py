@@ -15,11 +15,12 @@ from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any
 
+from coopnode.core import key_acceptance
 from coopnode.core.ingest.pipeline import IngestStatus, get_object_id
 from coopnode.core.local_coop_state import get_recorded_identity_id
 from coopnode.core.publisher import PublisherPhase
 from coopnode.core.supervision import cancel_tasks
-from coopnode.p2p.admission import close_unless_admitted, require_latest_key
+from coopnode.p2p.admission import close_unless_admitted, require_latest_key, send_identity_log
 from coopnode.p2p.broadcast import GossipBroadcaster
 from coopnode.p2p.connection import NoResponseError, PeerConnection
 from coopnode.p2p.duplicate_nodes import DuplicateNodeDetector
@@ -121,6 +122,7 @@ class GossipService:
             origin=origin,
             on_authenticated=on_authenticated,
         )
+        connection.own_key = keys.identity.current.key
         self.connections.add(connection)
         try:
             await connection.run()
@@ -181,6 +183,12 @@ class GossipService:
             if not connection.is_visit
         }
 
+    def fetch_missing_blocks(self) -> None:
+        """Ask again for the blocks that peers have announced, in the background."""
+        for connection in self.get_connections().values():
+            if connection.chain_slot > self._context.require_membership().roster.slot:
+                self._spawn(self._try_fetch_blocks(connection), "blocks")
+
     def schedule_catch_up(self, connection: PeerConnection) -> None:
         """Catch up with a peer in the background."""
         self._spawn(self.sync_with_peer(connection), "anti-entropy")
@@ -205,6 +213,15 @@ class GossipService:
                     recording = self._rejection_log.record(event.reason, event.detail, self._context.env.now_ms())
                     self._spawn(recording, "record rejection")
 
+                elif event.detail.startswith(RejectionReason.KEY_REPLACED.value) and self._is_believed(connection):
+                    self._spawn(self._host.write(key_acceptance.record_rejection, connection.own_key), "record key")
+
+    def _is_believed(self, connection: PeerConnection) -> bool:
+        """Return whether to believe that our key was replaced: a member says so, and no other accepts it."""
+        return self._is_member(connection) and not any(
+            other in self.broadcaster for other in self.connections - {connection}
+        )
+
     def _on_peer_silent(self, connection: PeerConnection) -> None:
         """Mark a silent peer as suspect and probe all others, since failures are often correlated."""
         self.broadcaster.mark_suspect(connection)
@@ -217,6 +234,8 @@ class GossipService:
             require_latest_key(self._context.require_membership(), opened.identity)
             self._peer_bans.require_not_banned(opened.identity.member_id)
         except ProtocolError as rejection:
+            if rejection.reason is RejectionReason.KEY_REPLACED:
+                send_identity_log(self._context.require_membership(), connection, opened.identity.member_id)
             connection.close(rejection.reason, rejection.detail)
             return
         connection.peer, connection.instance = opened.identity.member_id, opened.instance
@@ -261,6 +280,8 @@ class GossipService:
         try:
             assert connection.peer is not None
             connection.store_nonce, connection.replica = status.store_nonce, parse_replica_mode(status.replica)
+            connection.chain_slot = status.slot
+            connection.clock_base_ms = status.time_ms - self._context.env.monotonic_ms() if status.time_ms else None
             if status.slot > self._context.require_membership().roster.slot:
                 await self._fetch_blocks(connection)
             if connection.admitted.is_set():
@@ -291,6 +312,8 @@ class GossipService:
             # Catch-up also returns our own earlier statements, which a restored teller must know before it signs again.
             await self._catch_up(connection)
             await self._host.record_peer_synced(connection.peer)
+            if await self._host.read(key_acceptance.needs_confirmation, self._context):
+                await self._host.write(key_acceptance.record_acceptance, connection.own_key)
             if connection.is_visit:
                 await self._finish_visit(connection)
         except NoResponseError:

@@ -198,4 +198,6 @@ def build_status(tx: Transaction, context: NodeContext, peer: bytes) -> StatusMe
     roster = context.require_membership().roster
     peer_heads = [item.data for item in tx.gossip_items.list_by_kind(ItemKind.HEAD, peer)]
     nonce = tx.meta.get("store_nonce") or bytes(8)
-    return StatusMessage(roster.slot, roster.block_id, nonce, peer_heads[:16], context.scope.replica.value)
+    return StatusMessage(
+        roster.slot, roster.block_id, nonce, peer_heads[:16], context.env.now_ms(), context.scope.replica.value
+    )

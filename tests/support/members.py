@@ -237,6 +237,7 @@ class InMemoryCoop:
     path: Path
     clock: FakeClock = field(default_factory=FakeClock)
     members: dict[str, MemberNode] = field(default_factory=dict)
+    recovery_seeds: dict[str, bytes] = field(default_factory=dict)
     offline: set[str] = field(default_factory=set)
     sent: list[GossipItem] = field(default_factory=list)
     """Every item that any node has sent, in order."""
@@ -264,7 +265,7 @@ class InMemoryCoop:
         return DataDirectory(self.path / name)
 
     def create_member(self, name: str) -> MemberNode:
-        create_data_dir(self.path / name, name, port=8420)
+        self.recovery_seeds[name] = create_data_dir(self.path / name, name, port=8420)[1]
         return self.start(name)
 
     def start(self, name: str, clock: FakeClock | None = None) -> MemberNode:

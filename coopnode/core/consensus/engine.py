@@ -9,7 +9,7 @@ See protocol/spec/consensus.md.
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -21,7 +21,14 @@ from msgspec import Struct, structs
 
 from coopnode.common.environment import Environment
 from coopnode.core import isolation, local_coop_state
-from coopnode.core.consensus import mempool, own_ballots, resubmit_after_key_change, state_proofs, statement_pruning
+from coopnode.core.consensus import (
+    block_dates,
+    mempool,
+    own_ballots,
+    resubmit_after_key_change,
+    state_proofs,
+    statement_pruning,
+)
 from coopnode.core.consensus.heartbeats import HeartbeatMonitor
 from coopnode.core.consensus.pending_blocks import ConsensusRounds
 from coopnode.core.consensus.tally import NEVER_MS, BallotCounter
@@ -29,7 +36,7 @@ from coopnode.core.consensus.teller_replacement import ReconveneCalls, has_stopp
 from coopnode.core.consensus.trustees import TrusteeService, list_waiting_polls
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import IngestPipeline, get_object_id
-from coopnode.core.ingest.statement_rules import ValidationContext
+from coopnode.core.ingest.statement_rules import CONSENSUS_KINDS, ValidationContext
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.publisher import CatalogPublisher, PublisherPhase
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
@@ -37,10 +44,10 @@ from coopnode.protocol.governance import block_validation, blocks, reconvene, sc
 from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import FinalityCertificate
-from coopnode.protocol.governance.simplex import VoteKind
+from coopnode.protocol.governance.simplex import VoteKind, select_witnesses
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
-from coopnode.protocol.limits import MAX_UNFINALIZED_BLOCKS
+from coopnode.protocol.limits import MAX_BLOCK_AGE_MS, MAX_CLOCK_SKEW_MS, MAX_UNFINALIZED_BLOCKS
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from coopnode.storage import Transaction
 
@@ -49,8 +56,6 @@ RECOVERY_NONCE_KEY = "teller_recovery_nonce"
 """Key in `meta`: the nonce that must appear in a block before this teller votes again after a restore."""
 RECOVERY_REVISION_KEY = "teller_recovery_revision"
 """Key in `meta`: the revision (timestamp) after which this database holds every statement that the node signed."""
-CONSENSUS_KINDS = frozenset({statements.BLOCK, statements.ACCEPT, statements.SKIP, statements.FINAL})
-"""Kinds of consensus message that a teller signs at most once per round (slot)."""
 BLOCK_RETRY_INTERVAL_MS = 10_000
 _STEP_JOB_KEY = "step"
 MAX_UNANIMOUS_TELLERS = 3
@@ -65,6 +70,9 @@ class ConsensusOutput(Struct):
     finalized_count: int = 0
     """Number of finality certificates (batches of finalized blocks) applied."""
 
+    certificate_error: ProtocolError | None = None
+    """Why a certificate that this node assembled was invalid."""
+
 
 class ConsensusEngine:
     """Runs consensus on behalf of this node's member."""
@@ -76,6 +84,10 @@ class ConsensusEngine:
         self._rounds: ConsensusRounds | None = None
         self._recovery_rounds: ConsensusRounds | None = None
         """Consensus state of the replacement tellers, after the members have called to replace unresponsive ones."""
+        self._rounds_identities: object = None
+        """The members' keys with which `_rounds` was validated."""
+        self.tip_time_ms = 0
+        """The date of the block on which the next one builds. Any thread may read it."""
         self._last_seq = 0
         self._block_retry_ms: int | None = 0
         """Monotonic time at which to retry the final blocks that could not be applied; None if there are none."""
@@ -113,14 +125,16 @@ class ConsensusEngine:
             self._restore(membership)
             self._report_stall(tx, outcome.error)
             return ConsensusOutput()
-        if self._may_have_failed:
+        if output.certificate_error is not None:
+            self._report_stall(tx, output.certificate_error)
+        elif self._may_have_failed:
             self._may_have_failed = False
             tx.jobs.delete(kind=isolation.CONSENSUS_JOB, key=_STEP_JOB_KEY)
         return output
 
     def has_unapplied_block(self, tx: Transaction) -> bool:
-        """Return whether a final block waits because applying it raised an unexpected exception."""
-        return tx.jobs.count(kind=isolation.BLOCK_JOB) > 0
+        """Return whether a final block waits because of its date or an unexpected exception."""
+        return tx.jobs.count(kind=isolation.BLOCK_JOB) > 0 or block_dates.get_postponed(tx) is not None
 
     def _report_stall(self, tx: Transaction, error: Exception) -> None:
         """Tell the operator that consensus cannot proceed. The shop keeps running, and each call tries again."""
@@ -144,9 +158,9 @@ class ConsensusEngine:
         """Apply a certificate, or keep it for retries and return False. Raises ProtocolError if it is invalid."""
         membership = self._get_membership()
         with isolation.isolate(tx) as outcome:
-            self._finalize(tx, data)
+            is_applied = self._finalize(tx, data)
         if outcome.error is None:
-            return True
+            return is_applied
         if self._ingest.membership is not membership:
             self._restore(membership)
         if isinstance(outcome.error, ProtocolError):
@@ -207,14 +221,14 @@ class ConsensusEngine:
 
         Pass a `revision` from `next_revision` if the fields depend on it.
         """
-        identity = self._publisher.keys.identity
+        identity, revision = self._publisher.keys.identity, revision or self.next_revision(tx)  # may start an epoch
         if statements.is_salted(kind):
             fields = {**fields, "salt": self._env.random_bytes(statements.SALT_BYTES)}
         statement = statements.sign_statement(
             kind,
             member_id=identity.member_id,
             epoch=self._publisher.get_epoch(tx),
-            revision=revision or self.next_revision(tx),
+            revision=revision,
             coop_id=self._get_membership().coop_id,
             seed=self._publisher.keys.signing_seed,
             fields=fields,
@@ -254,10 +268,14 @@ class ConsensusEngine:
         for candidate in (old_rounds, rounds):
             data = None if candidate is None else candidate.build_certificate()
             if data is not None:
-                is_applied = self._apply_or_keep(tx, data)
+                try:
+                    is_applied = self._apply_or_keep(tx, data)
+                except ProtocolError as error:  # A later certificate or reconvening can still succeed.
+                    output.certificate_error = error
+                    continue
                 output.finalized_count += is_applied
                 return is_applied
-        if not self._publisher.is_intact or not self._publisher.can_sign(tx, membership):
+        if not self._publisher.can_sign(tx, membership) or not self._publisher.is_intact:
             return False
         if self._publisher.phase is PublisherPhase.READY:
             output.statements.extend(resubmit_after_key_change.resubmit_statements(tx, self.publish_statement))
@@ -268,11 +286,14 @@ class ConsensusEngine:
 
     def _act_as_teller(self, ctx: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput) -> bool:
         """Sign what is due from a teller, if this node is one. Return whether another step may be possible."""
+        if rounds.parent.time_ms > ctx.now_ms + MAX_BLOCK_AGE_MS:
+            return False  # Our clock is wrong, or the chain must be rewound.
         tx, tellers = ctx.tx, rounds.base_state.tellers
         if self._member_id not in tellers or not self._publisher.can_vote_among(tx, tellers):
             return False
         if self._must_abstain(tx, rounds):
-            return self._announce_return(ctx, rounds, output)
+            witnesses = self._announce_return(ctx, rounds, output)
+            return witnesses is not None and self._vote_or_propose(ctx, rounds, output, witnesses)
         items = self.ballot_counter.publish_ballot_lists(ctx, self._member_id)
         if items:
             output.statements.extend(items)
@@ -345,7 +366,9 @@ class ConsensusEngine:
         current, callers = self._recovery_rounds, frozenset(call.member_id for call in proof)
         if current is None or (current.base_state.block_id, current.callers) != (rounds.parent.block_id, callers):
             try:
-                base_state = reconvene.apply_calls(rounds.parent, proof, ctx.now_ms, ctx.membership.get_identity)
+                base_state = reconvene.apply_calls(
+                    rounds.parent, proof, ctx.now_ms, self._make_block_context(ctx).get_identity
+                )
             except ProtocolError as error:
                 log.info("Members cannot reconvene yet: %s", error)
                 return None
@@ -364,8 +387,14 @@ class ConsensusEngine:
         self._ingest.reconvened_state = self._recovery_rounds.base_state
         return self._recovery_rounds
 
-    def _vote_or_propose(self, ctx: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput) -> bool:
-        """Sign the next vote or block proposal if one is due."""
+    def _vote_or_propose(
+        self,
+        ctx: ValidationContext,
+        rounds: ConsensusRounds,
+        output: ConsensusOutput,
+        witnesses: Collection[bytes] = (),
+    ) -> bool:
+        """Sign the next vote or block proposal if one is due. With `witnesses`, only repeat their unanimous votes."""
         steady_ms = self._env.monotonic_ms()
         # A quorum of reconvene calls requires a block: either the old tellers prove liveness or their replacements
         # start.
@@ -377,7 +406,7 @@ class ConsensusEngine:
             or self._get_deadlines_ms(rounds.parent)[0] <= ctx.now_ms
         )
         vote = rounds.simplex.next_vote(
-            steady_ms, is_pending=is_pending, can_accept=partial(self._can_accept, ctx, rounds)
+            steady_ms, is_pending=is_pending, can_accept=partial(self._can_accept, ctx, rounds), witnesses=witnesses
         )
         if vote is not None:
             fields: dict[str, Any] = {"teller_epoch": rounds.base_state.teller_epoch, "slot": vote.slot}
@@ -386,6 +415,8 @@ class ConsensusEngine:
             output.statements.append(self.publish_statement(ctx.tx, vote.kind.value, fields))
             return True
         parent, slot = rounds.parent, rounds.simplex.slot
+        if witnesses or parent.time_ms > ctx.now_ms + MAX_CLOCK_SKEW_MS:
+            return False
         if slot in rounds.proposed_slots or not rounds.simplex.can_propose(steady_ms, is_pending=is_pending):
             return False
         must_be_empty = (
@@ -400,8 +431,13 @@ class ConsensusEngine:
 
     def _sync_rounds(self, ctx: ValidationContext) -> ConsensusRounds:
         """Return the consensus state after the latest finalized block, updated with new proposals and votes."""
-        if self._rounds is None or self._rounds.base_state is not ctx.roster:
-            base_state = ctx.roster
+        identities = ctx.membership.identities  # A block that seemed invalid may rest on a key that has just arrived.
+        if (
+            self._rounds is None
+            or self._rounds.base_state is not ctx.roster
+            or self._rounds_identities is not identities
+        ):
+            base_state, self._rounds_identities = ctx.roster, identities
             self._rounds = ConsensusRounds(base_state, self._make_block_context(ctx), self._member_id)
             self._recovery_rounds = None
             self._last_seq = 0
@@ -412,6 +448,7 @@ class ConsensusEngine:
             self._rounds.add_statements(ctx, new_statements)
             if self._recovery_rounds is not None:
                 self._recovery_rounds.add_statements(ctx, new_statements)
+        self.tip_time_ms = self._rounds.parent.time_ms
         return self._rounds
 
     def _make_block_context(self, ctx: ValidationContext) -> BlockContext:
@@ -419,7 +456,7 @@ class ConsensusEngine:
         return BlockContext(
             lambda member_id: self._get_membership().get_identity(member_id),
             self.ballot_counter.make_ballot_lookup(ctx),
-        )
+        ).for_finalized_blocks()
 
     def _has_pending_actions(self, ctx: ValidationContext, rounds: ConsensusRounds) -> bool:
         """Return whether there is anything to put in a block. Cached until gossip arrives or a deadline passes."""
@@ -471,11 +508,13 @@ class ConsensusEngine:
         return bool(isolation.try_consensus_item(ctx.tx, block_id, block.leader, ctx.now_ms, check))
 
     def _agrees_with(self, ctx: ValidationContext, rounds: ConsensusRounds, block: blocks.Block) -> bool:
+        parent = rounds.get_state_after(block.parent)
         try:
             block_validation.check_block_time(block, ctx.now_ms)
+            if self._has_unrecorded_keys(ctx):  # It was validated with every key, including overridden ones.
+                block_validation.validate_block(block, parent, rounds.base_state, ctx.membership.build_block_context())
         except ProtocolError:
             return False
-        parent = rounds.get_state_after(block.parent)
         for action in block.actions:
             if action["kind"] == "silent" and not self.heartbeats.can_accept(parent, action, ctx.now_ms):
                 return False
@@ -486,6 +525,15 @@ class ConsensusEngine:
             if action["kind"] == "trustees" and not self.trustee_service.can_accept(ctx, action):
                 return False
         return not block.actions or len(rounds.get_unfinalized_blocks(block.parent)) < MAX_UNFINALIZED_BLOCKS
+
+    def _has_unrecorded_keys(self, ctx: ValidationContext) -> bool:
+        members = ctx.roster.members
+        return any(
+            statement.epoch >= members[member_id].epoch and statement.statement_id != members[member_id].identity_id
+            for member_id, identity in ctx.membership.identities.items()
+            if member_id in members
+            for statement in identity.branches
+        )
 
     def _is_key_change_contested(self, ctx: ValidationContext, action: Action) -> bool:
         """Return whether the key change in `action` conflicts with another one, so that a vote must decide."""
@@ -510,27 +558,32 @@ class ConsensusEngine:
         restored_ms = tx.meta.get_int(RECOVERY_REVISION_KEY) // 1_000
         return any(call.member_id == self._member_id and call.fields["updated_at_ms"] >= restored_ms for call in calls)
 
-    def _announce_return(self, ctx: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput) -> bool:
-        """Announce once that this teller was restored from backup, so that it can resume voting on blocks.
+    def _announce_return(
+        self, ctx: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput
+    ) -> frozenset[bytes] | None:
+        """Announce once that this teller was restored. Return the tellers whose votes it may repeat, or None.
 
         Skipped if every block needs all tellers' votes. The teller then fetches its lost votes from the others instead.
         """
-        if len(rounds.base_state.tellers) > MAX_UNANIMOUS_TELLERS:
-            nonce = ctx.tx.meta.get(RECOVERY_NONCE_KEY)
-            announcements = ctx.iter_statements(statements.RETURN.encode(), statements.RETURN)
-            if all(
-                statement.member_id != self._member_id or statement.fields["nonce"] != nonce
-                for statement in announcements
-            ):
-                fields = {"slot": ctx.roster.slot, "nonce": nonce}
-                output.statements.append(self.publish_statement(ctx.tx, statements.RETURN, fields))
-        return False
+        tellers, nonce = rounds.base_state.tellers, ctx.tx.meta.get(RECOVERY_NONCE_KEY)
+        if len(tellers) <= MAX_UNANIMOUS_TELLERS:
+            return None
+        announcements = ctx.iter_statements(statements.RETURN.encode(), statements.RETURN)
+        nonces = {statement.member_id: statement.fields["nonce"] for statement in announcements}
+        if nonces.get(self._member_id) != nonce:
+            fields = {"slot": ctx.roster.slot, "nonce": nonce}
+            output.statements.append(self.publish_statement(ctx.tx, statements.RETURN, fields))
+        witnesses = select_witnesses(tellers, [self._member_id, *nonces])
+        return witnesses if witnesses is not None and self._publisher.await_tellers(ctx.tx, tellers) else None
 
-    def _finalize(self, tx: Transaction, data: bytes) -> None:
+    def _finalize(self, tx: Transaction, data: bytes) -> bool:
+        """Verify a certificate and apply it, unless its date is doubtful. Return whether it was applied."""
         before, certificate = self._get_membership(), blocks.decode_certificate(data)
         ctx = ValidationContext(tx, before, self._env.now_ms())
         get_ballots = self.ballot_counter.make_ballot_lookup(ctx)
         after = before.apply_certificate(certificate, get_ballots)
+        if block_dates.postpone_if_doubtful(ctx, certificate, self._member_id):
+            return False
         self.trustee_service.check_certificate(ctx, certificate)
         tx.blocks.append(after.roster.slot, after.roster.block_id, data)
         for member_id, statement in after.roster.new_identity_statements:
@@ -555,6 +608,8 @@ class ConsensusEngine:
         self.ballot_counter.prune_finished_counts(after.roster)
         statement_pruning.prune_statements(ctx, certificate, before.roster, self._member_id)
 
+        return True
+
     def _confirms_return(self, tx: Transaction, certificate: FinalityCertificate) -> bool:
         """Return whether these finalized blocks show that this teller, restored from backup, may vote again."""
         actions = (
@@ -576,7 +631,11 @@ class ConsensusEngine:
         return self._ingest.membership
 
     def next_revision(self, tx: Transaction) -> int:
-        """Return a timestamp-based version number for a signed statement, higher than any this node has used."""
-        revision = max(self._env.now_us(), tx.meta.get_int("last_revision") + 1)
+        """Return a timestamp-based version number for a signed statement, which supersedes all earlier ones."""
+        now_us = self._env.now_us()
+        revision = max(now_us, tx.meta.get_int("last_revision") + 1)
+        if revision > now_us + MAX_BLOCK_AGE_MS * 1_000:  # The clock was ahead, and revisions are read as dates.
+            self._publisher.advance_epoch(tx)
+            revision = now_us
         tx.meta.set_int("last_revision", revision)
         return revision

@@ -79,7 +79,9 @@ class HeartbeatMonitor:
         # Commands on a stopped node keep the member's vote, but must not keep their seat.
         if entry.status == ASSOCIATE or (not self.is_node_running and entry.ready_ms is not None):
             return []
-        age_ms = ctx.now_ms - self._get_heard_ms(ctx.roster, self._own_id)
+        own = self._heartbeats.get(self._own_id)
+        was_clock_ahead = own is not None and own.time_ms > ctx.now_ms + interval_ms + MAX_CLOCK_SKEW_MS
+        age_ms = NEVER_MS if was_clock_ahead else ctx.now_ms - self._get_heard_ms(ctx.roster, self._own_id)
         if age_ms < interval_ms and group == self.get_group(self._own_id):
             return []
         if age_ms >= 2 * interval_ms:

@@ -120,9 +120,7 @@ def _iter_key_actions(ctx: ValidationContext) -> Iterator[Action]:
         identity = ctx.membership.get_identity(entry.member_id)
         if identity is None or identity.current.statement_id == entry.identity_id:
             continue
-        ids = [statement.statement_id for statement in identity.log]
-        if entry.identity_id in ids:
-            log = identity.log[ids.index(entry.identity_id) + 1 :][:8]
+        if log := [statement for statement in identity.log if statement.epoch > entry.epoch][:8]:
             yield {"kind": "key", "member": entry.member_id, "log": [statement.signed.to_bytes() for statement in log]}
 
 

@@ -219,9 +219,7 @@ class IngestPipeline:
                             self._head_functions.decode_head(item.data), membership.coop_id, identity
                         )
                     else:
-                        statements.verify_statement(
-                            statements.decode_statement(item.data), membership.coop_id, identity
-                        )
+                        statement_rules.verify_author(statements.decode_statement(item.data), membership)
                 except ProtocolError:
                     for removed in (
                         item,
@@ -287,7 +285,8 @@ class IngestPipeline:
             return IngestResult(IngestStatus.KNOWN, statement=statement)
         membership = self._require_membership()
         if statement.kind != statements.APPLICATION:  # an application carries its author's identity
-            statements.verify_author(statement, membership.coop_id, membership.get_identity)
+            statement_rules.verify_author(statement, membership)
+            statement_rules.check_signing_time(statement, self._now_ms())
         statement_rules.check_author(statement, membership.roster)
         if self._vote_limiter is None or self._vote_limiter.finalized_state is not membership.roster:
             self._vote_limiter = ConsensusVoteLimiter(membership.roster)
@@ -336,14 +335,11 @@ class IngestPipeline:
             raise ProtocolError(
                 RejectionReason.UNKNOWN_AUTHOR, "the member of this identity statement is not known yet"
             )
-        rank = 1
         if statement.prev is not None:
             previous = tx.gossip_items.get_by_id(statement.prev)
             assert previous is not None
-            rank = identity.get_signer_priority(statement, identity.decode_identity_statement(previous.data))
-        stored = tx.gossip_items.list_by_kind(ItemKind.IDENTITY, member_id)
-        if len(stored) >= MAX_IDENTITY_STATEMENTS and (rank or not _can_exceed_identity_limit(statement, stored)):
-            raise ProtocolError(RejectionReason.QUOTA, f"an identity has at most {MAX_IDENTITY_STATEMENTS} statements")
+            identity.get_signer_priority(statement, identity.decode_identity_statement(previous.data))
+        _check_identity_quota(statement, tx.gossip_items.list_by_kind(ItemKind.IDENTITY, member_id))
         self._store_item(tx, ItemKind.IDENTITY, statement.statement_id, statement.statement_id, member_id, data)
         self.change_count += 1
         self.membership = membership.with_identities(
@@ -437,18 +433,13 @@ class IngestPipeline:
         return tx.gossip_items.get_by_slot(kind, get_head_slot(self._head_functions.decode_head(data)))
 
 
-def _can_exceed_identity_limit(recovery: IdentityStatement, stored: Sequence[StoredItem]) -> bool:
-    """Return whether to accept a key change signed with the recovery key although the key history is full.
-
-    A key thief may have filled the history to block recovery. Only one such change is accepted per recovery key and
-    predecessor, so that the history stays bounded.
-    """
-    if recovery.prev not in {item.item_id for item in stored[:MAX_IDENTITY_STATEMENTS]}:
-        return False
-    return all(
-        other.prev != recovery.prev or other.signer_key != recovery.signer_key
-        for other in (identity.decode_identity_statement(item.data) for item in stored)
-    )
+def _check_identity_quota(statement: IdentityStatement, stored: Sequence[StoredItem]) -> None:
+    """Limit a member's key changes per era, so that a thief cannot use up the room for the recovery."""
+    if len(stored) < MAX_IDENTITY_STATEMENTS:
+        return
+    count = sum(identity.decode_identity_statement(item.data).era == statement.era for item in stored)
+    if count >= MAX_IDENTITY_STATEMENTS or len(stored) >= 3 * MAX_IDENTITY_STATEMENTS:
+        raise ProtocolError(RejectionReason.QUOTA, f"an identity has at most {MAX_IDENTITY_STATEMENTS} statements")
 
 
 def get_head_slot(head: SignedHead) -> bytes:

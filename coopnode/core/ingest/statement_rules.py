@@ -19,9 +19,9 @@ from coopnode.protocol.governance import admission, blocks, effects, parameters,
 from coopnode.protocol.governance.actions import membership_changes, poll_lifecycle, procedure
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots import elections, trustees
-from coopnode.protocol.governance.state import DORMANT, AttestationEntry, CoopState
+from coopnode.protocol.governance.state import AttestationEntry, CoopState
 from coopnode.protocol.governance.statements import SignedStatement
-from coopnode.protocol.limits import COMMENT_WINDOW_MS
+from coopnode.protocol.limits import COMMENT_WINDOW_MS, MAX_BLOCK_AGE_MS
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 
@@ -42,6 +42,10 @@ NON_ACTION_KINDS = frozenset(
     }
 )
 """Kinds of signed statement that blocks never include, so their arrival needs no new block proposal."""
+
+
+CONSENSUS_KINDS = frozenset({statements.BLOCK, statements.ACCEPT, statements.SKIP, statements.FINAL})
+"""Kinds of consensus message that a teller signs at most once per round (slot)."""
 
 
 class ValidationContext(Struct, frozen=True):
@@ -85,6 +89,26 @@ def verify_proofs(statement: SignedStatement, state: CoopState) -> None:
     """
     if statement.kind == statements.BALLOT:
         elections.verify_ballot(statement, state.polls[statement.fields["proposal"]], state.coop_id)
+
+
+def verify_author(statement: SignedStatement, membership: CoopMembership) -> None:
+    """Verify a statement's signature. Raises ProtocolError.
+
+    Consensus messages are verified as in a certificate. Tellers may have bound themselves to a block because of a
+    message whose key was overridden afterwards, and could never end that round without it.
+    """
+    if statement.kind in CONSENSUS_KINDS or statement.kind == statements.RECONVENE:
+        lookup = membership.build_block_context().for_finalized_blocks().get_identity
+        membership.roster.verify_statement(statement, lookup)
+    else:
+        statements.verify_author(statement, membership.coop_id, membership.get_identity)
+
+
+def check_signing_time(statement: SignedStatement, now_ms: int) -> None:
+    """Raise ProtocolError (future) for a commitment by a node whose clock is days ahead, so that it can rewind."""
+    is_binding = statement.kind in (statements.BLOCK, statements.ACCEPT, statements.FINAL, statements.RECONVENE)
+    if is_binding and statement.revision // 1_000 > now_ms + MAX_BLOCK_AGE_MS:
+        raise ProtocolError(RejectionReason.FUTURE, f"the {statement.kind} is dated ahead of this node's clock")
 
 
 def check_author(statement: SignedStatement, state: CoopState) -> None:
@@ -258,7 +282,7 @@ def _validate_reconvene(statement: SignedStatement, validation: ValidationContex
 def _validate_status_change(statement: SignedStatement, validation: ValidationContext) -> bytes:
     entry = validation.roster.members[statement.member_id]
     if statement.fields["slot"] < entry.since_slot or (
-        statement.kind == statements.REACTIVATE and entry.status != DORMANT
+        statement.kind == statements.REACTIVATE and not validation.roster.can_reactivate(entry)
     ):
         raise ProtocolError(RejectionReason.SUPERSEDED, "the chain already has this or a newer statement")
     return statement.kind.encode()

@@ -321,6 +321,8 @@ def run_message_maintenance(tx: Transaction, context: NodeContext, *, check_reco
     mailbox = send_receive.MessageBox(tx, context)
     if check_recovery_requests:
         recovery.serve_recovery_requests(tx, context, recovery.load_recovery_requests(tx))
+    if context.is_clock_ahead():
+        return  # everything would expire, and that cannot be undone
     for kind in get_index("messages"):
         if tx.modules.needs_maintenance(send_receive.get_message_owner(kind)):
             with mailbox.isolate(kind):

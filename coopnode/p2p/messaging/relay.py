@@ -75,7 +75,7 @@ def handle_fetch_request(tx: Transaction, context: NodeContext, request: Message
     tx.relay.delete_envelopes(
         request.member_id, (acknowledged_ids[offset : offset + 32] for offset in range(0, len(acknowledged_ids), 32))
     )
-    tx.relay.delete_before(context.env.now_ms() - RELAY_RETENTION_MS)
+    tx.relay.delete_before(context.get_confirmed_time_ms() - RELAY_RETENTION_MS)
     envelopes: list[bytes] = []
     remaining_bytes = MAX_PACKET_BATCH_BYTES - 16 * MAX_BATCH_PACKETS
     for data in tx.relay.list_envelopes(request.member_id, MAX_BATCH_PACKETS):

@@ -52,6 +52,14 @@ class BlockTable(Table):
         """Return the batch of finalized blocks that ends with block number *slot*, or None."""
         return self._get(bytes, "SELECT data FROM blocks WHERE slot = ? AND slot > 0", (slot,))
 
+    def contains(self, slot: int, block_id: bytes) -> bool:
+        """Return whether a stored batch of blocks ends with this block."""
+        return self._get(bytes, "SELECT block_id FROM blocks WHERE slot = ?", (slot,)) == block_id
+
+    def delete_terms_after(self, teller_epoch: int) -> None:
+        """Delete the sets of tellers that came after the given one."""
+        self._execute("DELETE FROM teller_terms WHERE teller_epoch > ?", (teller_epoch,))
+
     def save_term(self, term: TellerTermRow) -> None:
         """Insert or replace an elected set of tellers and the proof that it is legitimate."""
         self._execute("INSERT OR REPLACE INTO teller_terms VALUES (?, ?, ?, ?, ?)", astuple(term))

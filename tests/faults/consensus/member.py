@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from coopnode.protocol.governance.simplex import ConsensusVote, SimplexConsensus
+from coopnode.protocol.governance.simplex import ConsensusVote, SimplexConsensus, select_witnesses
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 from tests.faults.consensus.oracle import ConsensusOracle, InvariantViolationError, WorkKind, format_block
 from tests.faults.consensus.polls import CountingRules, MemberBallotBox, SimulatedCount
@@ -183,7 +183,8 @@ class HonestMember:
                     )
                 self._advance_to(block.height)
                 continue
-            if self.is_abstaining:
+            witnesses = self._select_witnesses() if self.is_abstaining else ()
+            if witnesses is None:
                 return votes
             parent = oracle.blocks[agreement.get_parent_id()]
             pending = self.work_items & ~parent.done
@@ -193,12 +194,14 @@ class HonestMember:
                 if count is None:
                     pending ^= oracle.poll_work
             is_pending = pending != 0
-            vote = agreement.next_vote(self.timer_ms, is_pending=is_pending, can_accept=self.can_accept)
+            vote = agreement.next_vote(
+                self.timer_ms, is_pending=is_pending, can_accept=self.can_accept, witnesses=witnesses
+            )
             if vote is not None:
                 self._persist(oracle.record_vote(self.epoch, self.number, vote))
                 agreement.add_vote(vote)
                 votes.append((self.epoch, vote))
-            elif agreement.can_propose(self.timer_ms, is_pending=is_pending):
+            elif not witnesses and agreement.can_propose(self.timer_ms, is_pending=is_pending):
                 if agreement.is_teller_change_pending():
                     pending, count = 0, None
                 time_ms = oracle.now_ms + self.clock_skew_ms
@@ -207,6 +210,15 @@ class HonestMember:
                 agreement.add_proposal(block.proposal)
             else:
                 return votes
+
+    def _select_witnesses(self) -> frozenset[bytes] | None:
+        """Return the tellers whose votes this restored one may repeat, going by the returns that it has received."""
+        oracle = self.oracle
+        if not oracle.can_repeat_votes(self.epoch):
+            return None
+        pending = self.work_items & ~oracle.chain[self.height].done
+        restored = [oracle.names[number] for number, bits in oracle.return_bits.items() if bits & pending]
+        return select_witnesses(oracle.epochs[self.epoch].names, restored)
 
     def can_accept(self, page_id: bytes) -> bool:
         """Return whether a block's timestamp is acceptable and its count matches this member's."""
@@ -251,6 +263,7 @@ class HonestMember:
         self.own_statements &= snapshot.statements
         self.return_work = self.oracle.create_work(WorkKind.RETURN, (self.number,)).bit
         self.work_items |= self.return_work
+        self.oracle.return_bits[self.number] = self.oracle.return_bits.get(self.number, 0) | self.return_work
         if self.ballot_box is not None:
             self.ballot_box.restore(snapshot.poll_items, snapshot.timely_ballots)
         self.rebuild_consensus()

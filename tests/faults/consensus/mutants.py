@@ -30,9 +30,14 @@ class SkipsAfterFinal(SimplexConsensus):
     """Joins others in skipping a slot after voting final in it."""
 
     def next_vote(
-        self, now_ms: int, *, is_pending: bool, can_accept: Callable[[bytes], bool] | None = None
+        self,
+        now_ms: int,
+        *,
+        is_pending: bool,
+        can_accept: Callable[[bytes], bool] | None = None,
+        witnesses: Iterable[bytes] = (),
     ) -> ConsensusVote | None:
-        vote = super().next_vote(now_ms, is_pending=is_pending, can_accept=can_accept)
+        vote = super().next_vote(now_ms, is_pending=is_pending, can_accept=can_accept, witnesses=witnesses)
         if vote is None:
             for slot, slot_state in self._slots.items():
                 is_mine = slot_state.final_voters & ~slot_state.skip_voters & self._own_bit
@@ -45,26 +50,36 @@ class FinalAfterSkip(SimplexConsensus):
     """Votes final in a slot that it has skipped."""
 
     def next_vote(
-        self, now_ms: int, *, is_pending: bool, can_accept: Callable[[bytes], bool] | None = None
+        self,
+        now_ms: int,
+        *,
+        is_pending: bool,
+        can_accept: Callable[[bytes], bool] | None = None,
+        witnesses: Iterable[bytes] = (),
     ) -> ConsensusVote | None:
         for slot, slot_state in self._slots.items():
             if slot_state.notarized is not None and self._own_bit & ~slot_state.final_voters:
                 return self._make_vote(VoteKind.FINAL, slot, slot_state.notarized.block_id)
-        return super().next_vote(now_ms, is_pending=is_pending, can_accept=can_accept)
+        return super().next_vote(now_ms, is_pending=is_pending, can_accept=can_accept, witnesses=witnesses)
 
 
 class AcceptsTwice(SimplexConsensus):
     """Accepts every valid block in its slot."""
 
     def next_vote(
-        self, now_ms: int, *, is_pending: bool, can_accept: Callable[[bytes], bool] | None = None
+        self,
+        now_ms: int,
+        *,
+        is_pending: bool,
+        can_accept: Callable[[bytes], bool] | None = None,
+        witnesses: Iterable[bytes] = (),
     ) -> ConsensusVote | None:
         slot_state = self._slots[self._slot]
         if self._own_bit & ~slot_state.skip_voters:
             for draft in slot_state.proposals:
                 if not slot_state.accepts.get(draft.block_id, 0) & self._own_bit and self._is_justified(draft):
                     return self._make_vote(VoteKind.ACCEPT, self._slot, draft.block_id)
-        return super().next_vote(now_ms, is_pending=is_pending, can_accept=can_accept)
+        return super().next_vote(now_ms, is_pending=is_pending, can_accept=can_accept, witnesses=witnesses)
 
 
 class IgnoresSlotGaps(SimplexConsensus):
@@ -86,7 +101,12 @@ class NeedsOwnAccept(SimplexConsensus):
     """Votes final only for blocks that it accepted itself."""
 
     def next_vote(
-        self, now_ms: int, *, is_pending: bool, can_accept: Callable[[bytes], bool] | None = None
+        self,
+        now_ms: int,
+        *,
+        is_pending: bool,
+        can_accept: Callable[[bytes], bool] | None = None,
+        witnesses: Iterable[bytes] = (),
     ) -> ConsensusVote | None:
         me = self._own_bit
         missed = [
@@ -96,7 +116,7 @@ class NeedsOwnAccept(SimplexConsensus):
         ]
         for slot_state in missed:
             slot_state.final_voters |= me
-        vote = super().next_vote(now_ms, is_pending=is_pending, can_accept=can_accept)
+        vote = super().next_vote(now_ms, is_pending=is_pending, can_accept=can_accept, witnesses=witnesses)
         for slot_state in missed:
             slot_state.final_voters ^= me
         return vote

@@ -94,6 +94,8 @@ class ConsensusOracle:
         self.work_items: list[WorkItem] = []
         self.poll: PollOracle | None = None
         self.poll_work = 0
+        self.return_bits: dict[int, int] = {}
+        """Member number -> the work items that record their returns."""
         self.epochs: list[TellerEpoch] = []
         genesis = SimulatedBlock(BlockProposal(b"genesis", 0, b"", b"", True, False), 0, None, 0, 0, 0, height=0)
         self.blocks = {genesis.proposal.block_id: genesis}
@@ -106,6 +108,12 @@ class ConsensusOracle:
         """Append a line to the trace. Callers must check that tracing is on."""
         assert self.trace is not None
         self.trace.append(f"{self.now_ms / 1000:8.1f}  {line}")
+
+    def can_repeat_votes(self, epoch: int) -> bool:
+        """Return whether the specification's bound holds: restored and Byzantine tellers do not form a quorum."""
+        tellers = self.epochs[epoch].tellers
+        count = sum(number in self.return_bits or self.byzantine_mask >> number & 1 for number in tellers)
+        return len(tellers) > 3 and count < quorum_size(len(tellers))
 
     def create_work(self, kind: WorkKind, members: tuple[int, ...] = ()) -> WorkItem:
         """Create a work item."""

@@ -26,7 +26,7 @@ HALT_TIMEOUT_MS = 2 * MAX_SLOT_TIMEOUT_MS
 def run_recovery_phase(cluster: ConsensusCluster) -> int | None:
     """Run until all members have finalized all work, and return the elapsed time in ms.
 
-    Returns None if too many tellers were restored for a quorum to form, which only a new election can fix. Raises
+    Returns None if restored tellers depend on a Byzantine one, or are a quorum themselves. Raises
     InvariantViolationError if an invariant is violated.
     """
     rng = cluster.rng
@@ -101,7 +101,8 @@ def _get_next_timeout_ms(members: list[HonestMember]) -> int:
 
 
 def _has_honest_quorum(cluster: ConsensusCluster, epoch: int) -> bool:
-    """Return whether the honest tellers that may vote form a quorum."""
+    """Return whether the honest tellers that may vote, or repeat votes, form a quorum."""
     tellers = cluster.oracle.epochs[epoch].tellers
     eligible = sum(1 for member in cluster.members if member.number in tellers and not member.return_work)
-    return eligible >= quorum_size(len(tellers))
+    is_all_honest = set(tellers) <= {member.number for member in cluster.members}
+    return eligible >= quorum_size(len(tellers)) or (is_all_honest and cluster.oracle.can_repeat_votes(epoch))

@@ -208,16 +208,15 @@ def test_other_members_recovery_key_is_rejected() -> None:
         keystore.rotate_keys(owner_keys, 1, seeded_random_bytes("x"), other)
 
 
-def test_secrets_survive_rotation_but_not_recovery() -> None:
+def test_secrets_need_the_same_member_and_label() -> None:
     member_keys, recovery_key = make_keys()
     ciphertext = keystore.encrypt_secret(member_keys, b"ck:cs", "feed shop", seeded_random_bytes("nonce"))
     assert b"ck" not in ciphertext
     later = keystore.rotate_keys(member_keys, 1, seeded_random_bytes("later"))
     assert keystore.decrypt_secret(later, ciphertext, "feed shop") == b"ck:cs"
     assert keystore.derive_secret(later, "address") == keystore.derive_secret(member_keys, "address")
-    after_theft = keystore.rotate_keys(member_keys, 1, seeded_random_bytes("after"), recovery_key)
+    after_theft = keystore.rotate_keys(member_keys, 1, seeded_random_bytes("after"), recovery_key, bytes(32))
     for keys_now, purpose in (
-        (after_theft, "feed shop"),
         (member_keys, "feed other"),
         (make_keys("berta")[0], "feed shop"),
     ):

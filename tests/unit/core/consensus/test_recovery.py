@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from coopnode.core.consensus.engine import CONSENSUS_KINDS
+from coopnode.core.ingest.statement_rules import CONSENSUS_KINDS
 from coopnode.governance.members.rpc_schemas import CallToReconvene
 from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.protocol.governance import statements

@@ -506,16 +506,16 @@ def test_full_identity_log_still_accepts_recovery_key(
     assert [ingest_one(bert, IDENTITY, payload)[0] for payload in stolen] == [IngestStatus.ACCEPTED] * 3 + [
         IngestStatus.REJECTED
     ]
-    saved, again = (keystore.rotate_keys(owner_keys, 1, net.fresh_random_bytes, recovery_key) for _ in range(2))
+    saved = keystore.recover_keys(owner_keys, owner_keys.identity, net.fresh_random_bytes, recovery_key, None)
     assert ingest_one(bert, IDENTITY, saved.identity_log[-1]) == (IngestStatus.ACCEPTED, None)
     member_identity = bert.context.require_membership().get_identity(anna.member_id)
     assert member_identity is not None
     assert member_identity.current.statement_id == get_object_id(saved.identity_log[-1])
-    assert ingest_one(bert, IDENTITY, again.identity_log[-1]) == (IngestStatus.REJECTED, RejectionReason.QUOTA), (
-        "recovery statements are limited too"
-    )
-    later = keystore.rotate_keys(saved, 2, net.fresh_random_bytes, None).identity_log[-1]
-    assert ingest_one(bert, IDENTITY, later) == (IngestStatus.REJECTED, RejectionReason.QUOTA)
+    reasons = []
+    for _recovery in range(8):
+        saved = keystore.recover_keys(saved, saved.identity, net.fresh_random_bytes, recovery_key, None)
+        reasons.append(ingest_one(bert, IDENTITY, saved.identity_log[-1])[1])
+    assert reasons == [*[None] * 7, RejectionReason.QUOTA], "recovery statements are limited too"
 
 
 def test_conflicting_rotations_freeze_the_identity(net: InMemoryCoop, pair: tuple[MemberNode, MemberNode]) -> None:
