@@ -48,7 +48,7 @@ class BlockChange(Struct, frozen=True):
 
     kind: str
     """One of founded, succession, reconvened, opened, counted, enacted, ended, policy, rule, joined, member, fault,
-    returned, office, tellers, attested, recusal, trustees, hold, or the kind of a procedural statement such as
+    returned, office, tellers, attested, recusal, trustees, hold, notice, or the kind of a procedural statement such as
     amendment.
     """
     phrase: Phrase
@@ -74,6 +74,7 @@ def summarize_block(
         *_iter_policy_changes(before, after),
         *_iter_membership_changes(before, after),
         *_iter_renamings(before, after),
+        *_iter_notices(before, after),
         *_iter_returned_tellers(block),
         *_iter_office_changes(before, after),
         *_iter_attestations(before, after),
@@ -292,6 +293,14 @@ def _iter_membership_changes(before: CoopState, after: CoopState) -> Iterator[Bl
                     member=member_id,
                 )
                 yield BlockChange("fault", text)
+
+
+def _iter_notices(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
+    for member_id, time_ms in sorted(after.departures.items() - before.departures.items()):
+        text = make_phrase("{member} gives notice to leave on {time:datetime}.", member=member_id, time=time_ms)
+        yield BlockChange("notice", text)
+    for member_id in filter(after.is_member, sorted(before.departures.keys() - after.departures.keys())):
+        yield BlockChange("notice", make_phrase("{member} stays in the co-op.", member=member_id))
 
 
 def _iter_renamings(before: CoopState, after: CoopState) -> Iterator[BlockChange]:

@@ -98,6 +98,8 @@ def get_parameter_label(name: str) -> str:
         "admission": _("who admits new members"),
         "seconders": _("the number of seconders a proposal needs"),
         "attesters": _("how many members must confirm that an applicant meets each criterion"),
+        "founding_ms": _("the founding period"),
+        "leave_ms": _("the notice period for leaving"),
         "wait_ms": _("the waiting period before new members can vote"),
         "poll_extension_ms": _("the extra voting time after a last-minute change of result"),
         "dormant_ms": _("the period of inactivity before a member becomes dormant"),
@@ -315,6 +317,8 @@ def describe_effect(effect: Effect) -> Phrase:
             )
         case "expel":
             return make_phrase("expels {member}", member=effect["member"])
+        case "grant_vote":
+            return make_phrase("gives the new member {member} a vote", member=effect["member"])
         case "reinstate":
             return make_phrase("makes {member} a full member", member=effect["member"])
         case "appeal":

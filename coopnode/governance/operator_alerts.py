@@ -1,4 +1,4 @@
-"""Urgent alerts for the operator: storage failures and threats to the member's identity.
+"""Urgent alerts for the operator: storage failures, wrong clocks, and threats to the identity or membership.
 
 Members can vote to give a new key to a member who lost theirs, and an attacker could request such a vote. The member is
 therefore alerted to any such proposal, and can void it by rotating their key.
@@ -6,18 +6,27 @@ therefore alerted to any such proposal, and can void it by rotating their key.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from coopnode.common.i18n import _, format_datetime
+from coopnode.core import key_acceptance
+from coopnode.core.consensus import block_dates
 from coopnode.core.context import NodeContext
+from coopnode.core.ingest.statement_rules import list_withdrawals
+from coopnode.core.publisher import HaltReason
 from coopnode.core.trading_names import SHORT_ID_LENGTH
+from coopnode.governance.labels import describe_effect, format_duration
 from coopnode.governance.rpc_schemas import OperatorAlert
+from coopnode.p2p import peer_clocks
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects, statements
+from coopnode.protocol.governance.charter import EXPULSION
+from coopnode.protocol.governance.member_effects import get_open_appeals
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 from coopnode.storage import Transaction, disk_reserve
 
 TERM_WARNING_MS = 30 * DAY_MS
@@ -47,10 +56,123 @@ def get_alerts(tx: Transaction, context: NodeContext, *, is_public: bool = False
             "Two conflicting key rotations exist, so your signatures are no longer trusted. Someone else has "
             "your keys. Run `coopnode key show` for recovery steps."
         )
-        alerts.append(OperatorAlert(text))
+        alerts.append(OperatorAlert(text, code="key_contested"))
     if not is_public:
+        alerts += (
+            *_iter_key_alerts(tx, context),
+            *_iter_clock_alerts(tx, context),
+            *_iter_membership_alerts(tx, context),
+        )
         alerts += (OperatorAlert(text) for text in get_name_warnings(tx, context).values())
     return alerts
+
+
+def is_key_refused(tx: Transaction, context: NodeContext) -> bool:
+    """Return whether peers refuse this node because of its key, so that its network is not to blame."""
+    return context.publisher.halt_reason is HaltReason.KEY_MISMATCH or key_acceptance.is_rejected(tx, context)
+
+
+def _iter_key_alerts(tx: Transaction, context: NodeContext) -> Iterator[OperatorAlert]:
+    known = context.require_membership().get_identity(context.member_id)
+    if is_key_refused(tx, context) and not (known and known.is_frozen):
+        yield OperatorAlert(HaltReason.KEY_MISMATCH.description.translate(), code="key_replaced")
+
+
+def get_chain_time_ms(context: NodeContext) -> int:
+    """Return the date of the latest block on which this node would build, final or not."""
+    return max(context.require_membership().roster.time_ms, context.consensus.tip_time_ms)
+
+
+def _iter_clock_alerts(tx: Transaction, context: NodeContext) -> Iterator[OperatorAlert]:
+    def join_names(member_ids: Iterable[bytes]) -> str:
+        return ", ".join(sorted(map(context.get_trading_names(tx).get_name, member_ids)))
+
+    now_ms, chain_ms, clocks = context.env.now_ms(), get_chain_time_ms(context), peer_clocks.get_comparison(tx)
+    if clocks.is_outvoted:
+        text = _(
+            "This computer's clock shows {now}, which differs by {difference} from that of {names}. Votes and catalog "
+            "changes wait until the wrong clock is corrected. Turn on automatic time there.",
+            now=format_datetime(now_ms),
+            difference=format_duration(min(*map(abs, clocks.lead_minutes.values()), 10**8) * 60_000),
+            names=join_names(clocks.lead_minutes),
+        )
+        yield OperatorAlert(text, code="wrong_clock")
+    block = block_dates.get_postponed(tx)
+    if block is not None and block.needs_consent:
+        text = _(
+            "{names} reconvened the co-op without you, dated {time}, and by this computer's clock skipped the waiting "
+            "period. This node has not applied that. If their clock was ahead, they can undo it with `coopnode coop "
+            "rewind`. To follow them, run `coopnode coop accept-reconvening`; to part ways, found a successor co-op.",
+            names=join_names(block.signers),
+            time=format_datetime(block.time_ms),
+        )
+        yield OperatorAlert(text, code="doubtful_reconvening")
+    elif block is not None and context.member_id not in block.signers:
+        text = _(
+            "{names} signed minutes dated {time}, ahead of this computer's clock, so this node has not applied them. "
+            "If this clock is right, ask them to correct theirs and run `coopnode status`.",
+            names=join_names(block.signers),
+            time=format_datetime(block.time_ms),
+        )
+        yield OperatorAlert(text, code="future_block")
+    elif chain_ms > now_ms + MAX_CLOCK_SKEW_MS:
+        yield OperatorAlert(block_dates.describe_future_chain(chain_ms, now_ms).translate(), code="future_chain")
+
+
+def _iter_membership_alerts(tx: Transaction, context: NodeContext) -> Iterator[OperatorAlert]:
+    state = context.require_membership().roster
+    if (leaves_at_ms := state.departures.get(context.member_id)) is not None:
+        text = _(
+            "Notice was given in your name: your membership ends on {time}. To stay, run `coopnode coop reactivate`. "
+            "If you did not give it, run `coopnode key rotate --recovery`, which also cancels it.",
+            time=format_datetime(leaves_at_ms),
+        )
+        yield OperatorAlert(text, code="leaving")
+    for proposal in _iter_proposals_about_us(tx, context):
+        poll, effect, title = state.polls.get(proposal.statement_id), proposal.effect, proposal.fields["title"]
+        if effect["kind"] == "expel" and poll is not None and poll.enact_at_ms is not None:
+            if not get_open_appeals(poll, state):
+                text = _(
+                    "The members voted to expel you (“{title}”), and you are suspended. You can appeal until {time}, "
+                    "with a new proposal or `coopnode vote propose 'My appeal' --appeal`.",
+                    title=title,
+                    time=format_datetime(poll.enact_at_ms),
+                )
+                yield OperatorAlert(text, proposal.statement_id.hex(), "appeal")
+        elif effect["kind"] in ("expel", "suspend", "recall", "grant_vote") and not (poll and poll.has_closed):
+            yield _build_hearing_alert(tx, context, proposal)
+
+
+def _build_hearing_alert(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> OperatorAlert:
+    state, get_name = context.require_membership().roster, context.get_trading_names(tx).get_name
+    text = _(
+        "{name} has made a proposal about you, “{title}”: it {effect}. You can answer with a comment.",
+        name=get_name(proposal.member_id),
+        title=proposal.fields["title"],
+        effect=describe_effect(proposal.effect)(get_name),
+    )
+    if (poll := state.polls.get(proposal.statement_id)) is not None:
+        text += " " + _("Voting opens on {time}.", time=format_datetime(poll.opens_at_ms))
+    if proposal.effect["kind"] == "expel":
+        period = format_duration((state.charter[EXPULSION] if poll is None else poll.rule).timelock_ms)
+        text += " " + _("If it passes, you have {period} to appeal.", period=period)
+    return OperatorAlert(text, proposal.statement_id.hex(), "proposed" if poll is None else "hearing")
+
+
+def _iter_proposals_about_us(tx: Transaction, context: NodeContext) -> Iterator[SignedStatement]:
+    """Yield the polls and the standing proposals whose effect names this member."""
+    state, own_id = context.require_membership().roster, context.member_id
+    for item in tx.gossip_items.list_by_topic(statements.PROPOSAL.encode()):
+        if own_id in item.data:  # cheap prefilter: runs for every web page
+            proposal = statements.decode_statement(item.data)
+            if proposal.fields["effect"].get("member") == own_id and (
+                item.item_id,
+                proposal.member_id,
+            ) not in list_withdrawals(tx):
+                yield proposal
+    yield from (
+        poll.proposal for poll in state.polls.values() if poll.proposal.fields["effect"].get("member") == own_id
+    )
 
 
 def get_name_warnings(tx: Transaction, context: NodeContext) -> dict[str, str]:
@@ -116,13 +238,9 @@ def _is_teller_election(poll: PollState) -> bool:
 def _iter_rekey_proposals(tx: Transaction, context: NodeContext) -> Iterator[SignedStatement]:
     """Yield still-valid proposals that would replace this member's key with one that this node does not hold."""
     state, own_key_log = context.require_membership().roster, set(context.keys.identity_log)
-    items = tx.gossip_items.list_by_topic(statements.PROPOSAL.encode())
-    pending = (
-        statements.decode_statement(item.data) for item in items if b"rekey" in item.data
-    )  # cheap prefilter: runs for every web page
-    for proposal in (*pending, *(poll.proposal for poll in state.polls.values())):
+    for proposal in _iter_proposals_about_us(tx, context):
         effect = proposal.effect
-        if effect["kind"] != "rekey" or effect["member"] != context.member_id or effect["statement"] in own_key_log:
+        if effect["kind"] != "rekey" or effect["statement"] in own_key_log:
             continue
         try:
             effects.check_effect(proposal, state)

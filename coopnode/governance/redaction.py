@@ -64,6 +64,7 @@ def get_neutral_title(effect_kind: str) -> str:
         "elect": _("Election"),
         "recall": _("Recall from office"),
         "admit": _("Admission of a member"),
+        "grant_vote": _("Voting rights of a new member"),
         "reinstate": _("Reinstatement of a member"),
         "rekey": _("Replacement of a member's key"),
         "suspend": _("Suspension of a member"),

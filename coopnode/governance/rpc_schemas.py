@@ -337,6 +337,9 @@ class OperatorAlert(Struct):
     text: str
     proposal: str | None = None
 
+    code: str = ""
+    """A stable identifier, such as `key_replaced`. An alert with a code is also sent as a notification."""
+
 
 # Policy
 

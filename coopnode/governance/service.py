@@ -95,6 +95,8 @@ def require_voting_rights(context: NodeContext) -> None:
         return  # non-members are reported elsewhere
     if entry.suspended_until_ms:
         raise NodeError("You are suspended until {time:datetime} and cannot vote.", time=entry.suspended_until_ms)
+    if entry.status == NEWCOMER and state.get_voting_start_ms(entry) is None:
+        raise NodeError("As a new member, you can vote once two members support that, or a poll has decided it.")
     if entry.status == NEWCOMER:
         raise NodeError(
             "As a new member, you can vote from {time:datetime}. You can already comment.",
@@ -177,7 +179,7 @@ def add_comment(tx: Transaction, context: NodeContext, proposal_id: bytes, text:
 
 
 def leave_coop(tx: Transaction, context: NodeContext, reason: str) -> None:
-    """Leave the co-op, effective with the next block."""
+    """Give notice to leave the co-op."""
     membership = context.require_membership()
     if membership.roster.active == (context.member_id,):
         raise NodeError("You are the only active member, so nobody could record your departure. Stop the node instead.")
@@ -185,10 +187,10 @@ def leave_coop(tx: Transaction, context: NodeContext, reason: str) -> None:
 
 
 def reactivate_membership(tx: Transaction, context: NodeContext) -> None:
-    """Ask to restore the voting rights of this member, which is dormant after a period of inactivity."""
+    """End this member's dormancy, or cancel their notice to leave."""
     membership = context.require_membership()
     entry = membership.roster.members.get(context.member_id)
-    if entry is None or entry.status != DORMANT:
+    if entry is None or not membership.roster.can_reactivate(entry):
         raise NodeError("This member is not dormant and does not need reactivating.")
     context.sign_statement(tx, statements.REACTIVATE, {"slot": membership.roster.slot})
 

@@ -134,7 +134,7 @@ class JobRunner:
     async def _purge_if_due(self) -> None:
         if (now_ms := self._host.context.env.now_ms()) >= self._next_purge_ms:
             self._next_purge_ms = now_ms + PURGE_INTERVAL_MS
-            await self._host.write(_purge_expired, now_ms)
+            await self._host.write(_purge_expired, self._host.context.get_confirmed_time_ms())
 
 
 def record_result(tx: Transaction, kind: JobKind, job: JobRow, result: JobResult, now_ms: int) -> None:

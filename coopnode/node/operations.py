@@ -54,7 +54,7 @@ def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> Nod
         coop=None if membership is None else membership.roster.name,
         coop_id=None if membership is None else membership.coop_id.hex(),
         is_member=context.is_member,
-        membership_status=None if entry is None else entry.status,
+        membership_status=None if entry is None else "suspended" if entry.suspended_until_ms else entry.status,
         block=None if membership is None else membership.roster.slot,
         polls_awaiting_ballot=len(polls),
         members=members,

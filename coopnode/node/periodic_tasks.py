@@ -27,10 +27,10 @@ def list_periodic_tasks(host: NodeHost) -> list[tuple[str, TaskWork]]:
     context = host.context
 
     async def expire_audit_log() -> None:
-        await host.write_without_sync(lambda tx: audit.delete_expired_entries(tx, context.env.now_ms()))
+        await host.write_without_sync(lambda tx: audit.delete_expired_entries(tx, context.get_confirmed_time_ms()))
 
     async def expire_idempotency_keys() -> None:
-        await host.write(lambda tx: idempotency.purge_expired(tx, context.env.now_ms()))
+        await host.write(lambda tx: idempotency.purge_expired(tx, context.get_confirmed_time_ms()))
 
     return [
         ("treasury totals", partial(update_treasury_totals, host)),
@@ -66,7 +66,7 @@ async def _countersign(host: NodeHost) -> None:
 
 
 def _erase_expired_reports(tx: Transaction, context: NodeContext) -> int:
-    if not tx.listing_reports.count_since(0):
+    if not tx.listing_reports.count_since(0) or context.is_clock_ahead():
         return 0
     from coopnode.moderation import reports
 

@@ -29,6 +29,7 @@ from coopnode.common.inline_work import InlineRunner
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.core import own_records
+from coopnode.core.consensus import block_dates
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult
 from coopnode.core.publisher import HaltReason, PublisherPhase
@@ -44,6 +45,7 @@ from coopnode.node.module_services import ModuleServices
 from coopnode.node.registry import get_job_kind
 from coopnode.node.scheduled_backups import BackupScheduler
 from coopnode.node.settings import SettingsService
+from coopnode.p2p import peer_clocks
 from coopnode.p2p.admission import close_replaced_sessions
 from coopnode.p2p.anti_entropy import AWAITED_VISIT_INTERVAL_S, AntiEntropy
 from coopnode.p2p.ballot_confirmation import run_confirmations
@@ -118,6 +120,7 @@ class NodeRuntime:
         self.forwarder = QueryForwarder(self, self.peer_client)
         self.remote_catalogs = RemoteCatalogs(context, self.forwarder)
         self.cut_off_monitor = CutOffMonitor(context, self.gossiper, self.write)
+        self.clock_monitor = peer_clocks.ClockMonitor(self, self.gossiper)
         self.geocoder = Geocoder(context.env)
         self.jobs = JobRunner(self, get_job_kind)
         self.certificates = CertificateManager(context.data_dir, context.config, context.env, tasks=context.tasks)
@@ -170,6 +173,7 @@ class NodeRuntime:
             ("broadcast", self.gossiper.broadcaster.run_timer),
             ("dial", self._dialer.run),
             ("cut-off", self.cut_off_monitor.run),
+            ("clocks", repeat(peer_clocks.CHECK_INTERVAL_S, self.clock_monitor.check)),
             ("reachability", self.reachability.run),
             ("relay server", self.relay_server.run),
             ("relay client", partial(self.relay_client.run, self._dialer, self.delivery_loop.announce_circuit_relays)),
@@ -346,6 +350,8 @@ class NodeRuntime:
             await self._update_scope()
         if post_commit.roster_changed or any(item.kind is ItemKind.IDENTITY for item in post_commit.items):
             close_replaced_sessions(self.context.require_membership(), self.gossiper.connections)
+        if self._dialer is not None and any(item.kind is ItemKind.IDENTITY for item in post_commit.own_items):
+            self._dialer.end_backoff()
         if post_commit.roster_changed:
             self.recent_changes.record_block(self.context.require_membership().roster.slot)
             log.info("chain advanced to block %d", self.context.require_membership().roster.slot)
@@ -508,7 +514,8 @@ class NodeRuntime:
                 continue
             if self.context.membership is None:
                 continue
-            await self.run_action(self._process_tick)
+            if await self.run_action(self._process_tick):
+                self.gossiper.fetch_missing_blocks()
             await self._update_scope()
             verified, self.gossiper.verified_addresses = self.gossiper.verified_addresses, []
             rejections = Counter[str]()
@@ -517,12 +524,15 @@ class NodeRuntime:
             if verified or rejections:
                 await self.write(record_dial_results, verified, rejections, self.context.env.now_ms())
 
-    def _process_tick(self, tx: Transaction) -> None:
+    def _process_tick(self, tx: Transaction) -> bool:
+        """Do the periodic work, and return whether a postponed block can now be fetched again."""
         # A timer covers every kind of erasure and expiry, so that none has to remember to ask for this.
         if (now_ms := self.context.env.monotonic_ms()) >= self._log_truncation_due_ms:
             self._log_truncation_due_ms = now_ms + LOG_TRUNCATION_INTERVAL_MS
             tx.meta.should_truncate_log = True
         self.context.process_pending(tx)
+
+        return block_dates.release_postponed(tx, self.context.env.now_ms())
 
     def _get_tick_delay_s(self) -> float:
         now_ms = self.context.env.monotonic_ms()

@@ -20,7 +20,7 @@ CHARTERS = {
     "fast": "for testing: decisions take seconds; not for real votes",
 }
 """Duplicated from the charter presets, which are too slow to import for `--help`."""
-_REACTIVATED = "You can vote again as soon as the co-op has recorded this, usually within seconds."
+_REACTIVATED = "You are an active member again as soon as the co-op has recorded this, usually within seconds."
 
 
 @click.group()
@@ -138,5 +138,11 @@ for command in (
 add_operation(coop, rpc_schemas.JoinCoop, _print_joined, "coopnode:...")
 add_operation(coop, rpc_schemas.ListApplications, members.print_applications)
 add_operation(coop, rpc_schemas.ReactivateMembership, _REACTIVATED, broadcast=True)
+add_operation(coop, rpc_schemas.SupportMember, "You support giving {member} a vote.", "'Hill Farm'", broadcast=True)
+add_operation(
+    coop, rpc_schemas.ObjectToMember, "The members will decide: `coopnode vote list`.", "'Hill Farm'", broadcast=True
+)
+add_operation(coop, rpc_schemas.RewindChain, "Those minutes are discarded. Propose again what they decided.")
+add_operation(coop, rpc_schemas.AcceptReconvening, "This node will apply those minutes once their date has come.")
 add_operation(coop, ResignOffice, "{result.text}", "", "treasurer", broadcast=True)
 add_operation(coop, rpc_schemas.GetCoop, _print_coop)

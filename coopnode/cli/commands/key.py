@@ -2,17 +2,26 @@
 
 from __future__ import annotations
 
+import time
 from pathlib import Path
 
 import click
+import msgspec
 
 from coopnode.cli import output
 from coopnode.cli.commands.init import get_new_passphrase, print_recovery_key, prompt_new_passphrase
 from coopnode.cli.commands.recovery_sheet import check_sheet_path, sheet_option, write_recovery_sheet
 from coopnode.cli.context import CliContext, add_command, get_key_passphrase, with_examples
 from coopnode.cli.operations import add_operation
+from coopnode.cli.rpc_client import RpcClient
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.governance.members import rpc_schemas
+
+ACCEPTANCE_TIMEOUT_S = 30.0
+_AFTER_RECOVERY = (
+    "Keep the previous sheet for 30 days: it opens your earlier backups. If the keys were stolen, check your products, "
+    "payment details, ballots and proxy, and change the passwords that this node stores."
+)
 
 
 @click.group()
@@ -25,10 +34,10 @@ def key() -> None:
 @click.option("--recovery", is_flag=True, help="Use the recovery key. Prompts for it.")
 @sheet_option
 def rotate_key(state: CliContext, *, recovery: bool, sheet: Path | None) -> None:
-    """Switch to a new signing key, effective immediately.
+    """Switch to a new signing key.
 
     If this node's keys were stolen, use --recovery to replace the rotation key as well. A recovery key works only once,
-    so you get a new one.
+    so you get a new one. The command then succeeds only once another member has accepted the new key.
     """
     state.data_dir.check_exists()
     if sheet is not None and not recovery:
@@ -42,11 +51,25 @@ def rotate_key(state: CliContext, *, recovery: bool, sheet: Path | None) -> None
         result = client.execute(rpc_schemas.RotateKey(recovery_key=recovery_key, passphrase=key_passphrase))
         if sheet is not None and result.recovery_key is not None:
             write_recovery_sheet(sheet, client.execute(rpc_schemas.GetRecoverySheet(result.recovery_key)))
-    output.exit_if_json(result)
-    output.print_line(f"The new key is valid from epoch {result.epoch}: {result.key}")
-    if result.recovery_key is not None:
-        print_recovery_key(result.recovery_key, sheet)
-    output.print_line("Create a new backup: older ones contain the old key.")
+        if result.recovery_key is not None and not output.wants_json():
+            print_recovery_key(result.recovery_key, sheet)  # before waiting, which may be interrupted
+        key_state = _wait_for_acceptance(client, ACCEPTANCE_TIMEOUT_S if recovery and client.is_running else 0)
+    if output.wants_json():
+        output.print_json({**msgspec.to_builtins(result), "state": key_state})
+    else:
+        output.print_line(f"New key, from epoch {result.epoch}: {result.key}")
+        output.print_line(KEY_STATE_MESSAGES[key_state])
+        if recovery:
+            output.print_line(_AFTER_RECOVERY)
+    if recovery and key_state != "valid":
+        raise click.exceptions.Exit(1)
+
+
+def _wait_for_acceptance(client: RpcClient, timeout_s: float) -> rpc_schemas.KeyState:
+    deadline_s = time.monotonic() + timeout_s
+    while (key_state := client.execute(rpc_schemas.GetKey()).state) == "unconfirmed" and time.monotonic() < deadline_s:
+        time.sleep(0.2)
+    return key_state
 
 
 @add_command(key, "protect")
@@ -100,6 +123,10 @@ def create_recovery_sheet(state: CliContext, *, file: Path) -> None:
 
 KEY_STATE_MESSAGES = {
     "valid": "The key is valid: members accept this node's signatures.",
+    "unconfirmed": (
+        "No other member has accepted this key yet, so the previous one still works. Keep the node running, and check "
+        "again with `coopnode key show`."
+    ),
     "pending": (
         "The members have not approved this key yet. Keep the node running; it resumes automatically after the vote."
     ),
@@ -108,9 +135,9 @@ KEY_STATE_MESSAGES = {
         "`coopnode key rotate --recovery`. Otherwise the members must vote."
     ),
     "replaced": (
-        "The co-op has a different key on record for this member. If you rotated it on another machine, copy "
-        "the key file from there. If you restored an older backup, run `coopnode key rotate`. If the key is "
-        "lost, run `coopnode key recover` in a new data directory."
+        "This node's key was replaced. If you restored the shop on another machine, switch this one off. Otherwise "
+        "someone may have stolen your keys: run `coopnode key rotate --recovery` now. Without the recovery sheet, run "
+        "`coopnode key recover` in a new data directory."
     ),
 }
 """Explanation of each key state."""
@@ -125,7 +152,8 @@ def recover_identity(state: CliContext, invitation: str, member: str, *, recover
     """Recover the identity of MEMBER after losing all data.
 
     Run this in a new data directory (`coopnode init`) with any INVITATION from another member. It creates new keys.
-    With the recovery key they are valid immediately; otherwise the members must vote.
+    With the recovery key they are valid once the node connects; otherwise the members must vote. This brings back only
+    your catalog: `coopnode restore --from` brings back the whole shop.
     """
     state.data_dir.check_exists()
     check_sheet_path(sheet)

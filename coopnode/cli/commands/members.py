@@ -42,7 +42,9 @@ def show_roster(state: CliContext, *, include_all: bool) -> None:
 def _format_roster_row(entry: MembershipSchema) -> tuple[str, ...]:
     status = {
         "active": "can vote",
-        "newcomer": f"can vote from {output.format_time(entry.votes_from_ms or 0)}",
+        "newcomer": f"can vote from {output.format_time(entry.votes_from_ms)}"
+        if entry.votes_from_ms
+        else "new, needs support or a poll to vote",
         "associate": "associate, no vote",
         "dormant": "dormant, no vote",
         "suspended": f"suspended until {output.format_time(entry.suspended_until_ms or 0)}",
@@ -141,14 +143,18 @@ def attest_member(state: CliContext, /, until: str, **fields: Any) -> None:
 @click.option("--reason", default="", help="Your reason, visible to everyone.")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 def leave_coop(state: CliContext, reason: str, *, yes: bool) -> None:
-    """Leave the co-op. Rejoining requires a vote."""
+    """Give notice to leave the co-op. Rejoining requires a vote.
+
+    It takes effect after the co-op's notice period, by default 14 days.
+    """
     name = state.execute(rpc_schemas.GetCoop()).coop
     if not yes:
         click.confirm(f"Leave '{name}'? Rejoining requires a vote", abort=True, err=True)
     result = state.execute_and_broadcast(rpc_schemas.LeaveCoop(reason))
     output.exit_if_json(result)
     output.print_line(
-        f"You will leave '{name}' as soon as the co-op has recorded it. Keep the node running until then."
+        f"You will leave '{name}' when the notice period ends; `coopnode status` shows the date. Keep the node running "
+        "until then. To stay, run `coopnode coop reactivate`."
     )
 
 

@@ -13,7 +13,13 @@ from coopnode.common.errors import NodeError
 from coopnode.common.safe_text import sanitize_text
 from coopnode.node import rpc_schemas
 
-MEMBERSHIP_LABELS = {None: "not admitted yet", "left": "left", "expelled": "expelled", "dormant": "dormant member"}
+MEMBERSHIP_LABELS = {
+    None: "not admitted yet",
+    "left": "left",
+    "expelled": "expelled",
+    "dormant": "dormant member",
+    "suspended": "suspended",
+}
 REPLICA_LABELS = {"full": "all catalogs", "scoped": "some catalogs", "light": "own catalog"}
 ORDINARY_REJECTIONS = frozenset({"address", "same_node", "timed_out"})
 """Reasons that occur on any healthy network. They appear only in the JSON output and the metrics."""

@@ -6,15 +6,14 @@ from msgspec.structs import replace
 
 from coopnode.catalog import member_names as catalog_member_names
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.core import keystore
+from coopnode.core import key_acceptance, keystore
 from coopnode.core.context import NodeContext
-from coopnode.core.publisher import PublisherPhase
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import labels as governance_labels
 from coopnode.governance.members import rpc_schemas
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
-from coopnode.protocol.limits import EPOCHS_PER_KEY
+from coopnode.protocol.limits import EPOCHS_PER_ERA, EPOCHS_PER_KEY
 from coopnode.storage import Transaction
 
 
@@ -26,17 +25,18 @@ def rotate_keys(tx: Transaction, context: NodeContext, request: rpc_schemas.Rota
     is_encrypted = keystore.is_encrypted(context.data_dir.keys)
     if is_encrypted:
         keystore.load_keys(context.data_dir.keys, passphrase)  # rejects a wrong passphrase before anything changes
-    current_keys = _get_rotation_base(context, is_recovery=seed is not None)
-    epoch = _next_key_epoch(max(context.publisher.get_epoch(tx), current_keys.identity.current.epoch))
-    new_keys = keystore.rotate_keys(current_keys, epoch, context.env.random_bytes, seed, next_seed)
+    if context.membership is not None and context.publisher.is_awaiting_key_vote(context.membership):
+        raise NodeError("The members have not approved your new key yet, so it cannot be rotated.")
+    known = _get_replicated_identity(context) or context.keys.identity
+    if seed is None:
+        epoch = _next_key_epoch(max(context.publisher.get_epoch(tx), known.current.epoch))
+        new_keys = keystore.rotate_keys(_get_rotation_base(context.keys, known), epoch, context.env.random_bytes)
+    else:
+        new_keys = keystore.recover_keys(context.keys, known, context.env.random_bytes, seed, next_seed)
+        for stolen_key in tx.relay.list_keys():  # senders encrypt their messages again
+            tx.relay.delete_key(stolen_key.key_id)
     # Save the key file first: losing a key after announcing it would lock the member out.
     keystore.save_keys(context.data_dir.keys, new_keys, passphrase if is_encrypted else None, context.env.random_bytes)
-    if (
-        len(current_keys.identity_log) > len(context.keys.identity_log)
-        and context.publisher.phase is PublisherPhase.HALTED
-    ):
-        # Publishing was halted because this node had the outdated key.
-        context.publisher.take_over(tx, context.membership)
     context.rotate_key(tx, new_keys)
     current = new_keys.identity.current
     recovery_key = None if next_seed is None else keystore.format_recovery_key(next_seed)
@@ -82,31 +82,19 @@ def _next_key_epoch(epoch: int) -> int:
     return (epoch // EPOCHS_PER_KEY + 1) * EPOCHS_PER_KEY
 
 
-def _get_rotation_base(context: NodeContext, *, is_recovery: bool) -> keystore.MemberKeys:
-    """Return our keys with the key history that the next key rotation must extend.
+def _get_rotation_base(keys: keystore.MemberKeys, known: MemberIdentity) -> keystore.MemberKeys:
+    """Return our keys with the co-op's copy of their history if that is longer, as after a restore.
 
-    Uses the co-op's copy of the history if the key file is outdated, as after a restore. If the history has two
-    conflicting rotations, raises NodeError unless `is_recovery` is set.
+    Raises NodeError if the history has two conflicting rotations.
     """
-    identity = _get_replicated_identity(context)
-    if context.membership is not None and context.publisher.is_awaiting_key_vote(context.membership):
-        raise NodeError("The members have not approved your new key yet, so it cannot be rotated.")
-    if identity is None:
-        return context.keys
-    replicated_log = tuple(statement.signed.to_bytes() for statement in identity.log)
-    if not identity.is_frozen:
-        is_behind = (
-            len(replicated_log) > len(context.keys.identity_log)
-            and replicated_log[: len(context.keys.identity_log)] == context.keys.identity_log
-        )
-        return replace(context.keys, identity_log=replicated_log) if is_behind else context.keys
-    if not is_recovery:
+    known_log = tuple(statement.signed.to_bytes() for statement in known.log)
+    if known.is_frozen or any(own != other for own, other in zip(keys.identity_log, known_log, strict=False)):
         raise NodeError(
             "There are two conflicting rotations of your key, which a normal rotation cannot resolve. Run "
             "`coopnode key rotate --recovery` with your recovery key. If you do not have it, see `coopnode key "
             "show`."
         )
-    return replace(context.keys, identity_log=replicated_log)
+    return replace(keys, identity_log=max(keys.identity_log, known_log, key=len))
 
 
 def get_key(tx: Transaction, context: NodeContext, request: rpc_schemas.GetKey) -> rpc_schemas.KeyStatus:
@@ -120,8 +108,10 @@ def get_key(tx: Transaction, context: NodeContext, request: rpc_schemas.GetKey) 
             state = "pending" if own_statement is not None else "replaced"
         elif identity.is_frozen:
             state = "contested"
-        elif identity.current.key != current.key:
+        elif identity.current.key != current.key or key_acceptance.is_rejected(tx, context):
             state = "replaced"
+        elif not key_acceptance.is_accepted(tx, context):
+            state = "unconfirmed"
     if state in ("pending", "contested") and own_statement is not None:
         claim = _build_claim(own_statement.signed.to_bytes())
     return rpc_schemas.KeyStatus(context.member_id.hex(), current.key.hex(), current.epoch, state, claim)
@@ -169,17 +159,16 @@ def recover_keys(
         keystore.load_keys(context.data_dir.keys, passphrase)
     else:
         passphrase = None
-    epoch = _next_key_epoch(max(entry.epoch, identity.current.epoch))
     if request.recovery_key is None:
+        epoch = (identity.current.era + 1) * EPOCHS_PER_ERA
         keys, recovery_seed = keystore.generate_claim_keys(
             _statement_chain(identity, entry.identity_id), epoch, context.env.random_bytes
         )
     else:
-        replicated_log = tuple(statement.signed.to_bytes() for statement in identity.log)
         recovery_seed = context.env.random_bytes(32)
-        keys = keystore.rotate_keys(
-            keystore.MemberKeys(b"", b"", replicated_log, entry.identity_id),
-            epoch,
+        keys = keystore.recover_keys(
+            keystore.MemberKeys(b"", b"", ()),
+            identity,
             context.env.random_bytes,
             keystore.parse_recovery_key(request.recovery_key),
             recovery_seed,

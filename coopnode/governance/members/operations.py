@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from coopnode.common.confusables import clean_name
-from coopnode.common.errors import InvalidInputError
-from coopnode.common.i18n import Message
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import Message, _
+from coopnode.core.consensus import block_dates
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import proposal_builder
 from coopnode.governance import service as governance_service
 from coopnode.governance.members.rpc_schemas import (
+    AcceptReconvening,
     ApplicationList,
     AttestationView,
     AttestMember,
@@ -23,11 +25,16 @@ from coopnode.governance.members.rpc_schemas import (
     MemberRoster,
     MembershipApplication,
     MembershipChange,
+    ObjectToMember,
     ReactivateMembership,
+    RewindChain,
+    SupportMember,
 )
 from coopnode.governance.schemas import TellersResponse
 from coopnode.governance.views import GovernanceView
+from coopnode.p2p import peer_clocks
 from coopnode.protocol.governance import parameters, statements
+from coopnode.protocol.limits import MAX_BLOCK_AGE_MS
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 
@@ -119,7 +126,64 @@ def call_to_reconvene(tx: Transaction, context: NodeContext, request: CallToReco
     return MembershipChange(context.require_membership().roster.name)
 
 
+def support_member(tx: Transaction, context: NodeContext, request: SupportMember) -> MembershipChange:
+    """Support a newcomer on probation. Raises NodeError."""
+    context.sign_statement(tx, statements.SUPPORT, {"newcomer": _find_newcomer(tx, context, request.member)})
+    context.process_pending(tx)
+    return MembershipChange(context.require_membership().roster.name)
+
+
+def object_to_member(tx: Transaction, context: NodeContext, request: ObjectToMember) -> MembershipChange:
+    """Open a poll on whether a newcomer on probation gets a vote. Raises NodeError."""
+    member_id = _find_newcomer(tx, context, request.member)
+    title = _("Should {name} get a vote?", name=context.get_trading_names(tx).get_name(member_id))
+    draft = governance_service.ProposalDraft(title, effect={"kind": "grant_vote", "member": member_id})
+    governance_service.submit_proposal(tx, context, draft)
+    context.process_pending(tx)
+    return MembershipChange(context.require_membership().roster.name)
+
+
+def _find_newcomer(tx: Transaction, context: NodeContext, text: str) -> bytes:
+    governance_service.require_voting_rights(context)
+    member_id = proposal_builder.resolve_member(tx, context, text)
+    if member_id not in context.require_membership().roster.probations:
+        raise InvalidInputError(
+            "The vote of '{name}' does not depend on support. See `coopnode coop roster`.", name=text
+        )
+    return member_id
+
+
+def rewind_chain(tx: Transaction, context: NodeContext, request: RewindChain) -> MembershipChange:
+    """Discard the blocks dated more than a day ahead. Raises NodeError if there are none or our clock seems wrong."""
+    now_ms, clocks = context.env.now_ms(), peer_clocks.get_comparison(tx)
+    if clocks.is_outvoted:
+        raise NodeError("This computer's clock differs from the other members'. Correct the wrong clocks first.")
+    if context.require_membership().genesis.time_ms > now_ms + MAX_BLOCK_AGE_MS:
+        raise NodeError(
+            "By this computer's clock, the co-op has not been founded yet. If the clock is right, continue with "
+            "`coopnode coop successor create`."
+        )
+    if not block_dates.discard_future(tx, now_ms):
+        raise NodeError("No minutes on this node are dated more than a day ahead. Nothing was changed.")
+    context.reload(tx)
+    tx.blocks.delete_terms_after(context.require_membership().roster.teller_epoch)
+    context.consensus.reset_cache()
+    tx.post_commit.roster_changed = True
+    context.process_pending(tx)
+    return MembershipChange(context.require_membership().roster.name)
+
+
+def accept_reconvening(tx: Transaction, context: NodeContext, request: AcceptReconvening) -> MembershipChange:
+    """Consent to a reconvening with doubtful dates. Raises NodeError if there is none."""
+    block_dates.accept_reconvening(tx, context.require_membership().roster)
+    return MembershipChange(context.require_membership().roster.name)
+
+
 OPERATIONS = (
+    mutation(SupportMember, support_member),
+    mutation(ObjectToMember, object_to_member),
+    mutation(RewindChain, rewind_chain),
+    mutation(AcceptReconvening, accept_reconvening),
     query(GetRoster, get_roster),
     query(CheckName, check_name),
     query(GetTellers, get_tellers),

@@ -230,8 +230,48 @@ class LeaveCoop(RpcRequest[MembershipChange], tag="coop.leave"):
     reason: str = ""
 
 
+class SupportMember(RpcRequest[MembershipChange], tag="coop.support"):
+    """Support giving a vote to a new MEMBER whom someone else invited.
+
+    Once the co-op is past its founding, a new member needs the support of two members to vote. The waiting period
+    starts then.
+    """
+
+    permission = Permission.GOVERNANCE_VOTE
+
+    member: str
+
+
+class ObjectToMember(RpcRequest[MembershipChange], tag="coop.object"):
+    """Have all members decide whether a new MEMBER gets a vote.
+
+    This opens a poll, which needs no seconder. If it fails, the member keeps trading as an associate.
+    """
+
+    permission = Permission.GOVERNANCE_VOTE
+
+    member: str
+
+
+class RewindChain(RpcRequest[MembershipChange], tag="coop.rewind"):
+    """Discard the minutes that were made while this computer's clock was ahead.
+
+    Correct the clock first. Nodes with the right time never applied them. Orders and products are not affected.
+    """
+
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Discarded minutes that were dated in the future")
+
+
+class AcceptReconvening(RpcRequest[MembershipChange], tag="coop.accept_reconvening"):
+    """Follow members who reconvened without you, although their dates look wrong."""
+
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Accepted that members reconvened without this shop")
+
+
 class ReactivateMembership(RpcRequest[MembershipChange], tag="coop.reactivate"):
-    """Get your vote back after your membership became dormant.
+    """Get your vote back after being dormant, or cancel your notice to leave.
 
     A member becomes dormant, and cannot vote, after not voting for a long time. A member who is dormant only because
     their node was offline is reactivated automatically when it runs again.
@@ -248,7 +288,7 @@ class CallToReconvene(RpcRequest[MembershipChange], tag="coop.reconvene"):
 
 # Keys
 
-KeyState = Literal["valid", "pending", "contested", "replaced"]
+KeyState = Literal["valid", "unconfirmed", "pending", "contested", "replaced"]
 """Whether the co-op accepts a key. "pending" awaits a vote; "contested" conflicts with another rotation."""
 
 

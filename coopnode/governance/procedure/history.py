@@ -62,6 +62,8 @@ def describe_statement(statement: SignedStatement, poll: PollState | None, curre
     fields, member = statement.fields, statement.member_id
     if statement.kind == statements.RESIGNATION:
         return make_phrase("{member} resigns from office: {name}.", member=member, name=fields["office"])
+    if statement.kind == statements.SUPPORT:
+        return make_phrase("{member} supports giving {other} a vote.", member=member, other=fields["newcomer"])
     if poll is None:
         if "holder" not in fields:
             return make_phrase("{member} revokes their proxy.", member=member)

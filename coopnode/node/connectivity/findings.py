@@ -32,9 +32,12 @@ _REFUSAL_REASONS: dict[str, Message] = {
 }
 
 
-def describe_connections(members: MemberConnections) -> Iterator[ConnectivityFinding]:
+def describe_connections(members: MemberConnections, *, is_key_refused: bool = False) -> Iterator[ConnectivityFinding]:
     """Describe the node's connections to the other members."""
-    if members.cut_off_since_ms is not None:
+    if is_key_refused and not members.connected:
+        text = Message("The other members refuse this node because its key was replaced.")
+        yield ConnectivityFinding("members", "key_refused", "error", text, Message("Run `coopnode key show`."))
+    elif members.cut_off_since_ms is not None:
         yield describe_cut_off(members.cut_off_since_ms, is_running=members.state != "stopped")
     elif members.state == "connecting":
         text = Message("Not connected to any other member yet; still trying.")
@@ -55,8 +58,8 @@ def describe_cut_off(since_ms: int, *, is_running: bool) -> ConnectivityFinding:
     )
     advice = (
         Message(
-            "Check this computer's internet connection. If it works, ask the other members whether their nodes are "
-            "running: at least one must be reachable from the internet. The node keeps trying and then catches up."
+            "No member's node answers. Ask the others whether their nodes are running: at least one must be reachable. "
+            "If they are, check this computer's internet connection. The node keeps trying and then catches up."
         )
         if is_running
         else Message("Start the node with `coopnode run`, then check again.")

@@ -13,6 +13,7 @@ from coopnode.common.config import NodeConfig
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import idle
+from coopnode.governance.operator_alerts import is_key_refused
 from coopnode.node.connectivity import findings
 from coopnode.node.connectivity.models import (
     LIMITED_STATES,
@@ -61,7 +62,9 @@ class NetworkSnapshot(Struct, frozen=True):
 def get_stored_report(tx: Transaction, context: NodeContext) -> ConnectivityReport:
     """Return what is known without a running node: whether it was cut off when it stopped."""
     members = MemberConnections("stopped", [], count_other_members(context), get_cut_off_since_ms(tx))
-    return ConnectivityReport(members, list(findings.describe_connections(members)))
+    return ConnectivityReport(
+        members, list(findings.describe_connections(members, is_key_refused=is_key_refused(tx, context)))
+    )
 
 
 async def get_report(node: NodeRuntime) -> ConnectivityReport:
@@ -105,8 +108,8 @@ def build_report(tx: Transaction, context: NodeContext, snapshot: NetworkSnapsho
     return ConnectivityReport(
         members=members,
         findings=[
-            *findings.describe_connections(members),
-            *findings.describe_reachable_members(reachable, members),
+            *findings.describe_connections(members, is_key_refused=is_key_refused(tx, context)),
+            *(() if is_key_refused(tx, context) else findings.describe_reachable_members(reachable, members)),
             *(_add_start_time(tx, finding) for finding in findings.describe_peer_access(peer_access)),
             *(_add_start_time(tx, finding) for finding in findings.describe_buyer_access(buyer_access)),
             *findings.describe_certificate(snapshot.certificate),

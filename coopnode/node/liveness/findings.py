@@ -155,6 +155,19 @@ def describe_restored_node() -> LivenessFinding:
     return LivenessFinding("not_signing", "note", text, advice)
 
 
+def describe_restored_tellers(tellers: Iterable[NamedMember]) -> LivenessFinding:
+    """Describe the tellers whose return no block records yet."""
+    text = Message("Restored from a backup, and not signing decisions yet: {names}.", names=_join_names(tellers))
+    advice = Message("They resume by themselves, at the latest when all tellers are connected.")
+    return LivenessFinding("restored_tellers", "note", text, advice)
+
+
+def describe_wrong_clocks(members: Iterable[NamedMember]) -> LivenessFinding:
+    """Describe the members whose clocks differ from most others."""
+    text = Message("The clock is wrong at {names}, which can hold up decisions.", names=_join_names(members))
+    return LivenessFinding("peer_clock", "note", text, Message("Ask them to turn on automatic time."))
+
+
 def describe_unconfirmed_stall(since_ms: int) -> LivenessFinding:
     """Describe an overdue block on a node that is stopped or starting, and so may merely have missed it."""
     text = Message("A decision has been due since {time:datetime}, as far as this node knows.", time=since_ms)

@@ -10,6 +10,7 @@ from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.core.consensus.teller_replacement import ReconveneCalls
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.statement_rules import ValidationContext
+from coopnode.governance.operator_alerts import is_key_refused
 from coopnode.node.liveness import evidence, findings
 from coopnode.node.liveness.models import (
     AdmissionObstacle,
@@ -19,6 +20,7 @@ from coopnode.node.liveness.models import (
     Remedy,
     TellerAvailability,
 )
+from coopnode.p2p import peer_clocks
 from coopnode.p2p.join import load_application
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import actions, invitation, parameters, presence, statements
@@ -62,7 +64,9 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
     calls = evidence.find_reconvene_calls(ctx)
     due_ms = evidence.get_due_since_ms(ctx, calls)
     since_ms, missing = None, set[bytes]()
-    if connected is not None:
+    # An alert names these causes. Blaming the other tellers as well would mislead.
+    clocks = peer_clocks.get_comparison(tx)
+    if connected is not None and not (is_key_refused(tx, context) or clocks.is_outvoted):
         since_ms, missing = _find_stall(ctx, context.member_id, connected, due_ms, calls)
     state, stall = ctx.roster, None
     candidates, reconvene = state.members.teller_candidates, describe_calls(tx, context, calls, missing)
@@ -81,6 +85,12 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
     summary = list(findings.describe_liveness(tellers, reconvene, stall))
     if stall is not None and stall.can_reconvene and not context.publisher.is_intact:
         summary.append(findings.describe_restored_node())
+    if restored := {
+        statement.member_id for statement in ctx.iter_statements(statements.RETURN.encode(), statements.RETURN)
+    }:
+        summary.append(findings.describe_restored_tellers(_name_members(tx, context, restored)))
+    if clocks.lead_minutes and not clocks.is_outvoted:
+        summary.append(findings.describe_wrong_clocks(_name_members(tx, context, clocks.lead_minutes)))
     if connected is None and due_ms is not None and _is_overdue(ctx, due_ms):
         summary.insert(0, findings.describe_unconfirmed_stall(due_ms))
     return LivenessReport(summary, tellers, reconvene, stall)

@@ -21,7 +21,7 @@ from coopnode.core.supervision import contain_errors, idle
 from coopnode.governance import views
 from coopnode.governance.operator_alerts import get_alerts, get_name_warnings, get_term_end_warning
 from coopnode.governance.schemas import ProposalSchema
-from coopnode.node.notifications import daily_warnings, moderation, procedure, reconvene, security
+from coopnode.node.notifications import announcements, daily_warnings, moderation, procedure, reconvene, security
 from coopnode.node.notifications.builders import describe_sender
 from coopnode.node.notifications.channels import (
     ALERT_JOB,
@@ -56,7 +56,13 @@ def get_due_reminders(
     """Return the unsent governance alerts, and the unsent reminders of polls that the member has not voted in."""
     if context.membership is None:
         return []
+    sent = _get_sent_ids(tx, channel)
     parts = {
+        **{
+            notification_id: _iter_announcement(tx, context, url, *event)
+            for notification_id, event in announcements.list_events(tx, context).items()
+            if notification_id not in sent
+        },
         "reconvene": reconvene.build_notices(tx, context, url),
         **{
             f"{poll_id.hex()}.procedure": _iter_procedure(context, procedure.iter_poll_notices(context, poll_id), url)
@@ -67,8 +73,15 @@ def get_due_reminders(
         "alerts": _iter_alerts(tx, context, url),
         "reminders": _iter_reminders(tx, context, url),
     }
-    sent = _get_sent_ids(tx, channel)
     return [due for key, part in parts.items() for due in isolate(key, part) if due.notification_id not in sent]
+
+
+def _iter_announcement(
+    tx: Transaction, context: NodeContext, url: str, subject: bytes, kind: str
+) -> Iterator[OutgoingNotification]:
+    text = announcements.describe_event(tx, context, subject, kind)
+    proposal = subject.hex() if kind in (announcements.PROPOSED, announcements.DECIDED) else ""
+    yield _build_alert(context, f"{subject.hex()}.{kind}", kind, text, url, proposal)
 
 
 def _iter_reminders(tx: Transaction, context: NodeContext, url: str) -> Iterator[OutgoingNotification]:
@@ -110,7 +123,15 @@ def _iter_warnings(tx: Transaction, context: NodeContext) -> Iterator[OutgoingNo
 def _iter_alerts(tx: Transaction, context: NodeContext, url: str) -> Iterator[OutgoingNotification]:
     for alert in get_alerts(tx, context):
         if alert.proposal is not None:
-            yield _build_alert(context, f"{alert.proposal}.alert", "alert", alert.text, url, alert.proposal)
+            yield _build_alert(
+                context, f"{alert.proposal}.{alert.code or 'alert'}", "alert", alert.text, url, alert.proposal
+            )
+        elif alert.code:
+            yield _build_alert(context, f"{_get_week(context)}.weekly.{alert.code}", "alert", alert.text)
+
+
+def _get_week(context: NodeContext) -> str:
+    return str(context.env.now_ms() // (7 * DAY_MS))
 
 
 def _build_alert(
@@ -127,7 +148,10 @@ def mark_reminder_sent(
     tx: Transaction, context: NodeContext, notification_id: str, channel: DeliveryChannel = DeliveryChannel.WEBHOOK
 ) -> None:
     """Record that a vote reminder or alert was sent, and delete such records for polls that have ended."""
-    current = {sent_id for sent_id in _get_sent_ids(tx, channel) if _is_current(tx, context, sent_id)}
+    events = announcements.list_events(tx, context)
+    current = {
+        sent_id for sent_id in _get_sent_ids(tx, channel) if sent_id in events or _is_current(tx, context, sent_id)
+    }
     tx.meta.set(SENT_META_KEYS[channel], " ".join(sorted(current | {notification_id})).encode())
 
 
@@ -135,6 +159,8 @@ def _is_current(tx: Transaction, context: NodeContext, notification_id: str) -> 
     """Return whether the poll or alert that a notification was about is still active."""
     subject, _dot, kind = notification_id.partition(".")
     state = context.require_membership().roster
+    if kind.startswith("weekly."):
+        return subject == _get_week(context)
     if kind == "name":
         return subject in get_name_warnings(tx, context)
     if kind in reconvene.KINDS:
@@ -178,7 +204,12 @@ async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float |
         with contain_errors():
             await node.write(_retry_emails)
     clock, due_s = asyncio.get_running_loop().time, dict.fromkeys(sources, 0.0)
+    seen_version = None
     while True:
+        context = node.context
+        version = context.membership and context.membership.roster.slot, context.ingest.change_count
+        if version != seen_version:  # the subject of a proposal hears of it at once
+            seen_version, due_s[VOTE_SOURCE] = version, 0.0
         for source in [source for source in sources if due_s[source] <= clock()]:
             due_s[source] = clock() + (poll_interval_s or source.poll_interval_s)
             for channel in channels:

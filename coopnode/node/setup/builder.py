@@ -162,11 +162,9 @@ class NodeBuilder:
         if self.draft.keys is None:
             keys, seed = keystore.generate_keys(self.env.random_bytes)
             recovery_key = keystore.format_recovery_key(seed)
-            self.draft.keys = DraftKeys(keys.signing_seed, keys.rotation_seed, keys.identity_log, recovery_key)
+            self.draft.keys = DraftKeys(keys, recovery_key)
             self.save_draft()
-        keys = keystore.MemberKeys(
-            self.draft.keys.signing_seed, self.draft.keys.rotation_seed, self.draft.keys.identity_log
-        )
+        keys = self.draft.keys.member_keys
         with self._prepare():
             if self.data_dir.config.exists():
                 shutil.copy(self.data_dir.config, self._staging.config)

@@ -8,6 +8,7 @@ import msgspec
 
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.errors import NodeError
+from coopnode.core.keystore import MemberKeys
 from coopnode.governance.members.rpc_schemas import RecoverySheet
 
 SetupStep = Literal["account", "shop", "coop", "recovery-sheet"]
@@ -34,9 +35,7 @@ class ShopDetails(msgspec.Struct, frozen=True):
 class DraftKeys(msgspec.Struct, frozen=True):
     """New keys. They outlive a failed attempt to join, which may have been admitted although the answer was lost."""
 
-    signing_seed: bytes
-    rotation_seed: bytes
-    identity_log: tuple[bytes, ...]
+    member_keys: MemberKeys
     recovery_key: str
 
 

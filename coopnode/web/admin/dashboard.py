@@ -65,6 +65,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "unconfirmed_ballots": list_unconfirmed_ballots(tx, node.context),
                 "connectivity": report,
                 "liveness": liveness_report,
+                "newcomer_count": len(
+                    node.context.require_membership().roster.probations.keys() - {node.context.member_id}
+                ),
                 "failed_job_count": sum(tx.jobs.count_failing().values()),
                 "notices": onboarding.get_node_notices(node),
                 "checklist": onboarding.get_checklist(tx, catalog, node, report),

@@ -20,9 +20,7 @@ from coopnode.web.rendering.flash import flash
 from coopnode.web.rendering.headers import download_response
 
 PATH = "/admin/keys"
-_KEY_ROTATED = flash(
-    "key_rotated", "The signing key has been replaced. Create a new backup, because older ones contain the old key."
-)
+_KEY_ROTATED = flash("key_rotated", "The signing key has been replaced.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:

@@ -9,9 +9,12 @@ from aiohttp import web
 from coopnode.catalog.badges import format_criterion
 from coopnode.common.confusables import clean_name
 from coopnode.common.errors import InvalidInputError
+from coopnode.core.consensus import block_dates
+from coopnode.governance import operator_alerts
 from coopnode.governance.members import rpc_schemas
 from coopnode.governance.parsing import parse_duration
 from coopnode.protocol.governance import parameters
+from coopnode.protocol.limits import MAX_BLOCK_AGE_MS
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
@@ -39,6 +42,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "criteria": list(parameters.get_criteria(state.policy).items()),
             "members": sorted(((entry.member, entry.name) for entry in others), key=lambda pair: pair[1].casefold()),
             "applications": applications,
+            "leaves_at_ms": state.departures.get(node.context.member_id),
+            "newcomers": [
+                {
+                    "entry": roster[member_id.hex()],
+                    "poll": state.objections.get(member_id, b"").hex(),
+                    "can_support": not entry.supported_ms and entry.supporter_id != node.context.member_id,
+                }
+                for member_id, entry in state.probations.items()
+                if member_id.hex() in roster
+            ],
             "given": [
                 {
                     "member": subject.hex(),
@@ -52,7 +65,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 if entry.attester_id == node.context.member_id and subject.hex() in roster
             ],
         }
-        return lambda _, catalog: values | {"own_badges": catalog.list_badges(node.context.member_id)}
+        can_rewind = operator_alerts.get_chain_time_ms(node.context) > node.context.env.now_ms() + MAX_BLOCK_AGE_MS
+        return lambda tx, catalog: (
+            values
+            | {
+                "can_rewind": can_rewind,
+                "postponed": block_dates.get_postponed(tx),
+                "own_badges": catalog.list_badges(node.context.member_id),
+            }
+        )
 
     async def attest_member(request: web.Request, form: Form) -> web.StreamResponse:
         """Confirm that a member or applicant meets a criterion, or revoke that with a `duration` of 0."""
@@ -78,4 +99,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.route(rpc_schemas.GetRoster)
     yield page.form("/attest", attest_member, rpc_schemas.AttestMember)
     yield page.button("/reactivate", rpc_schemas.ReactivateMembership, AWAITING_BLOCK)
+    yield page.button("/support", rpc_schemas.SupportMember, AWAITING_BLOCK)
+    yield page.button("/object", rpc_schemas.ObjectToMember, AWAITING_BLOCK)
+    yield page.button("/rewind", rpc_schemas.RewindChain)
+    yield page.button("/accept-reconvening", rpc_schemas.AcceptReconvening)
     yield page.form("/leave", leave_coop, rpc_schemas.LeaveCoop)

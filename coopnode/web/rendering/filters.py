@@ -289,6 +289,8 @@ def format_policy_name(policy: PolicyParameterSchema) -> str:
         "admission": _("Who admits new members"),
         "seconders": _("Number of seconders a proposal needs"),
         "attesters": _("How many members must confirm that an applicant meets each criterion"),
+        "founding_ms": _("Founding period, in which an invitation alone leads to a vote"),
+        "leave_ms": _("Notice period for leaving"),
         "wait_ms": _("Waiting period before new members can vote"),
         "poll_extension_ms": _("Extra voting time after a last-minute change of result"),
         "dormant_ms": _("Period of inactivity before a member becomes dormant"),

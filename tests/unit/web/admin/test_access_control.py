@@ -96,6 +96,8 @@ ACCESS = {
     "/admin/brands": ("OMV", "V"),
     "/admin/membership": ("OMV", "V"),
     "/admin/membership/leave": ("", "O!"),
+    "/admin/membership/rewind": ("", "O!"),
+    "/admin/membership/accept-reconvening": ("", "O!"),
     "/admin/coop": (ALL, "V"),
     "/admin/invitations": ("V", "V"),
     "/admin/successor": ("OMV", ""),  # moving needs an owner with the right to vote; see test_users.py
