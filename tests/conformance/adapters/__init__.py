@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from tests.conformance.adapters import (
+    backups,
     base,
     belenios,
     channel,
@@ -22,7 +23,7 @@ from tests.conformance.adapters.base import VectorInput, VectorOutput
 
 OPERATIONS: dict[str, Callable[[VectorInput], VectorOutput]] = {
     name.removeprefix("op_"): function
-    for module in (base, belenios, channel, governance, state_proofs, orders, goal_rooms, treasury, tunnel)
+    for module in (backups, base, belenios, channel, governance, state_proofs, orders, goal_rooms, treasury, tunnel)
     for name, function in vars(module).items()
     if name.startswith("op_")
 }

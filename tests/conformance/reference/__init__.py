@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from tests.conformance.reference import (
+    backups,
     ballot_lists,
     belenios,
     blocks,
@@ -53,6 +54,7 @@ OPERATIONS: dict[str, Callable[[VectorInput], VectorOutput]] = {
         goal_rooms,
         treasury,
         tunnel,
+        backups,
     )
     for name, function in vars(module).items()
     if name.startswith("op_")

@@ -17,6 +17,7 @@ from typing import Any
 from tests.conformance.spec import SPEC_DIR
 from tests.conformance.vectors import (
     actions,
+    backups,
     ballot_lists,
     belenios,
     catalog,
@@ -62,6 +63,7 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
     "heads": ("catalog.md 3", "heads and their precedence", catalog.build_head_vectors),
     "channel": ("transport.md 1", "the encrypted channel", channel.build_channel_vectors),
     "tunnel": ("transport.md 2", "the listener's proof in an HTTP tunnel", tunnel.build_tunnel_vectors),
+    "backups": ("backups.md 2, 3", "the entries and keys of a backup", backups.build_backup_vectors),
     "dial_back": ("transport.md 3", "dial-back proofs", wire.build_dial_back_vectors),
     "wire_messages": ("gossip.md 3.1", "wire messages", wire.build_wire_message_vectors),
     "reconciliation": ("gossip.md 6.2", "set reconciliation", wire.build_reconciliation_vectors),

@@ -40,7 +40,7 @@ class ProvableChain:
     def __init__(self, *founders: str, has_fee: bool = True) -> None:
         self.coop = VectorCoop(
             founders,
-            policy={"wait_ms": 0, "leave_ms": 0, "founding_ms": 3_660 * DAY_MS, **({"fee_bp": 150} if has_fee else {})},
+            policy={"wait_ms": 0, **({"fee_bp": 150, "leave_ms": 0, "founding_ms": 3_660 * DAY_MS} if has_fee else {})},
         )
         self.builder = ChainBuilder(self.coop)
         self.builder.identities = self.coop.make_known_identities(*PEOPLE)

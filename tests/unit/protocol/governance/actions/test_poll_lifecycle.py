@@ -16,7 +16,7 @@ from coopnode.protocol.governance import ballot_timeliness, polls
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.charter import DEFAULT_RULES
 from coopnode.protocol.governance.polls import PollResult, PollState
-from coopnode.protocol.governance.state import DORMANT
+from coopnode.protocol.governance.state import DORMANT, PolicyEntry
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import MAX_OPEN_POLLS, MAX_POLLS_PER_MEMBER, MAX_PROPOSAL_BYTES, MAX_TEXT_BYTES
 from tests.unit.protocol.builders import (
@@ -111,7 +111,7 @@ def test_member_without_vote_cannot_propose_second_or_vote(how: str) -> None:
     harness = make_coop(4, seconders=1)
     subject, other = harness.members[2:]
     (earlier_poll,) = harness.commit_block(harness.make_open_action(harness.make_proposal(), other)).polls.values()
-    harness.state = replace(harness.state, policy_entries={})  # the rest of the test needs no seconders
+    harness.state = replace(harness.state, policy_entries={"leave_ms": PolicyEntry(0, 0, 0)})  # no more seconders
     VOTE_REMOVERS[how](harness, subject)
     with raises_rejection(RejectionReason.NOT_ENTITLED):
         harness.commit_block(harness.make_open_action(harness.make_proposal(proposer=subject)))

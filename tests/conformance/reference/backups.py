@@ -1,0 +1,64 @@
+"""Reading a backup, written from protocol/spec/backups.md."""
+
+from __future__ import annotations
+
+import hmac
+
+from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
+
+from tests.conformance.reference.encoding import (
+    RejectionError,
+    VectorInput,
+    VectorOutput,
+    binary,
+    check_signature,
+    decode_canonical,
+    integer,
+    require,
+    sha256,
+    signing_input,
+    split_signed,
+    text_field,
+    tuple_of,
+    unhex,
+)
+from tests.conformance.reference.hpke import unseal
+
+ENTRY = tuple_of(
+    text_field(33, 33),
+    integer(0, 2**48),
+    integer(0, 2**53),
+    binary(32),
+    binary(32),
+    binary(0, 80),
+    binary(12),
+    binary(16, 262160),
+)
+
+
+def find_first_key(inputs: VectorInput, name: str, wrapped: bytes) -> bytes:
+    if "recovery_seed" in inputs:
+        private = hmac.digest(unhex(inputs["recovery_seed"]), b"coopnode/backup-key/v1", "sha256")
+        return unseal(wrapped, private, b"coopnode/backup/v1\0" + name.encode())
+    secret = unhex(inputs["secret"])
+    for _ in range(int(name.split("-")[1])):
+        secret = hmac.digest(secret, b"next", "sha256")
+    return hmac.digest(secret, name.encode(), "sha256")
+
+
+def op_backup_read(inputs: VectorInput) -> VectorOutput:
+    name, key, offset, previous, plaintexts = "", b"", 0, bytes(32), []
+    for number, data in enumerate(map(unhex, inputs["entries"])):
+        signature, body = split_signed(data, 263168)
+        ENTRY(row := decode_canonical(body, 263168))
+        check_signature(row[4], signature, signing_input("backup", bytes(32), body))
+        name = name or row[0]
+        try:
+            key = hmac.digest(key, b"next", "sha256") if number else find_first_key(inputs, name, row[5])
+            require(row[:4] == [name, number, offset, previous], "not_successor")
+            plaintexts.append(ChaCha20Poly1305(key).decrypt(row[6], row[7], None).hex())
+        except InvalidTag as error:
+            raise RejectionError("decryption_failed") from error
+        offset, previous = offset + 4 + len(data), sha256(body)
+    return {"plaintexts": plaintexts}
