@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 from coopnode.storage import versions
+from coopnode.storage.change_log import ChangeLog
 from coopnode.storage.meta import MetaTable
 from coopnode.storage.module_states import ModuleStateTable
 from coopnode.storage.post_commit import PostCommit
@@ -362,6 +363,8 @@ class Database:
         if problem:
             raise IncompatibleSchemaError(problem)
         versions.upgrade_schema(connection)
+
+        ChangeLog(connection).attach()
 
 
 def _connect(path: Path, cache_kb: int) -> sqlite3.Connection:

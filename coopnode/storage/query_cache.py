@@ -2,7 +2,8 @@
 
 Mark a query with `SELECT /* cached */`. It must name each of its tables after FROM or JOIN, and depend on nothing but
 them and a tuple of parameters. Callers never invalidate anything: the connection sees its own writes and rollbacks, and
-SQLite's `data_version` reveals those of other connections. This relies on the schema having no triggers or cascades.
+SQLite's `data_version` reveals those of other connections. This relies on no trigger or cascade writing to a cached
+table.
 """
 
 from __future__ import annotations

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import os
 import sqlite3
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
 
+from coopnode.storage.change_log import ChangeLog
 from coopnode.storage.database import StorageError, Transaction, translate_error
 
 
@@ -49,3 +52,17 @@ def verify_snapshot(path: Path) -> None:
         connection.close()
     if results != ["ok"]:
         raise StorageError(f"The database in this backup is corrupt ({results[0]}). Use another backup.")
+
+
+@contextmanager
+def open_for_replay(path: Path) -> Iterator[ChangeLog]:
+    """Open or create a scratch database to apply changes to. What follows the last `ChangeLog.commit` is discarded.
+
+    Raises StorageError or RejectedValueError.
+    """
+    try:
+        with closing(sqlite3.connect(path, isolation_level=None)) as connection:
+            connection.executescript("PRAGMA synchronous = OFF; PRAGMA secure_delete = ON; BEGIN")
+            yield ChangeLog(connection)
+    except sqlite3.Error as error:
+        raise translate_error(error, path) from error
