@@ -151,6 +151,26 @@ def test_repeated_changed_and_canceled_orders(env: CompanyEnvironment) -> None:
         send(env, write_items(env), payload_id="3@buy.example")
 
 
+def test_order_resent_after_a_restore_is_placed_once(env: CompanyEnvironment) -> None:
+    """No continuous backup has the purchase here, so only the seller's copy prevents a second order."""
+    net, post, items = env.shop.net, env.shop.post, write_items(env)
+    net.back_up("bert", "backup")
+    net.start("bert")
+    net.connect("bert")
+    send(env, items)
+    net.stop("bert")
+    net.restore("bert", "backup")
+    net.get_data_dir("bert").high_water.unlink()
+    net.start("bert")
+    with pytest.raises(PunchOutError, match="recovering"):
+        send(env, items)
+    net.connect("bert")
+    net.clock.tick(1)
+    send(env, items)
+    post.run_maintenance("bert")
+    assert [sale["total"]["minor"] for sale in env.list_sales()] == [1_500]
+
+
 def test_address_and_shipping_are_never_guessed(env: CompanyEnvironment) -> None:
     order = cxml.write_request(cxml.write_order(write_items(env, (40,))))
 
