@@ -22,6 +22,7 @@ from coopnode.common.safe_text import sanitize_text
 if TYPE_CHECKING:
     from coopnode.catalog.rpc_schemas import PublicationStatus, PublishResult
     from coopnode.catalog.schemas import MemberSchema
+    from coopnode.node.backups.models import BackupFinding
     from coopnode.node.connectivity.models import ConnectivityFinding
     from coopnode.node.liveness.models import LivenessFinding
 
@@ -216,7 +217,7 @@ def print_published(result: PublishResult, message: str) -> None:
     print_publication_status(result.publication)
 
 
-def print_findings(findings: Iterable[ConnectivityFinding | LivenessFinding]) -> None:
+def print_findings(findings: Iterable[ConnectivityFinding | LivenessFinding | BackupFinding]) -> None:
     """Print each finding with its advice. Errors are red."""
     for finding in findings:
         line = sanitize_text(f"{finding.text} {finding.advice or ''}".rstrip())

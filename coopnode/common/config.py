@@ -174,6 +174,31 @@ class NodeConfig:
         choices=(HTTPS_OFF, HTTPS_AUTO),
     )
 
+    backup_holders: int = define_setting(
+        3,
+        SettingSection.BACKUPS,
+        Message("Members who keep your backup"),
+        Message("They cannot read it: only your recovery sheet opens it. 0 sends nothing to other members."),
+        editor=SettingEditor.TENANT,
+        is_live=True,
+        bounds=(0, 3),
+    )
+    backup_quota_mb: int = define_setting(
+        2_000,
+        SettingSection.BACKUPS,
+        Message("Space for each other member's backup, in MB"),
+        Message("You keep those of about three members, and at most twelve."),
+        is_live=True,
+        bounds=(0, 10_000_000),
+    )
+    backup_s3_url: str = define_setting(
+        "",
+        SettingSection.BACKUPS,
+        Message("S3 storage"),
+        Message("Also back up continuously to a bucket: https://KEY:SECRET@host/bucket."),
+        is_live=True,
+        is_secret=True,
+    )
     backup_passphrase: str = define_setting(
         "",
         SettingSection.BACKUPS,
@@ -204,7 +229,7 @@ class NodeConfig:
         "",
         SettingSection.BACKUPS,
         Message("Backup directory"),
-        Message("An absolute path, ideally on another disk. If empty, backups stay in the data directory."),
+        Message("An absolute path on another disk, for continuous and scheduled backups."),
         editor=SettingEditor.TERMINAL,
         is_live=True,
     )
@@ -586,6 +611,14 @@ def _validate_backups(path: Path, config: NodeConfig) -> None:
             path,
             "backup_passphrase",
             minimum=MIN_BACKUP_PASSPHRASE_LENGTH,
+        )
+    if config.backup_s3_url and not re.fullmatch(
+        r"https?://[^/:@\s]+:[^/@?#\s]+@[\w.-]+(:[0-5]?\d{1,4}|:6[0-4]\d{3})?/[^/\s]\S*", config.backup_s3_url
+    ):
+        raise _SettingError(
+            "{setting} must look like https://KEY:SECRET@host/bucket. Write a slash in the secret as %2F.",
+            path,
+            "backup_s3_url",
         )
     if config.backup_directory and not Path(config.backup_directory).is_absolute():
         raise _SettingError("{setting} must be an absolute path.", path, "backup_directory")

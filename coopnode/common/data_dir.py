@@ -64,6 +64,8 @@ class DataDirectory:
         self.disk_reserve = path / "disk-reserve"
         self.tls = path / "tls"
         self.backups = path / "backups"
+        self.held_backups = self.backups / "held"
+        self.backup_log = path / "backup-log"
         self.settings_trial = path / "settings-trial.json"
         self.setup_draft = path / "setup.json"
         self._lock_path = path / "lock"
@@ -113,11 +115,11 @@ class DataDirectory:
             )
 
     def get_used_bytes(self) -> int:
-        """Return the total size of the directory's contents."""
+        """Return the total size of the directory's contents, without the copy that continuous backup sends."""
         total = 0
         for entry in self.path.rglob("*"):
             try:
-                total += entry.stat().st_size
+                total += 0 if entry.parent == self.backup_log else entry.stat().st_size
             except OSError:
                 continue  # deleted in the meantime
         return total

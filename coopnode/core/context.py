@@ -18,7 +18,7 @@ from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.replica_config import ReplicaScope
-from coopnode.core import charter_presets, keystore, local_coop_state, restore_detection
+from coopnode.core import backup_secret, charter_presets, keystore, local_coop_state, restore_detection
 from coopnode.core.consensus import block_dates
 from coopnode.core.consensus.engine import ConsensusEngine
 from coopnode.core.genesis import sign_sole_genesis
@@ -117,6 +117,8 @@ class NodeContext:
         self.publisher.start(tx)
         restore_detection.add_sequence_gap(tx, self.publisher.instance)
         self._ingest_own_identity_log(tx)
+        if backup_secret.load_secret(tx) is None:
+            backup_secret.renew_secret(tx, self.env)
         version = __version__.encode()
         if tx.meta.get(DEFERRED_KEY) is not None or tx.meta.get(LAST_VERSION_KEY) != version:
             # Deferred items were lost with the previous process, and this version may accept items that another version
@@ -555,6 +557,8 @@ class NodeContext:
         """Switch to a new signing key for everything signed from now on. The key file must already be written."""
         is_recovery = new_keys.identity.current.era > self.keys.identity.current.era
         self.keys = self.publisher.keys = new_keys
+        if is_recovery:
+            backup_secret.renew_secret(tx, self.env)
         if self.membership is None:
             return
         result = self.ingest.ingest(tx, ItemKind.IDENTITY, new_keys.identity_log[-1])

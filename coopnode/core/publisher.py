@@ -13,6 +13,7 @@ Runs in a write transaction. Call `mark_announced` before sending new heads. See
 from __future__ import annotations
 
 from collections.abc import Collection
+from datetime import UTC, datetime
 from enum import Enum
 
 import msgspec
@@ -21,7 +22,7 @@ from msgspec import Struct
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.i18n import Message
-from coopnode.core import database_rollback_reports, high_water_mark
+from coopnode.core import database_rollback_reports, high_water_mark, restore_detection
 from coopnode.core.high_water_mark import HighWaterMark
 from coopnode.core.ingest.pipeline import get_head_slot
 from coopnode.core.keystore import MemberKeys
@@ -37,7 +38,14 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.encoding import deflate, encode
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.simplex import quorum_size
-from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_DELTA_BYTES, MAX_DELTA_OPS, STREAM_MEMBERS, STREAM_PUBLIC
+from coopnode.protocol.limits import (
+    EPOCHS_PER_KEY,
+    MAX_CLOCK_SKEW_MS,
+    MAX_DELTA_BYTES,
+    MAX_DELTA_OPS,
+    STREAM_MEMBERS,
+    STREAM_PUBLIC,
+)
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction, instance_ids
 from coopnode.storage.post_commit import PublishedHead
@@ -54,8 +62,8 @@ RECOVERY_MARGIN_MS = 3 * DAY_MS
 RECOVERY_REQUEST_TTL_MS = 60 * DAY_MS
 RESTORED_AT_KEY = "restored_ms"
 """Key in `meta`: when the restore was detected, by the local clock."""
-RESTORE_EPOCH_KEY = "restore_epoch"
-"""Key in `meta`: the epoch (major version number) that began after the latest restore from backup."""
+NUMBER_SERIES_KEY = "number_series"
+"""Key in `meta`: a number that is unique to the latest restore, and is part of order and invoice numbers since."""
 
 
 class HaltReason(Enum):
@@ -64,11 +72,15 @@ class HaltReason(Enum):
     DUPLICATE_NODE = "duplicate_node"
     KEY_MISMATCH = "key_mismatch"
 
+    OUTDATED_COPY = "outdated_copy"
+
     @property
     def label(self) -> Message:
         """The reason for the halt, as a phrase to include in messages to the operator."""
         if self is HaltReason.DUPLICATE_NODE:
             return Message("another node is running with this member's keys")
+        if self is HaltReason.OUTDATED_COPY:
+            return Message("the backup has newer data than this node")
         return Message("this node's key was replaced")
 
     @property
@@ -78,6 +90,13 @@ class HaltReason(Enum):
             return Message(
                 "Publishing has stopped: {reason}. Stop the other node, then run `coopnode takeover` here.",
                 reason=self.label,
+            )
+        if self is HaltReason.OUTDATED_COPY:
+            return Message(
+                "Selling has stopped, because this shop's backup has newer data than this node. If this is an old "
+                "copy, stop it and run `coopnode restore --from ADDRESS` with any member's address. If someone else "
+                "runs a copy, run `coopnode key rotate --recovery`. To give up the newer data, run `coopnode "
+                "takeover`."
             )
         return Message(
             "This node's key was replaced, so the co-op no longer accepts it. If you restored the shop on another "
@@ -430,6 +449,8 @@ class CatalogPublisher:
         self.recovery_targets = {}
         self._restored = True
         database_rollback_reports.confirm_loss(tx.meta, self._env.now_ms())
+        if (restore_detection.get_missing_period(tx) or (0, 0))[1] < self._last_known_ms:  # copied back by hand
+            restore_detection.record_missing_period(tx, self._last_known_ms, self._env.now_ms())
         self._start_store_generation(
             tx
         )  # the mark now reveals the restore, even after a crash before enough peers have synced
@@ -580,7 +601,9 @@ class CatalogPublisher:
         # Randomize the time, or peers would mistake a second request for the first.
         tx.meta.set_int(RECOVER_SINCE_KEY, max(1, since_ms - int.from_bytes(self._env.random_bytes(2), "big")))
         tx.meta.set_int(RESTORED_AT_KEY, now_ms)
-        tx.meta.set_int(RESTORE_EPOCH_KEY, self.get_epoch(tx))
+        # Without a peer, restoring one backup twice gives the same epoch. After a key change, it is unwieldy.
+        epoch, stamp = self.get_epoch(tx), int(f"{datetime.fromtimestamp(now_ms // 1_000, UTC):%j%H%M%S}")
+        tx.meta.set_int(NUMBER_SERIES_KEY, epoch if self._synced_peers and epoch < EPOCHS_PER_KEY else stamp)
         database_rollback_reports.accept_reports(tx.meta, now_ms)
         self._recovery_requested = self.needs_rebroadcast = True
 

@@ -17,6 +17,7 @@ MIN_GAP_SIZE = 1 << 12
 """Minimum sequence numbers skipped per start. Most restores lose fewer gossip items than this."""
 RANDOM_BYTES, DISCARDED_BITS = 3, 4
 """Adds up to a million numbers per gap, so that 8,000 starts fit into a four-byte cursor."""
+_MISSING_SINCE_KEY, _MISSING_UNTIL_KEY = "missing_since_ms", "missing_until_ms"
 _NUMBER_BYTES = 8
 _ROW_BYTES = 2 * _NUMBER_BYTES
 
@@ -50,6 +51,18 @@ def is_valid_cursor(tx: Transaction, cursor: int) -> bool:
     numbers = _load_gap_bounds(tx)
     in_gap = any(last < cursor <= until for last, until in zip(numbers[::2], numbers[1::2], strict=True))
     return cursor <= tx.gossip_items.get_last_seq() and not in_gap
+
+
+def record_missing_period(tx: Transaction, since_ms: int, until_ms: int) -> None:
+    """Record the period whose changes a restore may have lost, for the operator."""
+    tx.meta.set_int(_MISSING_SINCE_KEY, min(since_ms, until_ms))
+    tx.meta.set_int(_MISSING_UNTIL_KEY, until_ms)
+
+
+def get_missing_period(tx: Transaction) -> tuple[int, int] | None:
+    """Return the start and end of that period for the latest restore, if there was one."""
+    until_ms = tx.meta.get_int(_MISSING_UNTIL_KEY)
+    return (tx.meta.get_int(_MISSING_SINCE_KEY), until_ms) if until_ms else None
 
 
 def _load_gap_bounds(tx: Transaction) -> list[int]:

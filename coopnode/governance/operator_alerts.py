@@ -77,6 +77,9 @@ def _iter_key_alerts(tx: Transaction, context: NodeContext) -> Iterator[Operator
     if is_key_refused(tx, context) and not (known and known.is_frozen):
         yield OperatorAlert(HaltReason.KEY_MISMATCH.description.translate(), code="key_replaced")
 
+    elif context.publisher.halt_reason is HaltReason.OUTDATED_COPY:
+        yield OperatorAlert(HaltReason.OUTDATED_COPY.description.translate(), code="outdated_copy")
+
 
 def get_chain_time_ms(context: NodeContext) -> int:
     """Return the date of the latest block on which this node would build, final or not."""

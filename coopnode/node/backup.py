@@ -8,14 +8,15 @@ they signed.
 
 from __future__ import annotations
 
+import asyncio
 import base64
 import hmac
 import json
 import re
 import shutil
 import tempfile
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, BinaryIO
@@ -27,8 +28,9 @@ from coopnode.common.data_dir import PREVIOUS_PREFIX, DataDirectory, DirectoryLo
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
-from coopnode.core import keystore
+from coopnode.core import keystore, restore_detection
 from coopnode.node.archives import archive, archive_encryption
+from coopnode.node.backups import restore
 from coopnode.node.rpc_schemas import BackupSource
 from coopnode.storage import open_database, snapshot
 from coopnode.storage.image_store import ImageStore
@@ -65,6 +67,11 @@ class RestoreResult(Struct, frozen=True):
     """Where the previous node was moved, if there was one."""
     kept_existing_keys: bool
     """Whether the existing keys were newer than the backup's and were kept."""
+
+    missing_period_ms: tuple[int, int]
+    """From the last restored change until now."""
+    problems: list[Message]
+    """The stores of the continuous backup that could not be used."""
 
 
 @contextmanager
@@ -161,39 +168,82 @@ def verify_backup(file: Path, passphrase: str | None) -> BackupInfo:
         return info
 
 
-def restore_backup(file: Path, passphrase: str | None, data_dir: DataDirectory, env: Environment) -> RestoreResult:
-    """Restore a backup into `data_dir`, moving any existing node aside.
+def restore_backup(
+    file: Path,
+    passphrase: str | None,
+    data_dir: DataDirectory,
+    env: Environment,
+    *,
+    get_key_passphrase: Callable[[DataDirectory], str | None] | None = None,
+    before_ms: int | None = None,
+) -> RestoreResult:
+    """Restore a backup file into `data_dir`, moving any existing node aside. Raises NodeError or StorageError.
 
-    The existing node is untouched until the restored one is fully on disk. Raises NodeError.
+    With `get_key_passphrase`, which unlocks the restored keys, it also fetches and applies the newer changes from the
+    continuous backup, up to `before_ms`.
     """
+    with _replace_node(data_dir, env) as (staging, previous_path):
+        info = _extract_backup(file, passphrase, staging)
+        if staging.config.exists() and b"postgres" in staging.config.read_bytes():
+            # The restored database is SQLite; leave the PostgreSQL one untouched.
+            config.update_setting(staging.config, "database_url", "")
+        keep_keys = keystore.is_newer_key_file(data_dir.keys, staging.keys)
+        if keep_keys:
+            shutil.copy2(data_dir.keys, staging.keys)
+        newer = restore.CatchUpResult(None, [])
+        if get_key_passphrase is not None:
+            keys = keystore.load_keys(staging.keys, get_key_passphrase(staging))
+            newer = asyncio.run(restore.catch_up(staging, keys, env, before_ms))
+        period_ms = _record_missing_period(staging, max(newer.time_ms or 0, info.created_at_ms), env)
+    return RestoreResult(info, previous_path, keep_keys, period_ms, newer.problems)
+
+
+def restore_with_recovery_key(
+    source: str,
+    recovery_key: str,
+    data_dir: DataDirectory,
+    env: Environment,
+    key_passphrase: str | None,
+    before_ms: int | None = None,
+) -> RestoreResult:
+    """Like `restore_backup`, from the continuous backup alone. See `restore.restore_from_sheet` for the arguments."""
+    with _replace_node(data_dir, env) as (staging, previous_path):
+        result = asyncio.run(restore.restore_from_sheet(source, recovery_key, staging, env, key_passphrase, before_ms))
+        assert result.time_ms is not None
+        member_id = keystore.load_keys(staging.keys, key_passphrase).identity.member_id
+        info = BackupInfo(config.load_config(staging.config).name, member_id.hex(), "", result.time_ms, True)
+        period_ms = _record_missing_period(staging, result.time_ms, env)
+    return RestoreResult(info, previous_path, False, period_ms, result.problems)
+
+
+@contextmanager
+def _replace_node(data_dir: DataDirectory, env: Environment) -> Iterator[tuple[DataDirectory, Path | None]]:
+    """Yield a directory to fill, and where an existing node will go. That is untouched unless the block succeeds."""
     data_dir.create()
     with data_dir.lock():
         data_dir.finish_restore()
         shutil.rmtree(data_dir.incoming, ignore_errors=True)
+        previous_name = f"{PREVIOUS_PREFIX}{format_timestamp(env.now_ms())}"
         try:
             staging = DataDirectory(data_dir.incoming)
             staging.create()
-            info = _extract_backup(file, passphrase, staging)
-            if staging.config.exists() and b"postgres" in staging.config.read_bytes():
-                config.update_setting(
-                    staging.config, "database_url", ""
-                )  # the restored database is SQLite; leave the PostgreSQL one untouched
+            yield staging, data_dir.path / previous_name if data_dir.exists() or data_dir.database.exists() else None
             archive.end_sessions(staging)  # Do not revive sessions that ended after the backup.
             staging.high_water.unlink(missing_ok=True)
-            ImageStore(staging.images).import_own_images(
-                ImageStore(data_dir.images)
-            )  # listings published after the backup refer to these images
-            keep_keys = keystore.is_newer_key_file(data_dir.keys, staging.keys)
-            if keep_keys:
-                shutil.copy2(data_dir.keys, staging.keys)
-            had_node = data_dir.exists() or data_dir.database.exists()
-            previous_name = f"{PREVIOUS_PREFIX}{format_timestamp(env.now_ms())}"
+            # Listings published after the backup refer to these images.
+            ImageStore(staging.images).import_own_images(ImageStore(data_dir.images))
             data_dir.commit_restore(previous_name)
         except BaseException:
             if not data_dir.is_restoring:
                 shutil.rmtree(data_dir.incoming, ignore_errors=True)
             raise
-    return RestoreResult(info, data_dir.path / previous_name if had_node else None, keep_keys)
+
+
+def _record_missing_period(staging: DataDirectory, since_ms: int, env: Environment) -> tuple[int, int]:
+    period_ms = since_ms, env.now_ms()
+    with closing(open_database(staging.database)) as database:
+        database.write(restore_detection.record_missing_period, *period_ms)
+    return period_ms
 
 
 def _extract_backup(file: Path, passphrase: str | None, target: DataDirectory) -> BackupInfo:

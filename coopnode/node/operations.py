@@ -19,6 +19,7 @@ from coopnode.core.rpc import mutation, query
 from coopnode.governance.ballot_status import list_unconfirmed_ballots
 from coopnode.governance.operator_alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
+from coopnode.node.backups.status import build_backup_report
 from coopnode.node.connectivity.report import get_stored_report
 from coopnode.node.liveness import report as liveness
 from coopnode.node.rpc_schemas import (
@@ -75,6 +76,7 @@ def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> Nod
         faults=publication_status.list_author_faults(tx, catalog),
         connectivity=get_stored_report(tx, context),
         liveness=liveness.build_report(tx, context, connected=None),
+        backup=build_backup_report(tx, context.data_dir, context.env.now_ms()),
     )
 
 

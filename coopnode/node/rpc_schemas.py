@@ -14,6 +14,7 @@ from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import HexHash
 from coopnode.governance.rpc_schemas import OperatorAlert
+from coopnode.node.backups.models import BackupReport
 from coopnode.node.connectivity.models import ConnectivityReport
 from coopnode.node.https.models import CertificateStatus
 from coopnode.node.liveness.models import LivenessReport
@@ -194,6 +195,7 @@ class NodeStatus(PublishResult):
     faults: list[AuthorFault]
     connectivity: ConnectivityReport
     liveness: LivenessReport
+    backup: BackupReport
     runtime: RuntimeStatus | None = None
     """None if the node is not running."""
 

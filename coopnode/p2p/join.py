@@ -110,6 +110,32 @@ async def fetch_chain(context: NodeContext, text: str) -> dict[bytes, str]:
     return names
 
 
+async def fetch_roster(context: NodeContext, source: str) -> list[PeerAddressRow]:
+    """Download the public state from a member's address or invitation, and return the address that answered.
+
+    Without an invitation, nothing vouches for the co-op's ID. Raises NodeError.
+    """
+    code = _decode_invitation(source) if "coopnode:" in unquote(source) else None
+    urls = [source] if "://" in source else [f"https://{source}", f"http://{source}"]
+    async with _create_client(context) as client:
+        for url in urls if code is None else code.endpoints:
+            address = PeerAddressRow(url.rstrip("/"), None, "invitation", 0)
+            try:
+                coop_id = (
+                    blocks.compute_coop_id(await _fetch_public_genesis(client, address))
+                    if code is None
+                    else code.coop_id
+                )
+                await _import_chain(context, _BootstrapPeer(client, address, coop_id))
+            except (PeerRequestError, ProtocolError) as error:
+                log.debug("Cannot fetch the roster from %s: %s", url, error)
+            else:
+                return [address]
+    raise NodeError(
+        Message("No member's node answered there. Try another member's address, or an invitation from one.")
+    )
+
+
 async def fetch_genesis(context: NodeContext, text: str) -> tuple[CoopGenesis, InvitationCode]:
     """Download and verify the genesis of the co-op in an invitation, without storing anything. Raises NodeError."""
     parsed_invitation = _decode_invitation(text)

@@ -51,7 +51,8 @@ KEEP_ALIVE_S = 15.0
 """How long an idle tunnel is reused. Shorter than the idle timeouts of nodes and reverse proxies."""
 BLOCKS_PATH, BALLOTS_PATH = "/coop/v1/blocks", "/coop/v1/ballots"
 SEARCH_PATH, LISTINGS_PATH = "/coop/v1/search", "/coop/v1/listings"
-MEMBERS_ONLY_PATHS = (BLOCKS_PATH, BALLOTS_PATH, SEARCH_PATH, LISTINGS_PATH)
+BACKUPS_PATH = "/coop/v1/backups"
+MEMBERS_ONLY_PATHS = (BACKUPS_PATH, BLOCKS_PATH, BALLOTS_PATH, SEARCH_PATH, LISTINGS_PATH)
 """Requests for these paths prove who we are. All others are anonymous."""
 
 

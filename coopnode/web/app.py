@@ -20,6 +20,7 @@ from coopnode.common.garbage_collector import reduce_collections
 from coopnode.core import high_water_mark
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import cancel_tasks, idle
+from coopnode.node.backups.service import ContinuousBackup
 from coopnode.node.connectivity.report import track_access
 from coopnode.node.disk_full import maintain_reserve
 from coopnode.node.https.router_ports import RouterPorts
@@ -155,6 +156,7 @@ async def serve(
         return ControlOperations(node, shutdown, metrics)
 
     control = ControlServer(node, load_operations)
+    continuous_backup = ContinuousBackup(node)
     background_tasks: list[asyncio.Task[None]] = []
     try:
         node.certificates.load()
@@ -174,6 +176,7 @@ async def serve(
             context.tasks.start("settings trial", partial(node.settings.run_trial, shutdown.restart, idle)),
             context.tasks.start("access history", partial(track_access, node)),
             context.tasks.start("backups", node.backups.run, max_round_s=MAX_BACKUP_S),
+            context.tasks.start("continuous backup", continuous_backup.run, max_round_s=MAX_BACKUP_S),
             node.certificates.start(),
             context.tasks.start("storefront domains", node.domains.run),
             context.tasks.start("disk reserve", partial(maintain_reserve, context.data_dir)),
@@ -193,6 +196,7 @@ async def serve(
         await runner.app[TUNNEL_SERVER_KEY].stop()  # or draining would wait for idle tunnels
         await drain_connections(runner)
         await runner.cleanup()
+        await continuous_backup.stop()
         await router_ports.stop(keep_mappings=shutdown.should_restart)
         await control.stop(context.data_dir)
         await node.stop()

@@ -8,6 +8,7 @@ from functools import cache, partial
 from aiohttp import web
 
 from coopnode.common.features import Manifest, Module, find_owner, list_manifests
+from coopnode.p2p.peer_client import BACKUPS_PATH
 from coopnode.web import tunnel_server
 from coopnode.web.lazy_routes import LazyRoutes
 from coopnode.web.manifest import MANIFEST
@@ -42,6 +43,11 @@ def add_route_groups(app: web.Application, tunnel_app: web.Application, services
         shared = (route for file in _SHARED_WITH_TUNNEL for route in create_routes(MANIFEST, file))
         return [*tunnel_only, *tunnel_server.select_shared_routes([*public, *shared])]
 
+    def create_backup_routes() -> list[web.RouteDef]:  # apart, because an idle node serves these
+        from coopnode.web.api import peer_backups
+
+        return peer_backups.create_routes(node)
+
     add_group = app.router.register_resource
     add_group(LazyRoutes(("/coop/", "/circuit/"), create_plaintext_peer_routes))
     for manifest in reversed(list_manifests()):  # modules first, as their paths may lie below the base's
@@ -50,6 +56,7 @@ def add_route_groups(app: web.Application, tunnel_app: web.Application, services
             add_group(LazyRoutes(prefixes, partial(create_routes, manifest, file), condition))
         for file, prefixes in manifest.admin_routes.items():
             add_group(LazyRoutes(prefixes, partial(create_admin_routes, manifest, file)))
+    tunnel_app.router.register_resource(LazyRoutes((BACKUPS_PATH,), create_backup_routes))
     tunnel_app.router.register_resource(LazyRoutes(("/",), create_tunnel_routes))
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+from datetime import UTC, datetime
 from pathlib import Path
 
 import click
@@ -11,6 +13,7 @@ from coopnode.cli.commands.init import get_new_passphrase
 from coopnode.cli.context import (
     PASSPHRASE_ENV_VAR,
     CliContext,
+    get_key_passphrase,
     json_option,
     pass_unchecked_state,
     prompt_passphrase,
@@ -88,38 +91,83 @@ def _verify_backup(file: Path) -> None:
 
 
 @click.command()
-@click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
+@click.argument("file", type=click.Path(path_type=Path, dir_okay=False), required=False)
 @click.argument("directory", type=click.Path(path_type=Path, file_okay=False), required=False)
+@click.option(
+    "--from",
+    "source",
+    metavar="SOURCE",
+    help="Any member's address or invitation, or your backup directory or S3 URL. Prompts for the recovery key.",
+)
+@click.option("--before", type=click.DateTime(), metavar="TIME", help="Leave out later changes. A date or time in UTC.")
 @json_option
-@with_examples("coopnode restore mill.backup", "coopnode restore mill.backup /srv/mill")
+@with_examples(
+    "coopnode restore --from https://bakery.example",
+    "coopnode restore mill.backup",
+    "coopnode restore mill.backup /srv/mill",
+)
 @pass_unchecked_state
-def restore(state: CliContext, *, file: Path, directory: Path | None) -> None:
+def restore(
+    state: CliContext, *, file: Path | None, directory: Path | None, source: str | None, before: datetime | None
+) -> None:
     """Restore a backup into a data directory.
 
-    An existing node is moved aside, not deleted.
+    With --from, your recovery sheet brings back the whole shop from the members who keep its backup, and the old
+    machine's keys stop working. With a FILE, the changes made since are fetched from them too. An existing node is
+    moved aside, not deleted.
     """
     from coopnode.common.environment import Environment
     from coopnode.node import backup as node_backup
+    from coopnode.node.backups.status import describe_missing_period
 
     target = state.data_dir if directory is None else DataDirectory(directory)
     if SocketRpcClient.find(target) is not None:
         raise NodeError("The node in {path} is running. Stop it first: `coopnode stop`.", path=target.path)
-    passphrase = prompt_passphrase() if node_backup.read_backup_info(file).is_encrypted else None
-    result = node_backup.restore_backup(file, passphrase, target, Environment())
+    before_ms = None if before is None else int(before.replace(tzinfo=UTC).timestamp() * 1_000)
+    if file is not None and source is None:
+        passphrase = prompt_passphrase() if node_backup.read_backup_info(file).is_encrypted else None
+        result = node_backup.restore_backup(
+            file, passphrase, target, Environment(), get_key_passphrase=get_key_passphrase, before_ms=before_ms
+        )
+    elif file is None and source:
+        recovery_key = str(click.prompt("Recovery key", hide_input=True, err=True))
+        source = str(Path(source).absolute()) if os.path.isdir(source) else source  # noqa: PTH112  # never raises
+        result = node_backup.restore_with_recovery_key(
+            source, recovery_key, target, Environment(), os.environ.get(PASSPHRASE_ENV_VAR), before_ms
+        )
+    else:
+        raise click.UsageError("Give either a backup FILE or --from.")
+    problems = list(dict.fromkeys(map(str, result.problems)))
     previous_path = None if result.previous_path is None else str(result.previous_path)
-    output.exit_if_json({"data_dir": str(target.path), "member": result.info.member, "previous_path": previous_path})
+    output.exit_if_json(
+        {
+            "data_dir": str(target.path),
+            "member": result.info.member,
+            "previous_path": previous_path,
+            "missing_period_ms": result.missing_period_ms,
+            "problems": problems,
+        }
+    )
     output.print_line(
         f"Restored '{result.info.name}' to {target.path} from the backup of {result.info.created_at_text}."
     )
+    if result.missing_period_ms[0] > result.info.created_at_ms:
+        output.print_line("The newer changes in the continuous backup were applied.")
+    output.print_findings([describe_missing_period(*result.missing_period_ms)])
+    for problem in problems:
+        output.print_line(problem)
+    if problems:
+        output.print_line("If that period is too long, repeat the restore with --from when those nodes are running.")
     if result.previous_path is not None:
         output.print_line(
             f"The previous data was moved to {result.previous_path}. Delete it when you no longer need it."
         )
     if result.kept_existing_keys:
         output.print_line("The existing keys are newer than those in the backup and were kept.")
+    if source:
+        output.print_line("Your recovery sheet stays valid. The old keys stop working once this node connects.")
     output.print_line()
     output.print_line("Next: `coopnode run`. If this node still runs on another machine, stop it there first.")
     output.print_line(
-        "The node asks up to three peers for your latest data and recovers what you published after the backup,"
+        "It takes orders again once up to three peers have answered. `coopnode status` shows its progress."
     )
-    output.print_line("including messages, orders and ballots. Run `coopnode status` to follow its progress.")

@@ -100,7 +100,8 @@ def _run_checks(
     peer_access = None
     if client is None:
         findings.append(note_result("node", "The node is not running.", "Start it with `coopnode run`."))
-        if report.cut_off_since_ms is not None:
+        findings += report.stored_alerts
+        if report.cut_off_since_ms is not None and not report.stored_alerts:
             findings.append(connectivity_result(describe_cut_off(report.cut_off_since_ms, is_running=False)))
     else:
         try:

@@ -54,7 +54,7 @@ def _print_status(node: rpc_schemas.NodeStatus) -> None:
         counts = [output.pluralize(entry.listings, "product") for entry in node.members if entry.member == node.member]
         output.print_line("Published: " + ", ".join([*counts, f"catalog revision {version.rev}"]))
     _print_replication(node.replication)
-    output.print_findings([*node.connectivity.findings, *node.liveness.findings])
+    output.print_findings([*node.connectivity.findings, *node.liveness.findings, *node.backup.findings])
     if runtime is not None:
         for warning in (*runtime.stalled_tasks, *runtime.warnings):
             output.print_line(warning)

@@ -37,16 +37,17 @@ code {{ font-size: 10.5pt }}
 <dt>Printed</dt><dd>{date}. Creating a new recovery key invalidates this one.</dd>
 </dl>
 <h2>Keep this sheet safe</h2>
-<p>Anyone who has this sheet can take over your membership. Store it securely, away from the machine.</p>
+<p>Anyone who has this sheet can read your backups and take over your membership.
+Store it securely, away from the machine.</p>
 <h2>If you lose the machine</h2>
 <ol>
-<li>Ask any member of the co-op for an invitation.</li>
 <li>Install coopnode on another machine, run <code>coopnode run</code> and open the link that it prints.</li>
-<li>Create your account, choose “Use your recovery sheet”, and enter the member ID and the key above.</li>
-<li>Print the new sheet, which replaces this one. Your catalog is restored from the other members.</li>
+<li>Choose “Use your recovery sheet”, and enter the key above and the address of any member's site.</li>
+<li>Your whole shop comes back from the members who keep its encrypted backup. This sheet stays valid.</li>
 </ol>
-<p>If you have a backup, choose “Restore a backup” instead. This sheet then stays valid.</p>
-<p>Without a browser, run <code>coopnode init</code> and then
+<p>Without a browser, run <code>coopnode restore --from ADDRESS</code>.
+It also takes your backup directory or S3 URL.</p>
+<p>If no backup exists, run <code>coopnode init</code> and then
 <code>coopnode key recover INVITATION {member} --recovery --sheet new.html</code>.</p>
 <h2>If your keys may have been copied</h2>
 <p>Run <code>coopnode key rotate --recovery</code> on your node, then enter the key above.

@@ -18,14 +18,18 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.core import high_water_mark, keystore
+from coopnode.core.consensus import block_dates
 from coopnode.core.keystore import MemberKeys, WrongPassphraseError
 from coopnode.core.local_coop_state import CoopMembership
+from coopnode.core.publisher import HaltReason
 from coopnode.core.trading_names import TradingNames
+from coopnode.node.backups.status import build_backup_report
 from coopnode.node.doctor import image_checks, signature_checks
-from coopnode.node.doctor.models import CheckResult, CheckStatus, error_result, note_result, ok_result
+from coopnode.node.doctor.models import CheckResult, CheckStatus, backup_result, error_result, note_result, ok_result
 from coopnode.p2p.cut_off import get_cut_off_since_ms
 from coopnode.protocol.catalog import head
 from coopnode.protocol.governance import statements
+from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import StorageError, Transaction
 from coopnode.storage.database import IncompatibleSchemaError
@@ -75,6 +79,8 @@ class DoctorReport(Struct, frozen=True):
     cut_off_since_ms: int | None = None
     """Since when the node has been cut off from the co-op, as it last recorded."""
     has_other_members: bool = False
+    stored_alerts: tuple[CheckResult, ...] = ()
+    """Problems that a running node reports itself."""
 
     @property
     def is_healthy(self) -> bool:
@@ -91,6 +97,7 @@ def run_checks(
     keys, key_result = _check_keys(data_dir, passphrase)
     results.append(key_result)
     urls: list[str] = []
+    alerts: list[CheckResult] = []
     cut_off_since_ms, has_other_members = None, False
     database_url = _get_database_url(data_dir)
     if database_url or data_dir.database.exists():
@@ -112,6 +119,8 @@ def run_checks(
                     cut_off_since_ms = get_cut_off_since_ms(tx)
                     has_other_members = membership is not None and len(membership.roster.current) > 1
                     results += _check_jobs(tx, membership)
+                    results += map(backup_result, build_backup_report(tx, data_dir, env.now_ms()).findings)
+                    alerts += _list_stored_alerts(tx, membership, env)
         except StorageError as error:
             is_repairable = not (isinstance(error, IncompatibleSchemaError) or database_url)
             message = f"The database {data_dir.database} is unreadable." if is_repairable else str(error)
@@ -128,7 +137,7 @@ def run_checks(
     else:
         results.append(note_result("database", "There is no database yet.", "It is created when the node first runs."))
     results += _check_search_index(data_dir)
-    return DoctorReport(tuple(results), keys, tuple(urls), cut_off_since_ms, has_other_members)
+    return DoctorReport(tuple(results), keys, tuple(urls), cut_off_since_ms, has_other_members, tuple(alerts))
 
 
 def _check_jobs(tx: Transaction, membership: CoopMembership | None) -> Iterator[CheckResult]:
@@ -287,6 +296,14 @@ def _check_high_water_mark(data_dir: DataDirectory, tx: Transaction, keys: Membe
     if message:
         advice = "Start the node. It will fetch its latest state from its peers and continue from there."
         yield note_result("high_water_mark", message, advice)
+
+
+def _list_stored_alerts(tx: Transaction, membership: CoopMembership | None, env: Environment) -> Iterator[CheckResult]:
+    for reason in (HaltReason.KEY_MISMATCH, HaltReason.OUTDATED_COPY):
+        if tx.meta.get("halted") == reason.value.encode():
+            yield error_result("node", str(reason.description), "")
+    if membership is not None and membership.roster.time_ms > env.now_ms() + MAX_CLOCK_SKEW_MS:
+        yield error_result("clock", str(block_dates.describe_future_chain(membership.roster.time_ms, env.now_ms())), "")
 
 
 def _check_clock(tx: Transaction, env: Environment) -> Iterator[CheckResult]:

@@ -6,6 +6,7 @@ from enum import Enum
 
 from msgspec import Struct
 
+from coopnode.node.backups.models import BackupFinding
 from coopnode.node.connectivity.models import LIMITED_STATES, ConnectivityFinding
 from coopnode.node.liveness.models import LivenessFinding
 
@@ -56,3 +57,8 @@ def liveness_result(finding: LivenessFinding) -> CheckResult:
 def error_result(component: str, message: str, advice: str, *, is_repairable: bool = False) -> CheckResult:
     """Return a failing result with advice."""
     return CheckResult(component, CheckStatus.ERROR, message, advice, is_repairable)
+
+
+def backup_result(finding: BackupFinding) -> CheckResult:
+    """Return a finding of the backup report as a result."""
+    return CheckResult("backup", CheckStatus(finding.severity), str(finding.text), str(finding.advice or ""))

@@ -98,27 +98,47 @@ class NodeBuilder:
 
     def restore(self, file: Path, passphrase: str | None) -> None:
         """Prepare the node in a backup. It keeps this machine's address. Raises NodeError with the field."""
-        local = config_module.load_config(self.data_dir.config)
-        with self._prepare():
+
+        def check_key_passphrase(staging: DataDirectory) -> str | None:
             try:
-                backup.restore_backup(file, passphrase, self._staging, self.env)
-            except keystore.WrongPassphraseError as error:
-                raise InvalidInputError("The passphrase is wrong, or the file is damaged.").for_field(
-                    "passphrase"
-                ) from error
-            except (NodeError, StorageError) as error:
-                raise InvalidInputError("This file is not a complete coopnode backup.").for_field("backup") from error
-            try:
-                keystore.load_keys(self._staging.keys, self._passphrase)
+                keystore.load_keys(staging.keys, self._passphrase)
             except keystore.WrongPassphraseError as error:
                 reason = Message(
                     "The keys in this backup have their own passphrase, which the node needs at every start. Put it "
                     "in COOPNODE_PASSPHRASE, run `coopnode run` again and repeat this step."
                 )
                 raise InvalidInputError(reason).for_field("backup") from error
-            # A backup directory on the old machine is an arbitrary path on this one.
-            kept = ("host", "port", "backup_directory")
-            self._update_settings({name: getattr(local, name) for name in kept})
+            return self._passphrase
+
+        with self._prepare():
+            try:
+                backup.restore_backup(
+                    file, passphrase, self._staging, self.env, get_key_passphrase=check_key_passphrase
+                )
+            except keystore.WrongPassphraseError as error:
+                raise InvalidInputError("The passphrase is wrong, or the file is damaged.").for_field(
+                    "passphrase"
+                ) from error
+            except (NodeError, StorageError) as error:
+                if isinstance(error, NodeError) and error.field:
+                    raise
+                raise InvalidInputError("This file is not a complete coopnode backup.").for_field("backup") from error
+            self._keep_local_settings()
+
+    def restore_from_sheet(self, source: str, recovery_key: str) -> None:
+        """Prepare the whole shop from its continuous backup. Raises NodeError with the field."""
+        with _blame("recovery_key"):
+            keystore.parse_recovery_key(recovery_key)
+        with self._prepare(), _blame("source"):
+            backup.restore_with_recovery_key(source, recovery_key, self._staging, self.env, self._passphrase)
+            self._keep_local_settings()
+            if source.startswith("/"):
+                self._update_settings({"backup_directory": source})
+
+    def _keep_local_settings(self) -> None:
+        local = config_module.load_config(self.data_dir.config)
+        # A backup directory on the old machine is an arbitrary path on this one.
+        self._update_settings({name: getattr(local, name) for name in ("host", "port", "backup_directory")})
 
     def install(self, finish: Callable[[Transaction, NodeContext], T], public_url: str = "") -> T:
         """Run `finish` on the prepared node, move the node into the data directory and delete the draft.
@@ -193,7 +213,7 @@ def _blame(field: str) -> Iterator[None]:
     try:
         yield
     except NodeError as error:
-        raise InvalidInputError(error.message).for_field(field) from error
+        raise InvalidInputError(error.message).for_field(error.field or field) from error
 
 
 def _has_remote_database(data_dir: DataDirectory) -> bool:

@@ -75,7 +75,7 @@ def select_relays(tx: Transaction, context: NodeContext) -> list[bytes]:
         for member_id in ([] if previous is None else previous.fields["relays"])
         if _can_relay(tx, context, member_id)
     ]
-    if host_id := _find_host(tx, context):  # first, so that other nodes know where to fetch our images
+    if host_id := find_host(tx, context):  # first, so that other nodes know where to fetch our images
         selected = list(dict.fromkeys([host_id, *selected]))[:MAX_RELAYS]
     if len(selected) < MAX_RELAYS:
         members = context.require_membership().roster.active
@@ -87,7 +87,7 @@ def select_relays(tx: Transaction, context: NodeContext) -> list[bytes]:
     return selected
 
 
-def _find_host(tx: Transaction, context: NodeContext) -> bytes | None:
+def find_host(tx: Transaction, context: NodeContext) -> bytes | None:
     """Return the member whose node hosts this one, or None."""
     url = context.config.hosting_url.rstrip("/")
     for member_id in context.require_membership().roster.current if url else ():

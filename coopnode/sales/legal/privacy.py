@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import reduce
 from math import ceil
 from urllib.parse import urlsplit
 
@@ -108,8 +109,25 @@ def _describe_recipients(config: NodeConfig) -> list[PrivacyFact]:
     if host := urlsplit(config.hosting_url).hostname:
         text = Message("This site runs on another member's server, {host}.", host=host)
         facts.append(PrivacyFact(Message("Hosting"), text))
+    return [*facts, *_describe_backups(config)]
+
+
+def _describe_backups(config: NodeConfig) -> list[PrivacyFact]:
+    places: list[Message | str] = []
+    if not config.database_url:
+        places += [Message("other members of the co-op")] if config.backup_holders else []
+        places += [urlsplit(config.backup_s3_url).hostname or ""] if config.backup_s3_url else []
+        places += [config.name] if config.backup_directory else []
+    days = 30 if places else 0
     if config.backup_passphrase and config.backup_interval_hours:
-        days = ceil(config.backup_interval_hours * config.backup_keep / 24)
-        text = Message("Deleted data remains in encrypted backups for about {days} days.", days=days)
-        facts.append(PrivacyFact(Message("Backups"), text))
-    return facts
+        days = max(days, ceil(config.backup_interval_hours * config.backup_keep / 24))
+    text = Message(
+        "Encrypted backups, which only {name} can read, are kept by: {places}. Deleted data remains in them for up to"
+        " {days} days.",
+        name=config.name,
+        places=reduce(
+            lambda first, second: Message("{first}, {second}", first=first, second=second), places or [config.name]
+        ),
+        days=days,
+    )
+    return [PrivacyFact(Message("Backups"), text)] if days else []

@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from datetime import UTC, datetime
 
-from coopnode.core.publisher import RESTORE_EPOCH_KEY
+from coopnode.core.publisher import NUMBER_SERIES_KEY
 from coopnode.protocol.orders.models import OrderState
 from coopnode.storage import Transaction
 
@@ -32,7 +32,7 @@ def allocate_number(tx: Transaction, series: str, now_ms: int) -> str:
 
 def _find_next(tx: Transaction, series: str, now_ms: int) -> tuple[str, str, int]:
     """Return a series' next number, the key of its current counter, and that counter's next value."""
-    year, generation = datetime.fromtimestamp(now_ms / 1_000, UTC).year, tx.meta.get_int(RESTORE_EPOCH_KEY)
+    year, generation = datetime.fromtimestamp(now_ms / 1_000, UTC).year, tx.meta.get_int(NUMBER_SERIES_KEY)
     key, prefix = _counter_key(series, year), f"{year}"
     if generation:
         key, prefix = f"{key} {generation}", f"{prefix}-{generation}"

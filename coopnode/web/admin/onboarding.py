@@ -12,6 +12,7 @@ from coopnode.common.config import SETTINGS
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.permissions import Permission
+from coopnode.node.backups.status import build_backup_report
 from coopnode.node.connectivity.address_test import is_publicly_reachable
 from coopnode.node.connectivity.models import ConnectivityReport
 from coopnode.node.runtime import NodeRuntime
@@ -63,7 +64,9 @@ def get_checklist(
         "invoices": not list_missing_settings(get_issuer(tx, context, load_invoice_settings(tx))),
         "legal": {text.kind for text in load_texts(tx, context, context.member_id)} == set(LegalTextKind),
         "address": is_publicly_reachable(tx, report),
-        "backup": node.backups.failure is None and bool(node.backups.list_backups()),
+        "backup": bool(node.backups.list_backups())
+        if context.config.database_url
+        else build_backup_report(tx, context.data_dir, context.env.now_ms()).is_current,
     }
 
 

@@ -15,6 +15,7 @@ from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.common.setting_changes import format_setting, parse_setting
 from coopnode.common.setting_definitions import SettingSection, SettingValue
+from coopnode.node.backups.status import build_backup_report
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.address_test import run_address_test
 from coopnode.node.https.manager import check_acme_installed
@@ -111,6 +112,7 @@ class SettingsPage(Struct, frozen=True):
             return {"connectivity": await connectivity.get_report(node)}
         if SettingSection.BACKUPS in self.sections:
             return {
+                "backup": await node.read(build_backup_report, node.context.data_dir, node.context.env.now_ms()),
                 "backups": await asyncio.to_thread(node.backups.list_backups),
                 "next_backup_ms": await asyncio.to_thread(node.backups.get_next_due_ms),
             }

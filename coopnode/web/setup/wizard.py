@@ -44,9 +44,9 @@ SESSION_MAX_AGE_S = 7 * 86_400
 MAX_BACKUP_BYTES = 2**40
 MAX_ADDRESS_BYTES, MAX_EMAIL_BYTES = 500, 200
 OPEN_STEPS = {
-    "account": ("account", "restore"),
-    "shop": ("account", "shop", "restore", "recover"),
-    "coop": ("account", "shop", "coop", "restore", "recover"),
+    "account": ("account", "restore", "sheet"),
+    "shop": ("account", "shop", "restore", "sheet", "recover"),
+    "coop": ("account", "shop", "coop", "restore", "sheet", "recover"),
     "recovery-sheet": ("recovery-sheet",),
 }
 """The pages that may be opened, by the first step that is not done."""
@@ -67,6 +67,7 @@ class SetupWizard:
             "coop": self._start_coop,
             "recover": self._recover,
             "restore": self._restore,
+            "sheet": self._restore_from_sheet,
             "recovery-sheet": self._finish,
         }
 
@@ -135,6 +136,7 @@ class SetupWizard:
             "errors": errors,
             "form_token": admin_sessions.get_csrf_token(self._get_session(request)),
             "sheet": self._draft.sheet,
+            "has_account": self._draft.owner is not None,
             "min_password_length": passwords.MIN_PASSWORD_CHARS,
         }
         template = f"setup/{step.replace('-', '_')}.html"
@@ -222,6 +224,12 @@ class SetupWizard:
 
         await read_upload(upload, lambda path: self._builder.restore(path, form.get("passphrase") or None))
         return await self._install(request, None)
+
+    async def _restore_from_sheet(self, request: web.Request, form: Form, _errors: FormErrors) -> web.Response:
+        await asyncio.to_thread(
+            self._builder.restore_from_sheet, form.get("source", "").strip(), form.get("recovery_key", "")
+        )
+        return await self._install(request, self._draft.owner)
 
     async def _finish(self, request: web.Request, form: Form, _errors: FormErrors) -> web.Response:
         if not form.get("is_saved"):

@@ -120,7 +120,7 @@ def test_node_with_old_key_halts(five_members: InMemoryCoop) -> None:
     five_members.start("bert")
     sync_all(five_members)
     assert five_members["bert"].phase is PublisherPhase.HALTED
-    with pytest.raises(NodeError, match="different key on record for this member"):
+    with pytest.raises(NodeError, match="key was replaced"):
         five_members.run_operation("bert", rpc(CreateProposal), title="Mine!")
     run_poll(five_members, {"anna": "yes"})
     assert_chain_consistent(five_members)
@@ -238,8 +238,8 @@ def test_equivocating_teller_is_recorded_and_replaced(net: InMemoryCoop) -> None
     state = get_coop_state(net)
     offender = get_member_name(net, state.tellers[3])
     fields: dict[str, Any] = {"teller_epoch": state.teller_epoch, "slot": state.slot + 1}
-    skip = sign_statement(net[offender], statements.SKIP, revision=2**60, **fields)
-    final = sign_statement(net[offender], statements.FINAL, revision=2**60, **fields, block=bytes(32))
+    skip = sign_statement(net[offender], statements.SKIP, revision=net.clock.now_us, **fields)
+    final = sign_statement(net[offender], statements.FINAL, revision=net.clock.now_us, **fields, block=bytes(32))
     net.submit_items("anna", None, ItemKind.STATEMENT, skip, final)
     advance_time(net, 10)
     entry = get_coop_state(net).members[net[offender].member_id]

@@ -337,7 +337,7 @@ def test_teller_honors_own_final_received_from_peers(net: InMemoryCoop) -> None:
     anna, bert = net["anna"], net["bert"]
     slot = anna.slot + 1
     rival = b"another page" + bytes(20)
-    own = sign_statement(bert, statements.FINAL, revision=2**60, teller_epoch=1, slot=slot, block=rival)
+    own = sign_statement(bert, statements.FINAL, revision=net.clock.now_us, teller_epoch=1, slot=slot, block=rival)
     assert bert.ingest(ItemKind.STATEMENT, own)[0].status is IngestStatus.ACCEPTED
     before = len(get_sent_of_kind(net, statements.FINAL))
     submit_application(net, "cora", "anna")

@@ -164,8 +164,8 @@ def test_late_reconvene_call_is_left_out(net: InMemoryCoop) -> None:
 
 
 def test_restored_tellers_without_quorum_recover_by_reconvening(net: InMemoryCoop) -> None:
-    """Three of seven tellers were restored at once. The other four lack a quorum to record their return."""
-    names = NAMES[:7]
+    """Three of seven tellers were restored at once. The others lack a quorum, and one of them is offline."""
+    names = list(NAMES[:7])
     net.create_coop(*names)
     for name in names[:3]:
         net.back_up(name, f"backup of {name}")
@@ -175,6 +175,8 @@ def test_restored_tellers_without_quorum_recover_by_reconvening(net: InMemoryCoo
         net.publish_listings(name, {"rye": "Rye bread"})
         net.stop(name)
         net.restore(name, f"backup of {name}")
+    net.stop(names[6])
+    names = names[:6]
     for name in names[:3]:
         net.start(name)
     sync_all(net)

@@ -26,7 +26,7 @@ def test_one_tellers_votes_are_limited_by_slot_and_count(net: InMemoryCoop) -> N
     fields: dict[str, Any] = {"teller_epoch": state.teller_epoch}
 
     def ingest_vote(kind: str, slot: int, **extra: Any) -> tuple[IngestStatus, RejectionReason | None]:
-        data = sign_statement(net["dora"], kind, revision=2**60, slot=state.slot + slot, **fields, **extra)
+        data = sign_statement(net["dora"], kind, revision=net.clock.now_us, slot=state.slot + slot, **fields, **extra)
         outcome = net["anna"].ingest(ItemKind.STATEMENT, data)[0]
         return outcome.status, outcome.reason
 

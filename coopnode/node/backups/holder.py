@@ -1,0 +1,81 @@
+"""Keeps other members' backups, within a quota. See protocol/spec/backups.md §4."""
+
+from __future__ import annotations
+
+import threading
+
+from coopnode.common.data_dir import DataDirectory
+from coopnode.core.context import NodeContext
+from coopnode.core.publisher import PublisherPhase
+from coopnode.node.backups.stores import (
+    GENERATION_MS,
+    MAX_GENERATIONS,
+    MAX_SEARCHED_MEMBERS,
+    GenerationDirectory,
+    HolderListing,
+    StoreRefusedError,
+    rank_holders,
+)
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.governance import statements
+from coopnode.protocol.limits import MAX_ENDPOINTS
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage import Transaction
+
+MAX_OWNERS = 12
+MIN_FREE_BYTES = 200_000_000
+"""Others' backups must not take the room that this shop needs to trade."""
+
+_lock = threading.Lock()
+
+
+def get_directory(data_dir: DataDirectory, owner_id: bytes) -> GenerationDirectory:
+    """Return where a member's backups are kept. A restore of this node leaves them in place."""
+    return GenerationDirectory(data_dir.held_backups / owner_id.hex())
+
+
+def build_listing(tx: Transaction, context: NodeContext, owner_id: bytes) -> HolderListing:
+    """Return what this node holds for a member, and who else may."""
+    ranked = rank_holders(tx, context.require_membership().roster, owner_id, MAX_SEARCHED_MEMBERS)
+    members = [
+        (member_id, [address.url for address in addresses[:MAX_ENDPOINTS]]) for member_id, addresses in ranked.items()
+    ]
+    return HolderListing(get_directory(context.data_dir, owner_id).list_generations(), members)
+
+
+def append(context: NodeContext, owner_id: bytes, name: str, offset: int, data: bytes, *, is_complete: bool) -> None:
+    """Extend a member's backup. Raises StoreRefusedError or OSError without room, StoreError for a wrong offset."""
+    directory = get_directory(context.data_dir, owner_id)
+    with _lock:
+        generations = directory.list_generations()
+        if (
+            context.is_tenant
+            or sum(stored.size for stored in generations) + len(data) > context.config.backup_quota_mb * 1_000_000
+            or context.data_dir.get_free_bytes() < MIN_FREE_BYTES
+            or (not offset and len(generations) >= MAX_GENERATIONS)
+            or (not generations and len(_list_owners(context.data_dir)) >= MAX_OWNERS)
+        ):
+            raise StoreRefusedError
+        directory.append(name, offset, data, context.get_confirmed_time_ms(), is_complete=is_complete)
+
+
+def prune(tx: Transaction, context: NodeContext) -> None:
+    """Retire the generations that their owners have abandoned, and delete those whose retention has ended."""
+    if context.is_clock_ahead() or context.publisher.phase is not PublisherPhase.READY:
+        return  # the date or the roster may be wrong
+    now_ms, state = context.env.now_ms(), context.require_membership().roster
+    for owner_id in _list_owners(context.data_dir):
+        items = tx.gossip_items.list_by_kind(ItemKind.STATEMENT, owner_id)
+        # The signing time too, because a restored node receives old statements again.
+        heard_ms = max(
+            (min(item.received_ms, statements.decode_statement(item.data).revision // 1_000) for item in items),
+            default=0,
+        )
+        with _lock:
+            directory = get_directory(context.data_dir, owner_id)
+            directory.retire(heard_ms - GENERATION_MS if state.is_member(owner_id) else now_ms, now_ms)
+            directory.prune(now_ms)
+
+
+def _list_owners(data_dir: DataDirectory) -> list[bytes]:
+    return [bytes.fromhex(path.name) for path in data_dir.held_backups.glob("[0-9a-f]" * 2 * MEMBER_ID_BYTES)]

@@ -1,0 +1,169 @@
+"""Backup stores that the operator provides: a directory or an S3-compatible bucket, with one folder per member."""
+
+from __future__ import annotations
+
+import asyncio
+import io
+import re
+from collections.abc import Callable
+from functools import cached_property, partial
+from pathlib import Path
+from typing import Any, TypeVar
+
+from yarl import URL
+
+from coopnode.node.backups.stores import (
+    REQUEST_TIMEOUT_S,
+    RETENTION_MS,
+    BackupStore,
+    GenerationDirectory,
+    StoredGeneration,
+    StoreError,
+)
+from coopnode.protocol.backups import NAME_PATTERN
+
+T = TypeVar("T")
+_FOLDER_PREFIX = "continuous-"
+_OBJECT_NAME = re.compile(f"({NAME_PATTERN})/([0-9]{{16}}|complete)")
+
+
+class DirectoryStore:
+    """A `BackupStore` in a directory of the operator's choice."""
+
+    def __init__(self, root: Path, folder: str, now_ms: Callable[[], int]) -> None:
+        self.label, self._directory, self._now_ms = str(root), GenerationDirectory(root / folder), now_ms
+
+    async def list_generations(self) -> list[StoredGeneration]:
+        """See `BackupStore`."""
+        return await self._run(self._directory.list_generations)
+
+    async def read(self, name: str, offset: int, size: int) -> bytes:
+        """See `BackupStore`."""
+        return await self._run(lambda: self._directory.read(name, offset, size))
+
+    async def append(self, name: str, offset: int, data: bytes, *, is_complete: bool) -> None:
+        """See `BackupStore`."""
+        await self._run(lambda: self._directory.append(name, offset, data, self._now_ms(), is_complete=is_complete))
+
+    async def prune(self) -> None:
+        """See `BackupStore`."""
+        await self._run(lambda: self._directory.prune(self._now_ms()))
+
+    async def list_folders(self) -> list[str]:
+        """Return the folders of all members that use this directory."""
+        return await self._run(lambda: [path.name for path in self._directory.path.parent.glob(f"{_FOLDER_PREFIX}*")])
+
+    async def _run(self, work: Callable[[], T]) -> T:
+        try:
+            await asyncio.to_thread(self._directory.path.parent.stat)  # creating it would hide an unmounted disk
+            return await asyncio.to_thread(work)
+        except OSError as error:
+            raise StoreError(error.strerror) from error
+
+
+class S3Store:
+    """A `BackupStore` at `https://KEY:SECRET@host/bucket/prefix`. Each append is an object named after its offset."""
+
+    def __init__(self, url: str, folder: str, now_ms: Callable[[], int]) -> None:
+        self._url, self._now_ms = URL(url), now_ms
+        self._bucket, *parts = self._url.path.strip("/").split("/")
+        self._root = "".join(f"{part}/" for part in parts)
+        self._prefix, self.label = f"{self._root}{folder}/", str(self._url.with_user(None))
+        self._sizes: dict[str, dict[int, int]] = {}
+        """Generation -> offset -> size of each object."""
+        self._completed_ms: dict[str, int] = {}
+
+    async def list_generations(self) -> list[StoredGeneration]:
+        """See `BackupStore`."""
+        return await self._run(self._list)
+
+    async def read(self, name: str, offset: int, size: int) -> bytes:
+        """See `BackupStore`. Call `list_generations` first."""
+        sizes = self._sizes.get(name, {})
+        starts = [start for start in sizes if offset - sizes[start] < start < offset + size]
+        data = await self._run(
+            lambda: b"".join(
+                self._client.get_object(self._bucket, f"{self._prefix}{name}/{start:016}").data for start in starts
+            )
+        )
+        return data[offset - min(starts, default=0) :][:size]
+
+    async def append(self, name: str, offset: int, data: bytes, *, is_complete: bool) -> None:
+        """See `BackupStore`."""
+        await self._put(f"{name}/{offset:016}", data)
+        self._sizes.setdefault(name, {})[offset] = len(data)
+        if is_complete and name not in self._completed_ms:
+            await self._put(f"{name}/complete", b"")
+            self._completed_ms[name] = self._now_ms()
+
+    async def prune(self) -> None:
+        """See `BackupStore`. Call `list_generations` first."""
+        cutoff_ms = self._now_ms() - RETENTION_MS
+        oldest_kept = max((name for name, time_ms in self._completed_ms.items() if time_ms <= cutoff_ms), default="")
+        for name in [name for name in self._sizes if name < oldest_kept]:
+            await self._run(partial(self._delete, name))
+
+    async def list_folders(self) -> list[str]:
+        """Return the folders of all members that use this URL."""
+        items = await self._run(lambda: list(self._client.list_objects(self._bucket, self._root + _FOLDER_PREFIX)))
+        return [item.object_name.removeprefix(self._root).rstrip("/") for item in items]
+
+    def _list(self) -> list[StoredGeneration]:
+        self._sizes, self._completed_ms, created_ms = {}, {}, dict[str, int]()
+        for item in self._client.list_objects(self._bucket, self._prefix, recursive=True):
+            if match := _OBJECT_NAME.fullmatch(item.object_name.removeprefix(self._prefix)):
+                name, time_ms = match[1], int(item.last_modified.timestamp() * 1_000)
+                created_ms.setdefault(name, time_ms)
+                if match[2] == "complete":
+                    self._completed_ms[name] = time_ms
+                else:
+                    self._sizes.setdefault(name, {})[int(match[2])] = item.size
+        generations = []
+        for name, sizes in self._sizes.items():
+            end = 0
+            while sizes.get(end):  # up to a missing object, which is then sent again
+                end += sizes[end]
+            generations.append(StoredGeneration(name, end, created_ms[name], name in self._completed_ms))
+        return generations
+
+    def _delete(self, name: str) -> None:
+        from minio.deleteobjects import DeleteObject
+
+        items = self._client.list_objects(self._bucket, f"{self._prefix}{name}/", recursive=True)
+        # A bucket that forbids deletion expires objects by its own rules, so errors are no reason to stop.
+        list(self._client.remove_objects(self._bucket, (DeleteObject(item.object_name) for item in items)))
+
+    async def _put(self, key: str, data: bytes) -> None:
+        await self._run(lambda: self._client.put_object(self._bucket, self._prefix + key, io.BytesIO(data), len(data)))
+
+    @cached_property
+    def _client(self) -> Any:
+        import urllib3
+        from minio import Minio
+
+        url, pool = self._url, urllib3.PoolManager(timeout=REQUEST_TIMEOUT_S, retries=1)
+        return Minio(
+            str(url.host_port_subcomponent), url.user, url.password, secure=url.scheme == "https", http_client=pool
+        )
+
+    async def _run(self, work: Callable[[], T]) -> T:
+        try:
+            return await asyncio.to_thread(work)
+        except ImportError as error:
+            raise StoreError("S3 needs coopnode's 's3' extra, which is not installed") from error
+        except Exception as error:  # the client lets those of its HTTP and XML libraries through
+            raise StoreError(getattr(error, "code", None) or "it does not answer") from error
+
+
+def open_store(location: str, member_id: bytes, now_ms: Callable[[], int]) -> BackupStore:
+    """Return a member's store in a directory or at an S3 URL."""
+    return _open(location, _FOLDER_PREFIX + member_id.hex(), now_ms)
+
+
+async def list_stores(location: str, now_ms: Callable[[], int]) -> list[BackupStore]:
+    """Return the stores of all members at a location. Raises StoreError."""
+    return [_open(location, folder, now_ms) for folder in await _open(location, "any", now_ms).list_folders()]
+
+
+def _open(location: str, folder: str, now_ms: Callable[[], int]) -> DirectoryStore | S3Store:
+    return S3Store(location, folder, now_ms) if "://" in location else DirectoryStore(Path(location), folder, now_ms)

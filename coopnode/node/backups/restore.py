@@ -1,0 +1,247 @@
+"""Restores a shop from its continuous backup, with the recovery key or onward from a backup file.
+
+Both functions work on a staging directory, which the caller moves into place only if they succeed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import re
+import shutil
+import tempfile
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
+from pathlib import Path
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from coopnode.common import config as config_module
+from coopnode.common.config import NodeConfig
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.environment import Environment
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import Message
+from coopnode.core import backup_secret, keystore, own_records
+from coopnode.core.context import NodeContext
+from coopnode.core.keystore import MemberKeys
+from coopnode.core.local_coop_state import CoopMembership
+from coopnode.node.backups import own_stores
+from coopnode.node.backups.reader import BackupReader, FileBase, StoredCopy
+from coopnode.node.backups.records import SETTINGS_FILES
+from coopnode.node.backups.stores import MAX_SEARCHED_MEMBERS, BackupStore, MemberStore, StoreError, rank_holders
+from coopnode.node.backups.writer import UNLIMITED_SIZE, load_state, save_state, skip_past
+from coopnode.p2p import join
+from coopnode.p2p.peer_client import AnyListener, PeerClient, TunnelTarget
+from coopnode.protocol.crypto.encryption import derive_backup_secret, derive_encryption_public_key
+from coopnode.protocol.crypto.identity import MemberIdentity
+from coopnode.protocol.crypto.keys import derive_public_key
+from coopnode.protocol.limits import MAX_ENDPOINTS
+from coopnode.storage import Transaction, open_database
+from coopnode.storage.change_log import ChangeLog
+from coopnode.storage.image_store import ImageStore
+from coopnode.storage.tables.peers import PeerAddressRow
+
+
+class CatchUpResult(Struct, frozen=True):
+    """How far a restore got."""
+
+    time_ms: int | None
+    """The time of the last change that was applied; None if the stores had none."""
+    problems: list[Message]
+
+
+async def restore_from_sheet(
+    source: str,
+    recovery_key: str,
+    staging: DataDirectory,
+    env: Environment,
+    passphrase: str | None,
+    before_ms: int | None = None,
+) -> CatchUpResult:
+    """Build the shop in the empty directory *staging*, with new keys that shut out the old machine.
+
+    *source* is a member's address or invitation, a backup directory or an S3 URL. *passphrase* encrypts the new keys.
+    With *before_ms*, later changes are left out. The recovery key stays valid. Raises NodeError or StorageError.
+    """
+    seed, rebuilt, keys = keystore.parse_recovery_key(recovery_key), DataDirectory(staging.path / "rebuilt"), None
+    if is_own_storage(source):
+        reader = BackupReader(seed, None, before_ms)
+        try:
+            await _add_stores(reader, await own_stores.list_stores(source, env.now_ms))
+        except StoreError as error:
+            raise NodeError(
+                Message("Cannot read that storage: {reason}. Nothing was changed.", reason=error)
+            ) from error
+        shop, addresses = await reader.rebuild(rebuilt), []
+    else:
+        with _open_visitor(staging, env) as context:
+            addresses = await join.fetch_roster(context, source)
+            for identity in _find_identities(context, seed):
+                keys = context.keys = keystore.recover_keys(
+                    MemberKeys(b"", b"", ()), identity, env.random_bytes, seed, None
+                )
+                reader = BackupReader(seed, identity, before_ms)
+                async with PeerClient(context, addresses[0].url) as client:
+                    await _add_members(reader, client, context.require_membership(), {b"": addresses})
+                    if shop := await reader.rebuild(rebuilt):
+                        break
+    if shop is None or shop.keys is None:
+        raise NodeError(
+            Message(
+                "No backup for this recovery key was found, and nothing was changed. {problems} Try again when more "
+                "members' nodes are running. To get back only your membership and products, run `coopnode key "
+                "recover`.",
+                problems=" ".join(problem.translate() for problem in reader.problems),
+            )
+        )
+    keys = keys or keystore.recover_keys(shop.keys, shop.keys.identity, env.random_bytes, seed, None)
+    keys = replace(
+        keys, vault_seeds=shop.keys.vault_seeds, backup_key=derive_encryption_public_key(derive_backup_secret(seed))
+    )
+    _install(rebuilt, staging)
+    with closing(open_database(staging.database)) as database:
+        database.write(_finish, keys.identity.member_id, {})
+        database.write(backup_secret.renew_secret, env)
+        database.write(_prepare_new_keys, addresses)
+    keystore.save_keys(staging.keys, keys, passphrase, env.random_bytes)
+    return CatchUpResult(shop.time_ms, reader.problems)
+
+
+async def catch_up(staging: DataDirectory, keys: MemberKeys, env: Environment, before_ms: int | None) -> CatchUpResult:
+    """Apply the changes made since the backup file that is extracted in *staging*. Raises StorageError."""
+    rebuilt, member_id = DataDirectory(staging.path / "rebuilt"), keys.identity.member_id
+    config = config_module.load_config(staging.config)
+    with closing(open_database(staging.database)) as database:
+        context = NodeContext(staging, replace(keys, signing_seed=b""), config, env, database)  # writes nothing
+        context.keys, membership, base = keys, context.membership, database.read(_load_base, staging)
+        members = (
+            {}
+            if membership is None
+            else database.read(rank_holders, membership.roster, member_id, MAX_SEARCHED_MEMBERS)
+        )
+    if base is None:
+        return CatchUpResult(None, [])
+    reader = BackupReader(base, None, before_ms)
+    locations = filter(None, (config.backup_directory, config.backup_s3_url))
+    await _add_stores(reader, [own_stores.open_store(location, member_id, env.now_ms) for location in locations])
+    async with PeerClient(context, config.public_url or f"http://{config.host}") as client:
+        if membership is not None:
+            await _add_members(reader, client, membership, members)
+        shop = await reader.rebuild(rebuilt)
+    if shop is not None:
+        _install(rebuilt, staging)
+    shutil.rmtree(rebuilt.path, ignore_errors=True)
+    # A store that has more than was seen here stops the node later, unless that was left out on purpose.
+    sizes = {copy.stored.name: UNLIMITED_SIZE for copy in reader.copies} if before_ms else reader.verified_sizes
+    with closing(open_database(staging.database)) as database:
+        database.write(_finish, member_id, {name: size for name, size in sizes.items() if base.can_open(name)})
+    return CatchUpResult(None if shop is None else shop.time_ms, reader.problems)
+
+
+def is_own_storage(source: str) -> bool:
+    """Return whether a source is a directory or an S3 URL rather than a member's address."""
+    return source.startswith(("/", ".")) or bool(re.match("https?://[^/]*@", source))
+
+
+@contextmanager
+def _open_visitor(staging: DataDirectory, env: Environment) -> Iterator[NodeContext]:
+    """Yield a temporary node, which can look at the co-op's public state."""
+    with tempfile.TemporaryDirectory(dir=staging.path) as path:
+        data_dir = DataDirectory(Path(path))
+        with closing(open_database(data_dir.database)) as database:
+            yield NodeContext(data_dir, keystore.generate_keys(env.random_bytes)[0], NodeConfig(), env, database)
+
+
+def _find_identities(context: NodeContext, recovery_seed: bytes) -> list[MemberIdentity]:
+    """Return the members who announce this recovery key. There are several only if one has copied its hash."""
+    membership, key_hash = context.require_membership(), hashlib.sha256(derive_public_key(recovery_seed)).digest()
+    identities = (membership.identities[member_id] for member_id in membership.roster.current)
+    if matches := [identity for identity in identities if identity.current.next_hash == key_hash]:
+        return matches
+    raise InvalidInputError(
+        Message(
+            "This recovery key belongs to no member of '{coop}'. Use your most recent recovery sheet. Nothing was "
+            "changed.",
+            coop=membership.roster.name,
+        )
+    ).for_field("recovery_key")
+
+
+async def _add_stores(reader: BackupReader, stores: Iterable[BackupStore]) -> None:
+    for store in stores:
+        try:
+            reader.copies += (StoredCopy(store, stored) for stored in await store.list_generations())
+        except StoreError as error:
+            reader.report(store, error)
+
+
+async def _add_members(
+    reader: BackupReader,
+    client: PeerClient,
+    membership: CoopMembership,
+    first: Mapping[bytes, Sequence[PeerAddressRow]],
+) -> None:
+    """Ask the *first* members, and then everyone whom they name. Only our own keys vouch for what they send."""
+    tried: set[tuple[bytes, str]] = set()
+    answered: set[bytes] = set()
+    failures: dict[bytes, tuple[MemberStore, StoreError]] = {}
+
+    async def ask(member: bytes, addresses: Sequence[PeerAddressRow], depth: int) -> None:
+        addresses = [address for address in addresses if (member, address.url) not in tried]
+        if not addresses:
+            return
+        tried.update((member, address.url) for address in addresses)
+        # An old backup file may know neither the member nor their latest key.
+        targets = [TunnelTarget(address, membership.coop_id, AnyListener.UNVERIFIED) for address in addresses]
+        names = membership.roster.names.get(member)
+        store = MemberStore(client, targets, names[-1].name if names else addresses[0].url)
+        try:
+            listing = await store.fetch_listing()
+        except StoreError as error:
+            failures[member] = store, error
+            return
+        answered.add(member)
+        reader.copies += (StoredCopy(store, stored) for stored in listing.generations)
+        named = [
+            (other, [PeerAddressRow(url, other, "contact", 0) for url in urls[:MAX_ENDPOINTS]])
+            for other, urls in listing.members
+            if depth
+        ]
+        await asyncio.gather(*(ask(*entry, depth - 1) for entry in named))
+
+    await asyncio.gather(*(ask(*entry, 2) for entry in first.items()))
+    for member in failures.keys() - answered:
+        reader.report(*failures[member])
+
+
+def _load_base(tx: Transaction, data_dir: DataDirectory) -> FileBase | None:
+    secret, changes = backup_secret.load_secret(tx), ChangeLog(tx.connection)
+    generations = load_state(tx).generations if changes.is_enabled() else ()
+    positions = {generation.name: generation.position for generation in generations}
+    return None if secret is None else FileBase(data_dir, secret, positions, changes.get_last_seq() if positions else 0)
+
+
+def _install(rebuilt: DataDirectory, staging: DataDirectory) -> None:
+    ImageStore(staging.images).import_own_images(ImageStore(rebuilt.images))
+    for name in (rebuilt.database.name, *SETTINGS_FILES):
+        if (rebuilt.path / name).exists():
+            (rebuilt.path / name).replace(staging.path / name)
+    shutil.rmtree(rebuilt.path)
+    staging.database.chmod(0o600)
+
+
+def _finish(tx: Transaction, member_id: bytes, sizes: Mapping[str, int]) -> None:
+    ChangeLog(tx.connection).disable()
+    save_state(tx, [], sizes)
+    for name in sizes:
+        skip_past(tx, name)
+    own_records.rebuild_inventory_index(tx, member_id)
+
+
+def _prepare_new_keys(tx: Transaction, addresses: Iterable[PeerAddressRow]) -> None:
+    for stored_key in tx.relay.list_keys():  # the old machine may be in a thief's hands
+        tx.relay.delete_key(stored_key.key_id)
+    for address in addresses:
+        tx.peers.add_invitation_url(address.url)

@@ -1,0 +1,92 @@
+"""What the operator is told about backups and restores. It is kept in a file, so a stopped node can report it too."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import msgspec
+
+from coopnode.common.data_dir import DataDirectory, mkdir_durably
+from coopnode.common.i18n import Message
+from coopnode.core import restore_detection
+from coopnode.governance.labels import format_duration
+from coopnode.node.backups.models import BackupCopy, BackupFinding, BackupReport
+from coopnode.protocol.durations import DAY_MS, HOUR_MS
+from coopnode.storage import Transaction
+from coopnode.storage.change_log import ChangeLog
+
+MAX_AGE_MS = HOUR_MS
+"""An older copy counts as a problem."""
+GAP_NOTICE_MS = 14 * DAY_MS
+
+
+def load_copies(data_dir: DataDirectory) -> list[BackupCopy]:
+    """Return the copies as the running node last saved them."""
+    try:
+        return msgspec.json.decode((data_dir.backup_log / "copies.json").read_bytes(), type=list[BackupCopy])
+    except (OSError, msgspec.DecodeError):
+        return []
+
+
+def save_copies(data_dir: DataDirectory, copies: Sequence[BackupCopy]) -> None:
+    """Replace the saved copies. Raises OSError."""
+    mkdir_durably(data_dir.backup_log, mode=0o700)
+    partial = data_dir.backup_log / "copies.part"
+    partial.write_bytes(msgspec.json.encode(copies))
+    partial.replace(partial.with_suffix(".json"))
+
+
+def build_backup_report(tx: Transaction, data_dir: DataDirectory, now_ms: int) -> BackupReport:
+    """Return the report. Its first finding is about the newest copy."""
+    copies = load_copies(data_dir)
+    remote = [copy for copy in copies if copy.current_at_ms and not copy.is_on_same_disk]
+    findings = [_describe_copies(tx, remote, now_ms)]
+    for copy in copies:
+        if copy.problem and (not copy.member or findings[0].severity != "ok"):
+            text = Message("Backing up to {place} failed: {reason}.", place=copy.label, reason=copy.problem)
+            findings.append(BackupFinding("store_failed", "note", text))
+    period_ms = restore_detection.get_missing_period(tx)
+    if period_ms is not None and now_ms < period_ms[1] + GAP_NOTICE_MS:
+        findings.append(describe_missing_period(*period_ms))
+    return BackupReport(copies, max((copy.current_at_ms for copy in remote), default=None), findings, period_ms)
+
+
+def _describe_copies(tx: Transaction, copies: Sequence[BackupCopy], now_ms: int) -> BackupFinding:
+    if not ChangeLog(tx.connection).is_supported:
+        text = Message("This shop's data is in PostgreSQL, which other members do not back up.")
+        return BackupFinding("postgresql", "note", text, Message("Use PostgreSQL's continuous archiving."))
+    advice = Message(
+        "Keep this node and another member's running, or set a backup directory on another disk or S3 storage."
+    )
+    if not copies:
+        return BackupFinding(
+            "no_copy",
+            "note",
+            Message("There is no backup off this machine. If its disk fails, orders and invoices are lost."),
+            advice,
+        )
+    newest_ms = max(copy.current_at_ms for copy in copies)
+    age_ms = max(now_ms - newest_ms, 1_000)
+    unit_ms = next(unit_ms for unit_ms in (DAY_MS, HOUR_MS, 60_000, 1_000) if age_ms >= unit_ms)
+    text = Message(
+        "The newest backup off this machine is {age} old and is kept by {places}.",
+        age=format_duration(age_ms - age_ms % unit_ms),
+        places=", ".join(sorted(copy.label for copy in copies if copy.current_at_ms > newest_ms - 60_000)),
+    )
+    return (
+        BackupFinding("current", "ok", text) if age_ms < MAX_AGE_MS else BackupFinding("outdated", "note", text, advice)
+    )
+
+
+def describe_missing_period(since_ms: int, until_ms: int) -> BackupFinding:
+    """Say what a restore may have lost."""
+    text = Message(
+        "This shop was restored from a backup. Changes between {since:datetime} and {until:datetime} may be missing.",
+        since=since_ms,
+        until=until_ms,
+    )
+    advice = Message(
+        "Orders with other members come back by themselves. Check your email and bank statement for orders on your "
+        "own site. Orders and invoices continue in a new number series."
+    )
+    return BackupFinding("restored", "note", text, advice)

@@ -1,0 +1,69 @@
+"""The requests with which members store and fetch their backups, inside the HTTP tunnel."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+
+import msgspec
+from aiohttp import hdrs, web
+
+from coopnode.common.errors import NodeError
+from coopnode.node.backups import holder
+from coopnode.node.backups.stores import CHUNK_BYTES, StoreError, StoreRefusedError
+from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.dialer_proof import identify_dialer
+from coopnode.p2p.peer_client import BACKUPS_PATH, MSGPACK_CONTENT_TYPE
+from coopnode.p2p.tunnel_transport import HANDSHAKE_HASH_INFO
+from coopnode.protocol.backups import NAME_PATTERN
+from coopnode.protocol.errors import RejectionReason
+from coopnode.web.request_bodies import read_body
+
+
+def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
+    """Return the routes of protocol/spec/backups.md §4."""
+    context = node.context
+
+    def identify_owner(request: web.Request) -> bytes:
+        membership, handshake_hash = context.require_membership(), request.get_extra_info(HANDSHAKE_HASH_INFO, b"")
+        member_id = identify_dialer(membership, request.headers.get(hdrs.AUTHORIZATION, ""), handshake_hash)
+        if member_id is None or not membership.roster.is_member(member_id):
+            raise NodeError(
+                "Only members of the co-op may read this.", status=403, code=RejectionReason.NOT_MEMBER.value
+            )
+        return member_id
+
+    async def list_backups(request: web.Request) -> web.Response:
+        """Return the requester's generations."""
+        listing = await node.read(holder.build_listing, context, identify_owner(request))
+        return web.Response(body=msgspec.msgpack.encode(listing), content_type=MSGPACK_CONTENT_TYPE)
+
+    async def read_backup(request: web.Request) -> web.Response:
+        """Return part of a generation."""
+        directory = holder.get_directory(context.data_dir, identify_owner(request))
+        offset, size = _parse_number(request, "offset"), min(_parse_number(request, "size"), CHUNK_BYTES)
+        try:
+            return web.Response(body=await asyncio.to_thread(directory.read, request.match_info["name"], offset, size))
+        except OSError:
+            return web.Response(status=404)
+
+    async def append_backup(request: web.Request) -> web.Response:
+        """Extend a generation."""
+        target = identify_owner(request), request.match_info["name"], _parse_number(request, "offset")
+        data, is_complete = await read_body(request, CHUNK_BYTES), request.query.get("complete") == "1"
+        try:
+            await asyncio.to_thread(holder.append, context, *target, data, is_complete=is_complete)
+        except (StoreRefusedError, OSError):
+            return web.Response(status=507)
+        except StoreError:
+            return web.Response(status=409)
+        return web.Response()
+
+    path = f"{BACKUPS_PATH}/{{name:{NAME_PATTERN}}}"
+    return [web.get(BACKUPS_PATH, list_backups), web.get(path, read_backup), web.post(path, append_backup)]
+
+
+def _parse_number(request: web.Request, name: str) -> int:
+    if not re.fullmatch("[0-9]{1,15}", request.query.get(name, "")):
+        raise web.HTTPBadRequest
+    return int(request.query[name])

@@ -1,0 +1,297 @@
+"""Continuous backup between real nodes, to a directory and to a real S3 server, and restoring from each."""
+
+from __future__ import annotations
+
+import asyncio
+import dataclasses
+import os
+import shutil
+import subprocess
+from collections.abc import AsyncIterator, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+from unittest.mock import Mock
+
+import pytest
+import urllib3
+from minio import Minio
+
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.environment import Environment
+from coopnode.common.errors import NodeError
+from coopnode.core import keystore
+from coopnode.core.context import NodeContext
+from coopnode.core.publisher import PublisherPhase
+from coopnode.node import backup
+from coopnode.node.backups import holder
+from coopnode.node.backups.models import BackupReport
+from coopnode.node.backups.own_stores import open_store
+from coopnode.node.backups.service import ContinuousBackup
+from coopnode.node.backups.status import build_backup_report
+from coopnode.node.backups.stores import StoreError, rank_holders
+from coopnode.node.doctor.data_directory_checks import run_checks
+from coopnode.node.rpc_schemas import SnapshotDatabase
+from coopnode.node.scheduled_backups import snapshot_database
+from coopnode.protocol.durations import DAY_MS
+from coopnode.storage.engines import open_read_only
+from coopnode.storage.image_store import ImageStore
+from coopnode.storage.tables.inventory import InventoryFilter
+from tests.support.members import seeded_random_bytes
+from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until
+from tests.system.machine import find_free_port
+
+pytestmark = pytest.mark.on_file
+
+SHEET = keystore.format_recovery_key(keystore.generate_keys(seeded_random_bytes("keys of anna"))[1])
+
+
+@dataclass
+class BackedUpShop:
+    """Anna's node, whose backup runs only when a test says so."""
+
+    cluster: LiveCluster
+    anna: LiveNode
+    service: ContinuousBackup
+
+    async def save(self, value: bytes) -> None:
+        await self.anna.node.write(lambda tx: tx.meta.set("note", value))
+        await self.back_up()
+
+    async def back_up(self) -> None:
+        await self.service.run_round()
+
+    def list_held(self) -> list[Path]:
+        return sorted(self.cluster.path.glob(f"*/backups/held/{self.anna.context.member_id.hex()}/*.log"))
+
+    def get_report(self) -> BackupReport:
+        return self.anna.context.database.read(build_backup_report, self.anna.data_dir, self.anna.context.env.now_ms())
+
+    @property
+    def target(self) -> DataDirectory:
+        return DataDirectory(self.cluster.path / "new machine")
+
+    async def restore(self, source: str = "", sheet: str = SHEET, before_ms: int | None = None) -> backup.RestoreResult:
+        source = source or self.cluster.nodes["bert"].node.url
+        return await asyncio.to_thread(
+            backup.restore_with_recovery_key, source, sheet, self.target, Environment(), None, before_ms
+        )
+
+    def get_restored_note(self) -> bytes | None:
+        with open_read_only(self.target.database) as tx:
+            return tx.meta.get("note")
+
+    def advance_clocks(self, days: int) -> None:
+        now_ms = self.anna.context.env.now_ms
+        for live in self.cluster.nodes.values():
+            live.context.env = Environment(now_ms=lambda: now_ms() + days * DAY_MS)
+
+
+@pytest.fixture(autouse=True)
+def _patient_rounds(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("coopnode.node.backups.service.MAX_WAIT_S", 60)
+    monkeypatch.setattr("coopnode.node.backups.replica.CHECK_INTERVAL_MS", 1)
+    monkeypatch.setattr(NodeContext, "is_clock_ahead", lambda _: False)
+
+
+@pytest.fixture
+async def shop(tmp_path: Path) -> AsyncIterator[BackedUpShop]:
+    async with run_cluster(tmp_path) as cluster:
+        anna, *_ = await cluster.create_coop("anna", "bert", "cora")
+
+        def knows_holders(live: LiveNode) -> bool:
+            roster = live.context.require_membership().roster
+            return len(live.context.database.read(rank_holders, roster, anna.context.member_id, 9)) == 2
+
+        await wait_until(lambda: all(map(knows_holders, cluster.nodes.values())))
+        yield BackedUpShop(cluster, anna, ContinuousBackup(anna.node))
+
+
+def configure(live: LiveNode, **settings: Any) -> None:
+    live.context.config = dataclasses.replace(live.context.config, **settings)
+
+
+async def test_sheet_restores_every_table_and_image_but_no_other_catalog(shop: BackedUpShop) -> None:
+    anna, bert = shop.anna, shop.cluster.nodes["bert"]
+    assert shop.get_report().findings[0].code == "no_copy"
+    await anna.node.write(lambda tx: tx.connection.execute("CREATE TABLE new (a, b, PRIMARY KEY (a)) WITHOUT ROWID"))
+    await anna.add_listing("1", "Rye bread")
+    await bert.add_listing("2", "Butter")
+    await wait_until(lambda: anna.get_roots() == bert.get_roots())
+    await shop.save(b"first secret")
+    for sql in (
+        "INSERT INTO new VALUES (1, 'x'), (2, 'y')",
+        "UPDATE new SET a = 3 WHERE a = 1",
+        "DELETE FROM new WHERE a = 2",
+    ):
+        await anna.node.write(lambda tx, sql: tx.connection.execute(sql), sql)
+        await shop.back_up()
+    await anna.add_listing("3", "Rolls")
+    image = os.urandom(600_000)
+    name = ImageStore(anna.data_dir.images).add_encoded_image(image).hex()
+    await shop.save(b"second secret")
+    assert shop.get_report().is_current
+    assert [image[1_000:1_016] in file.read_bytes() for file in shop.list_held()] == [False, False]
+
+    assert (await shop.restore()).problems == []
+
+    assert (shop.get_restored_note(), ImageStore(shop.target.images).get_own_image(name)) == (b"second secret", image)
+    with open_read_only(shop.target.database) as tx:
+        assert tx.connection.execute("SELECT * FROM new").fetchall() == [(3, "x")]
+        assert tx.connection.execute("SELECT DISTINCT member_id FROM streams").fetchall() == [(anna.context.member_id,)]
+        assert tx.inventory.count(InventoryFilter()) == 2
+    assert run_checks(shop.target, Environment(), None, None).is_healthy
+
+
+@pytest.mark.parametrize("fault", ["old", "truncated", "forged"])
+async def test_one_good_holder_is_enough_and_none_is_believed(shop: BackedUpShop, fault: str) -> None:
+    await shop.save(b"old")
+    size, old_ms = shop.list_held()[0].stat().st_size, Environment().now_ms()
+    await shop.save(b"new")
+    data = shop.list_held()[0].read_bytes()
+    damaged = {"old": data[:size], "truncated": data[:-1], "forged": data[:-8] + bytes(100)}[fault]
+    for file, note in zip(shop.list_held(), (b"new", b"old"), strict=True):
+        file.write_bytes(damaged)
+        result = await shop.restore()
+        assert shop.get_restored_note() == note
+    assert result.missing_period_ms[0] <= old_ms
+    assert any("forged" in str(problem) for problem in result.problems) == (fault == "forged")
+
+
+async def test_failed_restores_overwrite_nothing(shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch) -> None:
+    with pytest.raises(NodeError, match="No backup for this recovery key"):
+        await shop.restore()
+    await shop.save(b"first")
+    await shop.restore()
+    await shop.save(b"second")
+    with pytest.raises(NodeError, match="belongs to no member"):
+        await shop.restore(sheet=keystore.format_recovery_key(bytes(32)))
+    with pytest.raises(NodeError, match="No member's node answered"):
+        await shop.restore("http://127.0.0.1:1")
+    with monkeypatch.context() as patch:
+        patch.setattr(keystore, "save_keys", Mock(side_effect=InterruptedError))
+        with pytest.raises(InterruptedError):
+            await shop.restore()
+    assert shop.get_restored_note() == b"first"
+    await shop.restore()
+    assert shop.get_restored_note() == b"second"
+
+
+@pytest.mark.parametrize("when", ["before the first backup", "in this generation", "in an earlier generation"])
+async def test_old_file_catches_up(shop: BackedUpShop, when: str) -> None:
+    context = shop.anna.context
+    if when != "before the first backup":
+        await shop.save(b"old")
+    source = context.database.read(snapshot_database, context, SnapshotDatabase())
+    file = backup.write_backup(context.data_dir, source, shop.cluster.path, context.env, None)
+    shop.advance_clocks(15 * (when == "in an earlier generation"))
+    await shop.back_up()
+    await shop.anna.add_listing("1", "Rye bread")
+    await shop.save(b"new")
+    await shop.cluster.stop("anna")
+    await asyncio.to_thread(
+        backup.restore_backup, file, None, shop.target, Environment(), get_key_passphrase=lambda _: None
+    )
+    assert shop.get_restored_note() == b"new"
+    restored = await shop.cluster.start(shop.target.path.name)
+    await ContinuousBackup(restored.node).run_round()
+    assert restored.context.publisher.halt_reason is None
+
+
+async def test_thief_cannot_displace_backups_but_they_expire(shop: BackedUpShop) -> None:
+    await shop.save(b"good")
+    theft_ms, originals = Environment().now_ms() + 1, shop.list_held()
+    shop.advance_clocks(14)
+    await shop.save(b"ruined")
+    bert = shop.cluster.nodes["bert"]
+    with pytest.raises(StoreError, match="holds"):
+        holder.append(bert.context, shop.anna.context.member_id, originals[0].stem, 0, b"junk", is_complete=True)
+    shop.advance_clocks(13)
+    await bert.node.read(holder.prune, bert.context)
+    await shop.restore(before_ms=theft_ms)
+    assert (shop.get_restored_note(), originals[0].exists()) == (b"good", True)
+    shop.advance_clocks(2)
+    await bert.node.read(holder.prune, bert.context)
+    assert [file.exists() for file in originals] == [False, True]
+    assert len(shop.list_held()) == 3
+
+
+@pytest.mark.parametrize("fault", ["full", "damaged", "offline"])
+async def test_failing_holder_is_replaced(shop: BackedUpShop, fault: str) -> None:
+    configure(shop.anna, backup_holders=1)
+    await shop.save(b"first")
+    [file] = shop.list_held()
+    name = file.parents[3].name
+    if fault == "full":
+        configure(shop.cluster.nodes[name], backup_quota_mb=0)
+    elif fault == "damaged":
+        file.write_bytes(bytes(file.stat().st_size))
+    else:
+        await shop.cluster.stop(name)
+    await shop.save(b"second")
+    await shop.back_up()
+    assert [copy.label for copy in shop.get_report().copies if copy.problem] == [name]
+    await shop.restore(shop.cluster.nodes["cora" if name == "bert" else "bert"].node.url)
+    assert shop.get_restored_note() == b"second"
+
+
+async def test_holder_cannot_stop_the_shop_by_replaying_entries(shop: BackedUpShop) -> None:
+    await shop.save(b"first")
+    file = shop.list_held()[0]
+    file.write_bytes(file.read_bytes() * 2)
+    await ContinuousBackup(shop.anna.node).run_round()
+    assert shop.anna.phase is PublisherPhase.READY
+
+
+async def test_tenant_neither_relies_on_its_host_nor_holds_backups(shop: BackedUpShop) -> None:
+    bert, cora = shop.cluster.nodes["bert"], shop.cluster.nodes["cora"]
+    for tenant in (shop.anna, cora):
+        configure(tenant, hosted_by=bert.node.url)
+    await shop.save(b"first")
+    assert (shop.list_held(), shop.get_report().findings[0].code) == ([], "no_copy")
+
+
+@pytest.fixture
+def s3_url(tmp_path: Path) -> Iterator[str]:
+    if shutil.which("minio") is None:
+        pytest.skip("minio is not installed")
+    address = f"127.0.0.1:{find_free_port()}"
+    environment = {
+        **os.environ,
+        "MINIO_ROOT_USER": "shop",
+        "MINIO_ROOT_PASSWORD": "top/secret",
+        "MINIO_UPDATE": "off",
+        "MINIO_BROWSER": "off",
+    }
+    with subprocess.Popen(
+        ["minio", "server", "--quiet", "--address", address, tmp_path / "s3"], env=environment
+    ) as server:
+        try:
+            pool = urllib3.PoolManager(
+                retries=urllib3.Retry(200, backoff_factor=0.1, backoff_max=0.3, status_forcelist=[503])
+            )
+            Minio(address, "shop", "top/secret", secure=False, http_client=pool).make_bucket("backups")
+            yield f"http://shop:top%2Fsecret@{address}/backups/mill"
+        finally:
+            server.kill()
+
+
+@pytest.mark.parametrize("setting", ["backup_directory", "backup_s3_url"])
+async def test_coop_of_one_uses_its_own_storage(tmp_path: Path, request: pytest.FixtureRequest, setting: str) -> None:
+    location = request.getfixturevalue("s3_url") if setting == "backup_s3_url" else str(tmp_path)
+    async with run_cluster(tmp_path) as cluster:
+        [anna] = await cluster.create_coop("anna", settings={"anna": {setting: location}})
+        shop, note = BackedUpShop(cluster, anna, ContinuousBackup(anna.node)), os.urandom(700_000)
+        for value, days in ((b"first", 15), (b"second", 0), (note, 0)):
+            await shop.save(value)
+            shop.advance_clocks(days)
+        assert shop.get_report().is_current == (setting == "backup_s3_url"), "the directory is on the same disk"
+        assert "secret" not in str(shop.get_report())
+        store = open_store(location, anna.context.member_id, lambda: anna.context.env.now_ms() + 15 * DAY_MS)
+        await store.list_generations()
+        await store.prune()
+        assert len(await store.list_generations()) == 1
+        await shop.restore(location)
+        assert shop.get_restored_note() == note
+        restored = await cluster.start(shop.target.path.name)
+        assert restored.phase is PublisherPhase.READY
