@@ -10,6 +10,7 @@ VENV ?= .venv
 WORKERS ?= 2
 # Extra arguments for the command that a target runs, for example: make demo ARGS=--once
 ARGS ?=
+SEED ?= 1
 STEPS ?= 100000
 TIME ?= 30m
 
@@ -129,6 +130,10 @@ docs: $(VENV)/installed-docs ## build the documentation site; warnings are error
 .PHONY: test-e2e
 test-e2e: venv ## only the tests that start node processes
 	$(PYTEST) -m e2e $(ARGS)
+
+.PHONY: test-system
+test-system: venv ## five real nodes through a year of trade, votes and accidents (SEED=1)
+	$(BIN)/python -m tests.system --seed $(SEED) $(ARGS)
 
 .PHONY: test-long
 test-long: venv ## large simulations and exhaustive variants of unit tests

@@ -40,6 +40,8 @@ SLOW_PATHS = (
     "faults",
     "fuzz",
     "mutation",
+    "system",
+    "unit/node/test_continuous_backup.py",
     "unit/catalog/search/test_index.py",
     "unit/cli",
     "unit/core/consensus",

@@ -35,7 +35,7 @@ from coopnode.sales.orders.rpc_schemas import (
 )
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
-from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
+from tests.e2e.shop_process import ShopProcess
 from tests.faults.suite import GuaranteeResult, SuiteBudget
 from tests.support.members import InMemoryCoop, make_environment, seeded_random_bytes
 from tests.support.rpc import rpc
@@ -47,7 +47,6 @@ from tests.unit.sales.order_environment import CUSTOMER, FLOUR
 NAMES = ("anna", "bert", "cora", "dora")
 RESTORES_PER_COOP = 10
 """Incidents per co-op before a new co-op is created."""
-MIN_SECONDS_FOR_PROCESSES = 100.0
 TARGET_INCIDENTS = 100
 
 
@@ -353,43 +352,6 @@ def run_scenario(
         return counts[0], counts[1], None, scenario.steps
 
 
-def run_with_processes(directory: Path) -> None:
-    """Back up a real node while it publishes, then restore it in place and again as a duplicate."""
-    shops = [ShopProcess.create(directory, name) for name in NAMES]
-    anna, *others = shops
-    clone = ShopProcess(directory / "clone")
-    try:
-        start_all(shops)
-        create_coop(shops)
-        for number in range(20):
-            anna.rpc("stock.add", sku=f"{number}", listing=FLOUR)
-            if number == 10:
-                anna.cli("backup", str(directory / "anna.backup"))
-        wait_for_sync(shops)
-        anna.kill()
-        anna.cli("restore", str(directory / "anna.backup"))
-        anna.start()
-        wait_until(lambda: anna.rpc("status")["publication"]["state"] == "ready", "the restored node to be ready")
-        _check_stock(anna, 20)
-        clone.cli("restore", str(directory / "anna.backup"))
-        clone.start()
-        nodes = (anna, clone)
-        wait_until(
-            lambda: all(node.rpc("status")["publication"]["state"] == "halted" for node in nodes),
-            "the duplicates to detect each other",
-        )
-        anna.kill()
-        wait_for_sync([clone, *others])  # An operator would take seconds, and a takeover does not wait for peers.
-        clone.rpc("takeover")
-        wait_until(lambda: clone.rpc("status")["publication"]["state"] == "ready", "the remaining node to be ready")
-        _check_stock(clone, 20)
-        clone.rpc("stock.add", sku="last", listing=FLOUR)
-        wait_for_sync([clone, *others])
-    finally:
-        for node in (*shops, clone):
-            node.kill()
-
-
 def _check_stock(shop: ShopProcess, count: int) -> None:
     skus = {listing["sku"] for listing in shop.rpc("stock.list", limit=100)["listings"]}
     if not skus >= {str(number) for number in range(count)}:
@@ -397,18 +359,11 @@ def _check_stock(shop: ShopProcess, count: int) -> None:
 
 
 def run(budget: SuiteBudget) -> list[GuaranteeResult]:
-    """Run scenarios until time runs out, plus one with real processes if the budget allows."""
+    """Run scenarios until time runs out. `tests/system` does the same with real processes."""
     deadline = time.monotonic() + budget.seconds
     restored = cloned = number = 0
     violation_counts: dict[str, int] = dict.fromkeys(("bricked", "forked", "lost"), 0)
     failures = []
-    if budget.seconds >= MIN_SECONDS_FOR_PROCESSES:
-        try:
-            run_with_processes(budget.folder / "processes")
-            restored, cloned = 1, 1
-        except RestoreViolationError as error:
-            violation_counts[error.kind] += 1
-            failures.append(f"real processes: {error}")
     while not number or time.monotonic() < deadline:
         directory = budget.folder / str(number)
         restores, clones, violation, steps = run_scenario(directory, f"{budget.seed} {number}")

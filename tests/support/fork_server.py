@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tempfile
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 _CONTEXT = multiprocessing.get_context("forkserver")
@@ -26,10 +26,17 @@ _INITIAL_ENVIRONMENT = dict(os.environ)
 class ForkedCommand:
     """A running command, with the subset of the `subprocess.Popen` interface that tests use."""
 
-    def __init__(self, args: Sequence[str], *, stdout: Path, stderr: Path) -> None:
-        """Start `coopnode ARGS` with the current environment, appending its output to the given files."""
+    def __init__(
+        self, args: Sequence[str], *, stdout: Path, stderr: Path, setup: Callable[[], None] | None = None
+    ) -> None:
+        """Start `coopnode ARGS` with the current environment, appending its output to the given files.
+
+        `setup` is pickled, and runs in the new process first.
+        """
         self.args = list(args)
-        self._process = _CONTEXT.Process(target=_run, args=(self.args, dict(os.environ), stdout, stderr), daemon=True)
+        self._process = _CONTEXT.Process(
+            target=_run, args=(self.args, dict(os.environ), stdout, stderr, setup), daemon=True
+        )
         with _LOCK:
             self._process.start()
         assert self._process.pid is not None
@@ -54,11 +61,13 @@ class ForkedCommand:
             os.kill(self.pid, number)
 
 
-def run_forked(args: Sequence[str], *, timeout_s: float) -> subprocess.CompletedProcess[str]:
+def run_forked(
+    args: Sequence[str], *, timeout_s: float, setup: Callable[[], None] | None = None
+) -> subprocess.CompletedProcess[str]:
     """Run `coopnode ARGS` to the end and return its output. Raises subprocess.TimeoutExpired after killing it."""
     with tempfile.TemporaryDirectory() as directory:
         stdout, stderr = Path(directory, "stdout"), Path(directory, "stderr")
-        command = ForkedCommand(args, stdout=stdout, stderr=stderr)
+        command = ForkedCommand(args, stdout=stdout, stderr=stderr, setup=setup)
         try:
             status = command.wait(timeout_s)
         finally:
@@ -71,7 +80,9 @@ def list_changed_variables() -> set[str]:
     return {name for name, _ in os.environ.items() - _INITIAL_ENVIRONMENT.items()}
 
 
-def _run(args: list[str], environment: dict[str, str], stdout: Path, stderr: Path) -> None:
+def _run(
+    args: list[str], environment: dict[str, str], stdout: Path, stderr: Path, setup: Callable[[], None] | None
+) -> None:
     from coopnode.cli import main
 
     os.environ.clear()
@@ -81,4 +92,6 @@ def _run(args: list[str], environment: dict[str, str], stdout: Path, stderr: Pat
             os.dup2(file.fileno(), descriptor)
     sys.argv = ["coopnode", *args]
     sys.orig_argv = [sys.executable, "-m", *sys.argv]  # what `coopnode restart` executes
+    if setup is not None:
+        setup()
     main(prog_name="coopnode")
