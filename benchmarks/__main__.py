@@ -22,7 +22,7 @@ from benchmarks.invoices import benchmark_invoices
 from benchmarks.key_generation import benchmark_key_generation
 from benchmarks.large_hub import benchmark_large_hub
 from benchmarks.matching import benchmark_matching
-from benchmarks.orders import benchmark_orders
+from benchmarks.orders import benchmark_backup, benchmark_orders
 from benchmarks.propagation import benchmark_propagation, benchmark_quota_flood
 from benchmarks.reconnect import benchmark_reconnect
 from benchmarks.relevance import benchmark_relevance
@@ -135,6 +135,7 @@ def build_suites(
         "reconnect": lambda: benchmark_reconnect(heads),
         "propagation": benchmark_propagation,
         "orders": lambda: benchmark_orders(600, 1_000),
+        "backup": benchmark_backup,
         "search-page": benchmark_search_page,
         "contract-prices": lambda: benchmark_contract_prices(count),
         "admin": lambda: benchmark_admin_pages(count),

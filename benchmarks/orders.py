@@ -18,6 +18,9 @@ from typing import Any
 from benchmarks.coop_builder import create_coop
 from benchmarks.propagation import NodeProcess, quantile
 from benchmarks.results import BenchmarkResult
+from coopnode.common.config import update_setting
+from coopnode.common.data_dir import DataDirectory
+from coopnode.node.backups.service import INTERVAL_S
 
 ORDERS, SEQUENTIAL_ORDERS, MESSAGES = 2_000, 200, 10_000
 CONCURRENCY = 16
@@ -58,6 +61,50 @@ def benchmark_orders(count: int = ORDERS, message_count: int = MESSAGES) -> Iter
         )
         yield BenchmarkResult("  time to deliver after it returns", delivered_s, "s", None, "", params)
         yield BenchmarkResult("  relay peak memory", memory_mb, "MB", None, "", params)
+
+
+def benchmark_backup(count: int = 300) -> Iterator[BenchmarkResult]:
+    """Compare two co-ops of four, with and without continuous backup, that take turns to place an order."""
+    with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as base, ExitStack() as stack:
+        coops = []
+        for holders in (3, 0):
+            paths = create_coop(Path(tempfile.mkdtemp(dir=base)), 4)
+            for path in paths:
+                update_setting(DataDirectory(path).config, "backup_holders", holders)
+            coops.append(_start_nodes(stack, paths))
+        memory_mb, cpu_ms = asyncio.run(_compare_coops(coops, count))
+    params = {"orders": count}
+    yield BenchmarkResult("CPU time of an order, all four nodes", cpu_ms[0], "ms", cpu_ms[1], "without backup", params)
+    yield BenchmarkResult("memory of an idle node", memory_mb[0], "MB", memory_mb[1], "without backup", params)
+
+
+async def _compare_coops(coops: list[list[NodeProcess]], count: int) -> tuple[list[float], list[float]]:
+    """Return each co-op's idle memory per node, and its CPU time per order."""
+
+    def sum_statistics(members: list[NodeProcess], *fields: int) -> int:  # numbered as in proc_pid_stat(5)
+        rows = [Path(f"/proc/{member.process.pid}/stat").read_text("ascii").split() for member in members]
+        return sum(int(row[field - 1]) for row in rows for field in fields)
+
+    for members in coops:
+        await _wait_until_ready(members)
+    await asyncio.sleep(2.5 * INTERVAL_S)
+    memory_mb = [sum_statistics(members, 24) * os.sysconf("SC_PAGE_SIZE") / 2**20 / len(members) for members in coops]
+    for buyer, seller, *_ in coops:
+        await seller.call("stock.add", sku="flour", listing=FLOUR_LISTING, quantity_milli=10**12)
+        await _wait_for_listing(buyer, seller)
+    before = [sum_statistics(members, 14, 15) for members in coops]
+    for _order in range(count):
+        for buyer, seller, *_ in coops:
+            await buyer.call("order.buy", member=seller.member_id, items=[["flour", 2]], price_limit=PRICE_LIMIT)
+            await asyncio.sleep(0.1)
+    await asyncio.sleep(INTERVAL_S + 1)
+    ticks = [sum_statistics(members, 14, 15) - start for members, start in zip(coops, before, strict=True)]
+    for members in coops:
+        assert _query_count(members[0], "SELECT count(*) FROM orders WHERE status = 'accepted'") == count
+        assert bool((await members[1].call("status"))["backup"]["newest_copy_ms"]) == (members is coops[0])
+        for member in members:
+            await member.close()
+    return memory_mb, [1_000 * total / os.sysconf("SC_CLK_TCK") / count for total in ticks]
 
 
 def _start_nodes(stack: ExitStack, paths: list[Path]) -> list[NodeProcess]:
