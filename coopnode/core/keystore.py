@@ -160,17 +160,24 @@ def _with_recovery_key(member_keys: MemberKeys, recovery_seed: bytes) -> MemberK
 
 
 def recover_keys(
-    current: MemberKeys, known: MemberIdentity, random_bytes: RandomBytes, recovery_seed: bytes, next_seed: bytes | None
+    current: MemberKeys,
+    known: MemberIdentity,
+    random_bytes: RandomBytes,
+    recovery_seed: bytes,
+    next_seed: bytes | None,
+    *,
+    last_era: int = 0,
 ) -> MemberKeys:
     """Return keys that override every change made with a machine's keys, including those that are not *known* yet.
 
-    *known* is the co-op's view of the member. Raises NodeError if the recovery key is not the current one.
+    *known* is the co-op's view of the member, and *last_era* one that is known to be used. Raises NodeError if the
+    recovery key is not the current one.
     """
     log = known.log
     while len(log) > MAX_IDENTITY_STATEMENTS // 2 and log[-2].era == log[-1].era:
         log = log[:-1]  # a thief has filled the log, which must fit in a handshake
     own_log = current.identity.log if current.identity_log else ()
-    era = 1 + max(statement.era for statement in (*known.log, *own_log))
+    era = 1 + max(last_era, *(statement.era for statement in (*known.log, *own_log)))
     base = replace(current, identity_log=tuple(entry.signed.to_bytes() for entry in log), claim_id=log[-1].statement_id)
     recovered = rotate_keys(base, era * EPOCHS_PER_ERA, random_bytes, recovery_seed, next_seed)
     needs_claim = _reduce_identity(recovered.identity_log, None) != recovered.identity

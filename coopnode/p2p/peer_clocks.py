@@ -26,6 +26,8 @@ class ClockComparison(Struct, frozen=True):
     is_outvoted: bool = False
     """Whether they are most of the connected members."""
 
+    has_peers: bool = False
+
 
 def get_comparison(tx: Transaction) -> ClockComparison:
     """Return the latest comparison by the running node."""
@@ -68,7 +70,7 @@ class ClockMonitor:
             for peer, base_ms in bases_ms.items()
             if abs(own_ms - base_ms) > MAX_CLOCK_SKEW_MS
         }
-        comparison = ClockComparison(leads, 2 * len(leads) > len(bases_ms))
+        comparison = ClockComparison(leads, 2 * len(leads) > len(bases_ms), bool(bases_ms))
         if comparison != self._saved:
             await self._host.write(lambda tx: tx.meta.set(_COMPARISON_KEY, msgspec.msgpack.encode(comparison)))
             self._saved = comparison

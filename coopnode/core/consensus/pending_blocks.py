@@ -15,9 +15,10 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import block_validation, blocks
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import Block
-from coopnode.protocol.governance.simplex import BlockProposal, ConsensusVote, SimplexConsensus, VoteKind
+from coopnode.protocol.governance.simplex import BlockProposal, ConsensusVote, SimplexConsensus, VoteKind, quorum_size
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import ACCEPT, BLOCK, FINAL, SKIP, SignedStatement
+from coopnode.protocol.limits import EPOCHS_PER_ERA
 
 log = logging.getLogger(__name__)
 VOTE_KINDS = {ACCEPT: VoteKind.ACCEPT, SKIP: VoteKind.SKIP, FINAL: VoteKind.FINAL}
@@ -124,8 +125,27 @@ class ConsensusRounds:
         vote = ConsensusVote(
             statement.member_id, VOTE_KINDS[statement.kind], statement.fields["slot"], statement.fields.get("block")
         )
+        if vote.kind is VoteKind.FINAL and self._is_unfounded(vote, statement):
+            return False
         self._vote_statements[vote] = statement
         return self.simplex.add_vote(vote)
+
+    def _is_unfounded(self, final: ConsensusVote, statement: SignedStatement) -> bool:
+        """Return whether a final vote with our replaced key can only be a thief's, which would stall the round.
+
+        Where every teller is needed, an honest one implies that all others have accepted the block.
+        """
+        tellers, identity = self.base_state.tellers, self._block_context.get_identity(self._own_id)
+        if final.teller != self._own_id or quorum_size(len(tellers)) < len(tellers) or identity is None:
+            return False
+        accepts = (
+            ConsensusVote(teller, VoteKind.ACCEPT, final.slot, final.block_id)
+            for teller in tellers
+            if teller != self._own_id
+        )
+        return statement.epoch // EPOCHS_PER_ERA != identity.current.era and not all(
+            map(self._vote_statements.__contains__, accepts)
+        )
 
     def _add_proposal(self, block: Block) -> bool:
         if block.leader == self._own_id:

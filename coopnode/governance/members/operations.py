@@ -158,6 +158,9 @@ def rewind_chain(tx: Transaction, context: NodeContext, request: RewindChain) ->
     now_ms, clocks = context.env.now_ms(), peer_clocks.get_comparison(tx)
     if clocks.is_outvoted:
         raise NodeError("This computer's clock differs from the other members'. Correct the wrong clocks first.")
+    is_confirmed = clocks.has_peers and context.consensus.heartbeats.is_node_running
+    if len(context.require_membership().roster.tellers) > 1 and not is_confirmed:
+        raise NodeError("Another member's node must be connected, to confirm that this computer's clock is right.")
     if context.require_membership().genesis.time_ms > now_ms + MAX_BLOCK_AGE_MS:
         raise NodeError(
             "By this computer's clock, the co-op has not been founded yet. If the clock is right, continue with "

@@ -202,11 +202,14 @@ def _decode_rekey_statement(effect: KeyReplacement, state: CoopState) -> Identit
 def record_key_change(state: CoopState, member_id: bytes, log: list[IdentityStatement]) -> CoopState:
     """Return the co-op state with the member's key set by the last key change in `log`.
 
-    The recorded change takes precedence over any conflicting ones. A recovery cancels a notice to leave.
+    The recorded change takes precedence over any conflicting ones. A recovery cancels a notice to leave and a proxy.
     """
     last = log[-1]
     if last.era > state.members[member_id].epoch // EPOCHS_PER_ERA:
-        state = state.with_departure(member_id, None)
+        proxies = {giver_id: proxy for giver_id, proxy in state.proxies.items() if giver_id != member_id}
+        state = replace(
+            state.with_departure(member_id, None), proxies=proxies, proxy_salt=state.proxy_salt if proxies else b""
+        )
     entry = replace(state.members[member_id], identity_id=last.statement_id, key=last.key, epoch=last.epoch)
     return replace(
         state.with_member(entry),

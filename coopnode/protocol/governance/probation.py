@@ -45,10 +45,14 @@ def record_support(statement: SignedStatement, state: CoopState) -> CoopState:
 
 
 def check_grant(effect: VoteGrant, proposal: SignedStatement, state: CoopState) -> None:
-    """Raise ProtocolError (bad_action) unless the member is on probation and no other such poll is open."""
+    """Raise ProtocolError (bad_action, not_entitled) unless this is the one objection to a member on probation."""
     poll_id = state.objections.get(effect["member"], proposal.statement_id)
     if effect["member"] not in state.probations or poll_id != proposal.statement_id:
         raise ProtocolError(RejectionReason.BAD_ACTION, "the member is not on probation, or a poll is already open")
+
+    # Otherwise one member could pass it alone while the others stay silent.
+    if state.probations[effect["member"]].supporter_id in (None, proposal.member_id):
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, "only another member's support can be objected to")
 
 
 def enact_grant(effect: VoteGrant, poll: PollState, state: CoopState) -> CoopState:

@@ -134,6 +134,7 @@ def check_effect(state: ReferenceState, proposal: dict[str, Any]) -> str:
         case "grant_vote":
             is_open = any(subject == member and key != proposal["id"] for key, subject in state.objections().items())
             require(member in state.probations and not is_open, "bad_action")
+            require(state.probations[member][0] not in (None, proposal["member"]), "not_entitled")
         case "reinstate":
             require(member in state.members and member not in pending_expulsions(state), "bad_action")
             member_row = state.members[member]

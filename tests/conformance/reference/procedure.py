@@ -27,7 +27,7 @@ def apply_procedure(state: ReferenceState, kind: str, data: bytes) -> None:
     require(statement["proposal"] not in state.outcomes and (poll is None or poll["enact"] is None), "poll_closed")
     require(poll is not None, "unknown_proposal")
     assert poll is not None
-    require(poll["slot"] < state.slot, "bad_action")
+    require(poll["slot"] < state.slot and statement["proposal"] not in state.objections(), "bad_action")
     require(state.time_ms < poll["closes" if kind == "candidacy" else "opens"], "poll_closed")
     if kind == "withdrawal":
         require(statement["member"] == get_controller(poll), "not_entitled")

@@ -402,6 +402,8 @@ class ReferenceState:
         last = parse_identity_statement(encoded[-1])
         if last["epoch"] // 10**9 > self.members[member]["epoch"] // 10**9:
             self.departures.pop(member, None)
+            self.proxies.pop(member, None)
+            self.proxy_salt = self.proxy_salt if self.proxies else b""
         self.members[member].update(identity=last["id"], key=last["key"], epoch=last["epoch"])
 
     def objections(self) -> dict[bytes, bytes]:

@@ -43,7 +43,7 @@ def make_passed_poll(
 
 def build_probation_vectors() -> list[Vector]:
     vectors: list[Vector] = []
-    gina, anna = make_member_id("gina"), make_member_id("anna")
+    gina = make_member_id("gina")
     unsupported = BASE_STATE.with_policy(wait_ms=0).with_changes(probations={gina: ProbationEntry(None, 0)})
     for names, description, expect in (
         (["anna"], "is not enough", "ok"),
@@ -58,10 +58,14 @@ def build_probation_vectors() -> list[Vector]:
             vectors, f"support by {' and '.join(names)}", description, actions, expect, fixture=unsupported
         )
     effect = make_member_effect("grant_vote", "gina")
+    invited = unsupported.with_changes(probations={gina: ProbationEntry(make_member_id("bert"), 0)})
     objection = [{"kind": "open", "proposal": make_proposal(effect, "anna"), "seconds": []}]
-    add_block_vector(vectors, "objection", "needs no seconder", objection, fixture=unsupported.with_policy(seconders=2))
+    add_block_vector(vectors, "objection", "needs no seconder", objection, fixture=invited.with_policy(seconders=2))
+    add_block_vector(
+        vectors, "objection without support", "could pass unopposed", objection, "not_entitled", fixture=unsupported
+    )
     add_block_vector(vectors, "objection without probation", "too late", objection, "bad_action")
-    supported = unsupported.with_changes(probations={gina: ProbationEntry(anna, 1)})
+    supported = unsupported.with_changes(probations={gina: ProbationEntry(make_member_id("bert"), 1)})
     for name, description, enact_ms in (
         ("objection pending", "the newcomer waits", AT_MS + 1),
         ("vote granted", "ends the probation", AT_MS),
@@ -73,6 +77,19 @@ def build_probation_vectors() -> list[Vector]:
             [],
             fixture=supported.with_polls(make_passed_poll(effect, enact_ms=enact_ms, fixture=supported)),
         )
+    poll = make_poll(make_proposal(effect, "anna"), invited)
+    withdrawal = {
+        "kind": "withdrawal",
+        "statement": COOP.sign_statement("withdrawal", "anna", {"proposal": poll.poll_id}),
+    }
+    add_block_vector(
+        vectors,
+        "objection withdrawn",
+        "others rely on it",
+        [withdrawal],
+        "bad_action",
+        fixture=invited.with_polls(poll),
+    )
     return vectors
 
 

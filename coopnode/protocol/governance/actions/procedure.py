@@ -49,6 +49,7 @@ def _get_poll(statement: SignedStatement, state: CoopState) -> PollState:
     poll = state.require_open_poll(statement.fields["proposal"])
     # The minutes describe a block by comparing each poll before and after it.
     _require(poll.slot < state.slot, "the poll was opened in this block")
+    _require(poll.effect["kind"] != "grant_vote", "other members may rely on this objection, so it cannot be changed")
     return poll
 
 

@@ -20,7 +20,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from coopnode.protocol.p2p.items import ItemKind
-from tests.support.members import MINUTE_US, InMemoryCoop
+from tests.support.members import MINUTE_US, InMemoryCoop, sign_statement
 from tests.support.rpc import rpc
 from tests.support.voting import (
     advance_time,
@@ -96,6 +96,34 @@ def test_recovery_during_a_pending_block_does_not_halt(net: InMemoryCoop, leader
     recover(net, "cora")
     net.offline = set()
     assert_decides(net)
+
+
+def test_thiefs_vote_and_proxy_do_not_outlast_the_recovery(net: InMemoryCoop) -> None:
+    net.create_coop(*NAMES[:3])
+    proxy = sign_statement(
+        net["cora"],
+        statements.PROXY,
+        epoch=10**12,
+        holder=net["bert"].member_id,
+        until_ms=net.clock.now_us // 1_000 + DAY_MS,
+    )
+    net.submit_items("anna", None, ItemKind.STATEMENT, proxy)
+    state = get_coop_state(net)
+    assert state.proxies
+    final = sign_statement(
+        net["cora"], statements.FINAL, teller_epoch=state.teller_epoch, slot=state.slot + 1, block=bytes(32)
+    )
+    net.submit_items("anna", None, ItemKind.STATEMENT, final)
+    recover(net, "cora")
+    assert_decides(net)
+    assert not get_coop_state(net).proxies
+
+
+def test_slow_clock_cannot_rewind_shared_minutes(net: InMemoryCoop) -> None:
+    net.create_coop(*NAMES[:3])
+    net.clock.now_us -= 3 * DAY_US
+    with pytest.raises(NodeError, match="must be connected"):
+        net.run_operation("anna", rpc(RewindChain))
 
 
 def test_stored_secrets_survive_a_recovery_but_derived_ones_change(net: InMemoryCoop) -> None:

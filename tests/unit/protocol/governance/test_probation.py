@@ -14,7 +14,7 @@ from tests.conformance.vectors.proposals import make_member_effect, make_poll, m
 
 @pytest.mark.parametrize(
     ("result", "status"),
-    [(PollResult.REJECTED, "associate"), (PollResult.NO_QUORUM, "associate"), (PollResult.WITHDRAWN, "active")],
+    [(PollResult.REJECTED, "associate"), (PollResult.NO_QUORUM, "associate"), (PollResult.VOID, "active")],
 )
 def test_only_a_failed_poll_withholds_the_vote(result: PollResult, status: str) -> None:
     gina = make_member_id("gina")
