@@ -302,7 +302,7 @@ class CoopYear:
                 assert view["paid"]["minor"] == sale.quantity * PRICE_MINOR
         path = f"/api/v1/listings/{member.cli('key', 'show')['member']}/box"
         for site in self.members:
-            sold = INITIAL_STOCK - int(site.http(path)["quantity"])
+            sold = INITIAL_STOCK - int(site.http(path)["stock"][0]["quantity"])
             assert sold in self._list_possible_totals(member), f"{site.name} shows {sold} sold by {member.name}"
 
     def _list_possible_totals(self, member: Machine) -> set[int]:

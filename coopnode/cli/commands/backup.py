@@ -157,7 +157,9 @@ def restore(
     for problem in problems:
         output.print_line(problem)
     if problems:
-        output.print_line("If that period is too long, repeat the restore with --from when those nodes are running.")
+        output.print_line(
+            "If that period is too long, repeat the restore when those nodes run, before you start this one."
+        )
     if result.previous_path is not None:
         output.print_line(
             f"The previous data was moved to {result.previous_path}. Delete it when you no longer need it."
@@ -166,6 +168,7 @@ def restore(
         output.print_line("The existing keys are newer than those in the backup and were kept.")
     if source:
         output.print_line("Your recovery sheet stays valid. The old keys stop working once this node connects.")
+        output.print_line("If the old machine was stolen, run `coopnode key rotate --recovery` after the start.")
     output.print_line()
     output.print_line("Next: `coopnode run`. If this node still runs on another machine, stop it there first.")
     output.print_line(

@@ -13,7 +13,10 @@ from coopnode.node.backups.stores import (
     MAX_SEARCHED_MEMBERS,
     GenerationDirectory,
     HolderListing,
+    StoredGeneration,
+    StoreError,
     StoreRefusedError,
+    get_era,
     rank_holders,
 )
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
@@ -34,25 +37,37 @@ def get_directory(data_dir: DataDirectory, owner_id: bytes) -> GenerationDirecto
     return GenerationDirectory(data_dir.held_backups / owner_id.hex())
 
 
-def build_listing(tx: Transaction, context: NodeContext, owner_id: bytes) -> HolderListing:
+def build_listing(tx: Transaction, context: NodeContext, owner_id: bytes, before_ms: int) -> HolderListing:
     """Return what this node holds for a member, and who else may."""
     ranked = rank_holders(tx, context.require_membership().roster, owner_id, MAX_SEARCHED_MEMBERS)
     members = [
         (member_id, [address.url for address in addresses[:MAX_ENDPOINTS]]) for member_id, addresses in ranked.items()
     ]
-    return HolderListing(get_directory(context.data_dir, owner_id).list_generations(), members)
+    return HolderListing(get_directory(context.data_dir, owner_id).list_generations(before_ms), members)
 
 
 def append(context: NodeContext, owner_id: bytes, name: str, offset: int, data: bytes, *, is_complete: bool) -> None:
     """Extend a member's backup. Raises StoreRefusedError or OSError without room, StoreError for a wrong offset."""
     directory = get_directory(context.data_dir, owner_id)
+    era, quota = (
+        context.require_membership().identities[owner_id].current.era,
+        context.config.backup_quota_mb * 1_000_000,
+    )
+    if get_era(name) != era:
+        raise StoreError("the name is not of the member's current era")
+
+    def is_over(generations: list[StoredGeneration], shares: int) -> bool:
+        size = sum(stored.size for stored in generations) + len(data)
+        return size > shares * quota or (not offset and len(generations) >= shares * MAX_GENERATIONS)
+
     with _lock:
         generations = directory.list_generations()
         if (
             context.is_tenant
-            or sum(stored.size for stored in generations) + len(data) > context.config.backup_quota_mb * 1_000_000
+            # A recovery gets a quota of its own, because a thief may have used up the previous one.
+            or is_over([stored for stored in generations if get_era(stored.name) == era], 1)
+            or is_over(generations, 2)
             or context.data_dir.get_free_bytes() < MIN_FREE_BYTES
-            or (not offset and len(generations) >= MAX_GENERATIONS)
             or (not generations and len(_list_owners(context.data_dir)) >= MAX_OWNERS)
         ):
             raise StoreRefusedError

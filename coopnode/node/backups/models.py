@@ -20,6 +20,9 @@ class BackupCopy(Struct, frozen=True):
     problem: str = ""
     is_on_same_disk: bool = False
 
+    has_unrestored_changes: bool = False
+    """Whether it holds changes by the previous machine that the restore did not get."""
+
 
 class BackupFinding(Struct, frozen=True):
     """One statement about backups, with what to do."""

@@ -33,9 +33,9 @@ class DirectoryStore:
     def __init__(self, root: Path, folder: str, now_ms: Callable[[], int]) -> None:
         self.label, self._directory, self._now_ms = str(root), GenerationDirectory(root / folder), now_ms
 
-    async def list_generations(self) -> list[StoredGeneration]:
+    async def list_generations(self, before_ms: int = 0) -> list[StoredGeneration]:
         """See `BackupStore`."""
-        return await self._run(self._directory.list_generations)
+        return await self._run(lambda: self._directory.list_generations(before_ms))
 
     async def read(self, name: str, offset: int, size: int) -> bytes:
         """See `BackupStore`."""
@@ -73,9 +73,9 @@ class S3Store:
         """Generation -> offset -> size of each object."""
         self._completed_ms: dict[str, int] = {}
 
-    async def list_generations(self) -> list[StoredGeneration]:
+    async def list_generations(self, before_ms: int = 0) -> list[StoredGeneration]:
         """See `BackupStore`."""
-        return await self._run(self._list)
+        return await self._run(lambda: self._list(before_ms))
 
     async def read(self, name: str, offset: int, size: int) -> bytes:
         """See `BackupStore`. Call `list_generations` first."""
@@ -108,7 +108,7 @@ class S3Store:
         items = await self._run(lambda: list(self._client.list_objects(self._bucket, self._root + _FOLDER_PREFIX)))
         return [item.object_name.removeprefix(self._root).rstrip("/") for item in items]
 
-    def _list(self) -> list[StoredGeneration]:
+    def _list(self, before_ms: int) -> list[StoredGeneration]:
         self._sizes, self._completed_ms, created_ms = {}, {}, dict[str, int]()
         for item in self._client.list_objects(self._bucket, self._prefix, recursive=True):
             if match := _OBJECT_NAME.fullmatch(item.object_name.removeprefix(self._prefix)):
@@ -116,7 +116,7 @@ class S3Store:
                 created_ms.setdefault(name, time_ms)
                 if match[2] == "complete":
                     self._completed_ms[name] = time_ms
-                else:
+                elif not 0 < before_ms <= time_ms:
                     self._sizes.setdefault(name, {})[int(match[2])] = item.size
         generations = []
         for name, sizes in self._sizes.items():

@@ -25,6 +25,7 @@ from coopnode.node.backups.records import (
     unpack_records,
 )
 from coopnode.node.backups.stores import BackupStore, StoredGeneration, StoreError, iter_entries
+from coopnode.node.backups.writer import UNLIMITED_SIZE
 from coopnode.protocol.backups import GenerationSecret, LogPosition, decrypt_entry, parse_name, unwrap_start
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -72,12 +73,16 @@ class BackupReader:
 
     def __init__(self, access: bytes | FileBase, identity: MemberIdentity | None, before_ms: int | None) -> None:
         """Without *identity*, any signer counts; only this member knows the key to encrypt to."""
-        self._access, self._identity, self._before_ms = access, identity, before_ms or 2**62
+        self._access, self._identity, self.before_ms = access, identity, before_ms or 0
         self.copies: list[StoredCopy] = []
-        self.verified_sizes: dict[str, int] = {}
+        self._verified_sizes: dict[str, int] = {}
         """How much of each generation has been read."""
         self.problems: list[Message] = []
         """What the operator should know about the stores."""
+
+    def get_accounted_sizes(self) -> dict[str, int]:
+        """Return how much of each generation was read, or was left out on purpose."""
+        return {copy.stored.name: UNLIMITED_SIZE for copy in self.copies} if self.before_ms else self._verified_sizes
 
     def report(self, store: BackupStore, reason: object) -> None:
         """Note that a store could not be used."""
@@ -87,7 +92,7 @@ class BackupReader:
 
     async def rebuild(self, target: DataDirectory) -> RebuiltShop | None:
         """Fill the new directory *target*, or return None if no generation can be read. Raises OSError."""
-        copies = [copy for copy in self.copies if copy.stored.created_ms < self._before_ms]
+        copies = [copy for copy in self.copies if copy.stored.size]
         copies.sort(key=lambda copy: (copy.stored.is_complete, copy.stored.name, copy.stored.size), reverse=True)
         for name in dict.fromkeys(copy.stored.name for copy in copies):
             shutil.rmtree(target.path, ignore_errors=True)
@@ -118,7 +123,7 @@ class BackupReader:
                             )
                         plaintext, position = decrypt_entry(position, entry)
                         file.write(msgpack.packb(plaintext))
-                        self.verified_sizes[name] = position.offset
+                        self._verified_sizes[name] = position.offset
             except StoreError as error:
                 self.report(copy.store, error)
             except ProtocolError as error:
@@ -165,7 +170,7 @@ class BackupReader:
             elif isinstance(record, SnapshotRecord):
                 keys = record.keys
                 changes.create_schema(record.schema)
-            elif record.time_ms < self._before_ms:
+            elif not 0 < self.before_ms <= record.time_ms:
                 changes.commit(record.counters)
                 for name, content in settings.items():
                     write_durably(target.path / name, content)

@@ -17,13 +17,13 @@ from coopnode.node.backups.stores import (
     StoredGeneration,
     StoreError,
     StoreRefusedError,
+    get_era,
     iter_entries,
 )
-from coopnode.node.backups.writer import OpenGeneration
-from coopnode.protocol.backups import parse_name
-from coopnode.protocol.durations import HOUR_MS
+from coopnode.node.backups.writer import OpenGeneration, load_state
+from coopnode.protocol.backups import LENGTH_BYTES, BackupEntry
+from coopnode.protocol.durations import DAY_MS, HOUR_MS
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.limits import EPOCHS_PER_ERA
 
 CHECK_INTERVAL_MS = HOUR_MS
 SPOT_CHECK_BYTES = 4_096
@@ -44,6 +44,7 @@ class BackupReplica:
         self._sizes: dict[str, int] = {}
         self._next_check_ms = 0
         self._has_compared = False
+        self._loss_count = self._distrusted_until_ms = 0
         self.current_generation = ""
         """The latest generation with which the store has caught up."""
         self.failing_since_ms: int | None = None
@@ -77,29 +78,45 @@ class BackupReplica:
     async def _check(self, generations: Sequence[OpenGeneration], known_sizes: Mapping[str, int]) -> None:
         listing = await self.store.list_generations()
         for stored in () if self._has_compared else listing:
-            await self._reject_unknown_entries(stored, known_sizes)
+            await self._compare(stored, known_sizes)
         acknowledged, self._sizes = self._sizes, {stored.name: stored.size for stored in listing}
         self._has_compared, self.has_wrong_data = True, False
         for generation in generations:
             size = self._sizes.get(generation.name, 0)
             if size < acknowledged.get(generation.name, 0):
                 self.copy = replace(self.copy, current_at_ms=0)  # it has lost its disk, and gets everything again
+                self._loss_count += 1
+                self._distrusted_until_ms = self.tried_ms + (self._loss_count - 1) * DAY_MS
+            if self.tried_ms < self._distrusted_until_ms:
+                raise StoreRefusedError("it keeps losing the backup")
             if size > generation.position.offset or (size and not await self._spot_check(generation.name, size)):
                 self.has_wrong_data, self.copy = True, replace(self.copy, current_at_ms=0)
                 raise StoreRefusedError("its copy is damaged")
         await self.store.prune()
 
-    async def _reject_unknown_entries(self, stored: StoredGeneration, known_sizes: Mapping[str, int]) -> None:
-        """Raise OutdatedCopyError on proof only, so that a dishonest holder cannot stop the shop."""
-        identity, offset = self._context.keys.identity, known_sizes.get(stored.name, 0)
-        is_same_era = parse_name(stored.name)[0] // EPOCHS_PER_ERA == identity.current.era
-        if is_same_era and stored.name >= max(known_sizes, default=""):
-            entries = iter_entries(self.store, stored, offset, identity)
-            with suppress(ProtocolError):
-                async with aclosing(entries):
-                    entry = await anext(entries, None)
-                if entry is not None and entry.offset == offset:
-                    raise OutdatedCopyError(stored.name)
+    async def _compare(self, stored: StoredGeneration, known_sizes: Mapping[str, int]) -> None:
+        """Look for entries that another machine wrote. Only proof counts, so that no holder can stop the shop."""
+        identity, offset, era = self._context.keys.identity, known_sizes.get(stored.name, 0), get_era(stored.name)
+        latest = max((name for name in known_sizes if get_era(name) == era), default="")
+        if stored.name < latest or not (latest or era == identity.current.era):
+            return
+        entry = None
+        with suppress(ProtocolError):
+            async with aclosing(iter_entries(self.store, stored, offset, identity)) as entries:
+                entry = await anext(entries, None)
+        if entry is None or entry.offset != offset or await asyncio.to_thread(self._has_written, entry):
+            return
+        if era == identity.current.era:
+            raise OutdatedCopyError(stored.name)
+        self.copy = replace(self.copy, has_unrestored_changes=True)
+
+    def _has_written(self, entry: BackupEntry) -> bool:
+        """Return whether an entry is our own from this run, which one holder may have passed to another."""
+        data = entry.signed.to_bytes()
+        try:
+            return self._local.read(entry.generation, entry.offset + LENGTH_BYTES, len(data)) == data
+        except FileNotFoundError:
+            return self._context.database.read(load_state).known_sizes.get(entry.generation, 0) > entry.offset
 
     async def _spot_check(self, name: str, size: int) -> bool:
         length = min(SPOT_CHECK_BYTES, size)

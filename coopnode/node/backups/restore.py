@@ -30,8 +30,16 @@ from coopnode.core.local_coop_state import CoopMembership
 from coopnode.node.backups import own_stores
 from coopnode.node.backups.reader import BackupReader, FileBase, StoredCopy
 from coopnode.node.backups.records import SETTINGS_FILES
-from coopnode.node.backups.stores import MAX_SEARCHED_MEMBERS, BackupStore, MemberStore, StoreError, rank_holders
-from coopnode.node.backups.writer import UNLIMITED_SIZE, load_state, save_state, skip_past
+from coopnode.node.backups.stores import (
+    MAX_GENERATIONS,
+    MAX_SEARCHED_MEMBERS,
+    BackupStore,
+    MemberStore,
+    StoreError,
+    get_era,
+    rank_holders,
+)
+from coopnode.node.backups.writer import load_state, save_state, skip_past
 from coopnode.p2p import join
 from coopnode.p2p.peer_client import AnyListener, PeerClient, TunnelTarget
 from coopnode.protocol.crypto.encryption import derive_backup_secret, derive_encryption_public_key
@@ -96,13 +104,16 @@ async def restore_from_sheet(
                 problems=" ".join(problem.translate() for problem in reader.problems),
             )
         )
-    keys = keys or keystore.recover_keys(shop.keys, shop.keys.identity, env.random_bytes, seed, None)
+    if keys is None:  # No member has told us of earlier restores, but their generations do.
+        identity = shop.keys.identity
+        last_era = min(max(get_era(copy.stored.name) for copy in reader.copies), identity.current.era + MAX_GENERATIONS)
+        keys = keystore.recover_keys(shop.keys, identity, env.random_bytes, seed, None, last_era=last_era)
     keys = replace(
         keys, vault_seeds=shop.keys.vault_seeds, backup_key=derive_encryption_public_key(derive_backup_secret(seed))
     )
     _install(rebuilt, staging)
     with closing(open_database(staging.database)) as database:
-        database.write(_finish, keys.identity.member_id, {})
+        database.write(_finish, keys.identity.member_id, reader.get_accounted_sizes())
         database.write(backup_secret.renew_secret, env)
         database.write(_prepare_new_keys, addresses)
     keystore.save_keys(staging.keys, keys, passphrase, env.random_bytes)
@@ -133,10 +144,11 @@ async def catch_up(staging: DataDirectory, keys: MemberKeys, env: Environment, b
     if shop is not None:
         _install(rebuilt, staging)
     shutil.rmtree(rebuilt.path, ignore_errors=True)
-    # A store that has more than was seen here stops the node later, unless that was left out on purpose.
-    sizes = {copy.stored.name: UNLIMITED_SIZE for copy in reader.copies} if before_ms else reader.verified_sizes
+    sizes = {name: size for name, size in reader.get_accounted_sizes().items() if base.can_open(name)}
     with closing(open_database(staging.database)) as database:
-        database.write(_finish, member_id, {name: size for name, size in sizes.items() if base.can_open(name)})
+        database.write(_finish, member_id, sizes)
+        for name in sizes:
+            database.write(skip_past, name)
     return CatchUpResult(None if shop is None else shop.time_ms, reader.problems)
 
 
@@ -172,7 +184,7 @@ def _find_identities(context: NodeContext, recovery_seed: bytes) -> list[MemberI
 async def _add_stores(reader: BackupReader, stores: Iterable[BackupStore]) -> None:
     for store in stores:
         try:
-            reader.copies += (StoredCopy(store, stored) for stored in await store.list_generations())
+            reader.copies += (StoredCopy(store, stored) for stored in await store.list_generations(reader.before_ms))
         except StoreError as error:
             reader.report(store, error)
 
@@ -198,7 +210,7 @@ async def _add_members(
         names = membership.roster.names.get(member)
         store = MemberStore(client, targets, names[-1].name if names else addresses[0].url)
         try:
-            listing = await store.fetch_listing()
+            listing = await store.fetch_listing(reader.before_ms)
         except StoreError as error:
             failures[member] = store, error
             return
@@ -235,8 +247,6 @@ def _install(rebuilt: DataDirectory, staging: DataDirectory) -> None:
 def _finish(tx: Transaction, member_id: bytes, sizes: Mapping[str, int]) -> None:
     ChangeLog(tx.connection).disable()
     save_state(tx, [], sizes)
-    for name in sizes:
-        skip_past(tx, name)
     own_records.rebuild_inventory_index(tx, member_id)
 
 

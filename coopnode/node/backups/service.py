@@ -90,7 +90,11 @@ class ContinuousBackup:
     async def _back_up(self, replicas: Sequence[BackupReplica]) -> None:
         time_ms = self._context.env.now_ms()
         is_old = not self._generations or time_ms > self._generations[-1].created_ms + DAY_MS
-        if is_old and any(replica.has_wrong_data for replica in replicas):
+        if (
+            is_old
+            and any(replica.has_wrong_data for replica in replicas)
+            and all(replica.copy.problem for replica in replicas)
+        ):
             await self._writer.stop()  # Only a new generation mends a damaged copy, which may also be ours.
         previous = [entry.name for entry in self._generations[:-1]]
         keeps_previous = any(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from datetime import UTC, datetime
 
 import msgspec
 
@@ -48,6 +49,14 @@ def build_backup_report(tx: Transaction, data_dir: DataDirectory, now_ms: int) -
     period_ms = restore_detection.get_missing_period(tx)
     if period_ms is not None and now_ms < period_ms[1] + GAP_NOTICE_MS:
         findings.append(describe_missing_period(*period_ms))
+        if places := ", ".join(copy.label for copy in copies if copy.has_unrestored_changes):
+            text = Message("Changes that the restore did not get are kept by {places}.", places=places)
+            advice = Message(
+                "To get them in place of what you have done since, stop the node and run `coopnode restore --from "
+                "ADDRESS --before {time}`.",
+                time=datetime.fromtimestamp(period_ms[1] // 1_000, UTC).strftime("%Y-%m-%dT%H:%M:%S"),
+            )
+            findings.append(BackupFinding("unrestored_changes", "note", text, advice))
     return BackupReport(copies, max((copy.current_at_ms for copy in remote), default=None), findings, period_ms)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import os
+import struct
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from contextlib import suppress
 from functools import partial
@@ -31,6 +32,7 @@ from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.limits import EPOCHS_PER_ERA
 from coopnode.storage import Transaction
 from coopnode.storage.tables.peers import PeerAddressRow
 
@@ -40,6 +42,8 @@ CHUNK_BYTES = 240 * 1_024
 MAX_GENERATIONS = 100
 MAX_SEARCHED_MEMBERS = 48
 REQUEST_TIMEOUT_S = 20.0
+_RECEIPT = struct.Struct(">QQ")
+"""The time of an append, and the size after it."""
 
 GenerationName = Annotated[str, msgspec.Meta(pattern=f"^{NAME_PATTERN}$", max_length=33)]
 
@@ -67,7 +71,7 @@ class StoredGeneration(Struct, frozen=True, array_like=True):
 class HolderListing(Struct, frozen=True, array_like=True):
     """What a member holds for the requester, and who else may."""
 
-    generations: Annotated[list[StoredGeneration], msgspec.Meta(max_length=MAX_GENERATIONS)]
+    generations: Annotated[list[StoredGeneration], msgspec.Meta(max_length=2 * MAX_GENERATIONS)]
     members: Annotated[list[tuple[bytes, list[str]]], msgspec.Meta(max_length=MAX_SEARCHED_MEMBERS)]
 
 
@@ -76,8 +80,8 @@ class BackupStore(Protocol):
 
     label: str
 
-    async def list_generations(self) -> list[StoredGeneration]:
-        """Return what is stored."""
+    async def list_generations(self, before_ms: int = 0) -> list[StoredGeneration]:
+        """Return what is stored, or with *before_ms* what had arrived by then. A thief cannot backdate that."""
 
     async def read(self, name: str, offset: int, size: int) -> bytes:
         """Return up to *size* bytes, at most CHUNK_BYTES. Fewer mean that the generation ends."""
@@ -90,18 +94,23 @@ class BackupStore(Protocol):
 
 
 class GenerationDirectory:
-    """A directory with two files per generation. Methods block, and raise OSError."""
+    """A directory with three files per generation. Methods block, and raise OSError."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
 
-    def list_generations(self) -> list[StoredGeneration]:
+    def list_generations(self, before_ms: int = 0) -> list[StoredGeneration]:
         """Return the generations, skipping any whose description is damaged."""
         generations = []
         for file in sorted(self.path.glob("*.json")):
             with suppress(msgspec.DecodeError, FileNotFoundError):
                 stored = msgspec.json.decode(file.read_bytes(), type=StoredGeneration)
-                generations.append(replace(stored, size=file.with_suffix(".log").stat().st_size))
+                size = file.with_suffix(".log").stat().st_size
+                if before_ms:
+                    data = file.with_suffix(".times").read_bytes()
+                    receipts = _RECEIPT.iter_unpack(data[: len(data) - len(data) % _RECEIPT.size])
+                    size = max((end for time_ms, end in receipts if time_ms < before_ms), default=0)
+                generations.append(replace(stored, size=size))
         return generations
 
     def read(self, name: str, offset: int, size: int) -> bytes:
@@ -122,6 +131,8 @@ class GenerationDirectory:
             file.write(data)
             file.flush()
             os.fsync(file.fileno())
+        with (self.path / f"{name}.times").open("ab") as file:
+            file.write(_RECEIPT.pack(now_ms, offset + len(data)))
         if not offset or (is_complete and not stored.is_complete):
             self._describe(replace(stored, is_complete=is_complete))
             if is_complete:
@@ -137,8 +148,8 @@ class GenerationDirectory:
         """Delete the generations whose retention has ended, and the directory once it is empty."""
         for stored in self.list_generations():
             if 0 < stored.retired_ms <= now_ms - RETENTION_MS:
-                for suffix in ("log", "json"):
-                    (self.path / f"{stored.name}.{suffix}").unlink()
+                for suffix in ("times", "log", "json"):
+                    (self.path / f"{stored.name}.{suffix}").unlink(missing_ok=True)
         with suppress(OSError):
             self.path.rmdir()
 
@@ -152,16 +163,16 @@ class MemberStore:
     def __init__(self, client: PeerClient, targets: Sequence[TunnelTarget], label: str) -> None:
         self._client, self.targets, self.label = client, list(targets), label
 
-    async def fetch_listing(self) -> HolderListing:
+    async def fetch_listing(self, before_ms: int = 0) -> HolderListing:
         """Return what the member holds, and the addresses of the others who may. Raises StoreError."""
         try:
-            return msgspec.msgpack.decode(await self._request(""), type=HolderListing)
+            return msgspec.msgpack.decode(await self._request(f"?before={before_ms}"), type=HolderListing)
         except (ValueError, RecursionError) as error:
             raise StoreRefusedError("it sent an invalid list of backups") from error
 
-    async def list_generations(self) -> list[StoredGeneration]:
+    async def list_generations(self, before_ms: int = 0) -> list[StoredGeneration]:
         """See `BackupStore`."""
-        return (await self.fetch_listing()).generations
+        return (await self.fetch_listing(before_ms)).generations
 
     async def read(self, name: str, offset: int, size: int) -> bytes:
         """See `BackupStore`."""
@@ -201,6 +212,11 @@ class MemberStore:
                 )
             return response.body
         raise StoreError("it does not answer")
+
+
+def get_era(name: str) -> int:
+    """Return the era of the key that signed a generation."""
+    return parse_name(name)[0] // EPOCHS_PER_ERA
 
 
 def rank_holders(tx: Transaction, state: CoopState, owner_id: bytes, limit: int) -> dict[bytes, list[PeerAddressRow]]:

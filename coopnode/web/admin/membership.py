@@ -47,6 +47,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 {
                     "entry": roster[member_id.hex()],
                     "poll": state.objections.get(member_id, b"").hex(),
+                    "can_object": entry.supporter_id not in (None, node.context.member_id),
                     "can_support": not entry.supported_ms and entry.supporter_id != node.context.member_id,
                 }
                 for member_id, entry in state.probations.items()

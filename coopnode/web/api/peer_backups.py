@@ -35,7 +35,9 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
 
     async def list_backups(request: web.Request) -> web.Response:
         """Return the requester's generations."""
-        listing = await node.read(holder.build_listing, context, identify_owner(request))
+        listing = await node.read(
+            holder.build_listing, context, identify_owner(request), _parse_number(request, "before")
+        )
         return web.Response(body=msgspec.msgpack.encode(listing), content_type=MSGPACK_CONTENT_TYPE)
 
     async def read_backup(request: web.Request) -> web.Response:

@@ -23,16 +23,18 @@ from coopnode.common.errors import NodeError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import PublisherPhase
+from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.node import backup
 from coopnode.node.backups import holder
 from coopnode.node.backups.models import BackupReport
 from coopnode.node.backups.own_stores import open_store
 from coopnode.node.backups.service import ContinuousBackup
 from coopnode.node.backups.status import build_backup_report
-from coopnode.node.backups.stores import StoreError, rank_holders
+from coopnode.node.backups.stores import MAX_GENERATIONS, StoreError, rank_holders
 from coopnode.node.doctor.data_directory_checks import run_checks
 from coopnode.node.rpc_schemas import SnapshotDatabase
 from coopnode.node.scheduled_backups import snapshot_database
+from coopnode.protocol.backups import format_name
 from coopnode.protocol.durations import DAY_MS
 from coopnode.storage.engines import open_read_only
 from coopnode.storage.image_store import ImageStore
@@ -216,7 +218,7 @@ async def test_thief_cannot_displace_backups_but_they_expire(shop: BackedUpShop)
     assert len(shop.list_held()) == 3
 
 
-@pytest.mark.parametrize("fault", ["full", "damaged", "offline"])
+@pytest.mark.parametrize("fault", ["full", "damaged", "forgetful", "offline"])
 async def test_failing_holder_is_replaced(shop: BackedUpShop, fault: str) -> None:
     configure(shop.anna, backup_holders=1)
     await shop.save(b"first")
@@ -224,6 +226,10 @@ async def test_failing_holder_is_replaced(shop: BackedUpShop, fault: str) -> Non
     name = file.parents[3].name
     if fault == "full":
         configure(shop.cluster.nodes[name], backup_quota_mb=0)
+    elif fault == "forgetful":
+        file.unlink()
+        await shop.back_up()
+        file.unlink()
     elif fault == "damaged":
         file.write_bytes(bytes(file.stat().st_size))
     else:
@@ -241,6 +247,48 @@ async def test_holder_cannot_stop_the_shop_by_replaying_entries(shop: BackedUpSh
     file.write_bytes(file.read_bytes() * 2)
     await ContinuousBackup(shop.anna.node).run_round()
     assert shop.anna.phase is PublisherPhase.READY
+
+
+async def test_holders_cannot_stop_the_shop_by_passing_its_backup_on(shop: BackedUpShop) -> None:
+    configure(shop.anna, backup_holders=1)
+    await shop.save(b"first")
+    held = shop.list_held()[0].parents[1]
+    shutil.copytree(held, shop.cluster.nodes["cora" if "bert" in held.parts else "bert"].data_dir.held_backups)
+    configure(shop.anna, backup_holders=2)
+    await shop.save(b"second")
+    assert shop.anna.phase is PublisherPhase.READY
+
+
+async def test_thief_can_neither_backdate_changes_nor_crowd_out_the_recovery(shop: BackedUpShop) -> None:
+    await shop.save(b"good")
+    theft_ms = Environment().now_ms() + 1
+    shop.advance_clocks(1)
+    shop.anna.context.env = Environment(now_ms=lambda: theft_ms - 1)
+    await shop.save(b"ruined")
+    bert, anna_id = shop.cluster.nodes["bert"].context, shop.anna.context.member_id
+    for number in range(1, MAX_GENERATIONS):
+        holder.append(bert, anna_id, format_name(0, number, b"junk"), 0, b"", is_complete=False)
+    await shop.restore(before_ms=theft_ms)
+    assert shop.get_restored_note() == b"good"
+    await shop.anna.node.execute(RotateKey(SHEET))
+    await wait_until(lambda: bert.require_membership().identities[anna_id].current.era == 1)
+    await shop.save(b"recovered")
+    assert [copy.problem for copy in shop.get_report().copies] == ["", ""]
+
+
+async def test_changes_that_a_restore_missed_are_pointed_out(shop: BackedUpShop) -> None:
+    await shop.save(b"old")
+    old = shop.list_held()[0].read_bytes()
+    await shop.save(b"new")
+    new = shop.list_held()[0].read_bytes()
+    await shop.cluster.stop("anna")
+    for file in shop.list_held():
+        file.write_bytes(old)
+    await shop.restore()
+    shop.list_held()[1].write_bytes(new)
+    shop.anna = await shop.cluster.start(shop.target.path.name)
+    await ContinuousBackup(shop.anna.node).run_round()
+    assert "kept by cora" in str(shop.get_report().findings[-1].text)
 
 
 async def test_tenant_neither_relies_on_its_host_nor_holds_backups(shop: BackedUpShop) -> None:
