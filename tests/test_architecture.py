@@ -53,6 +53,8 @@ PROTOCOL_IMPORTS = {
 }
 IMPURE_BUILTINS = {"open", "print", "input", "exec", "eval", "__import__", "breakpoint", "id", "hash"}
 OPTIONAL_OR_INDIRECT_LIBRARIES = {
+    "minio",
+    "urllib3",
     "acme",
     "josepy",
     "async_upnp_client",

@@ -12,7 +12,7 @@ import pwd
 import shutil
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from msgspec import Struct
@@ -113,6 +113,24 @@ class DataDirectory:
                 "data directory with --home.",
                 path=self.path,
             )
+
+    def is_copy(self) -> bool:
+        """Return whether the files were copied or imported since the node last started. A disk image goes unnoticed."""
+        try:
+            return (self.backup_log / "origin").read_bytes() != self._get_origin()
+        except OSError:
+            return False
+
+    def record_origin(self, *, is_copy: bool = False) -> None:
+        """Set what `is_copy` returns for these files. A full disk is no error."""
+        with suppress(OSError):
+            self.backup_log.mkdir(mode=0o700, exist_ok=True)
+            (self.backup_log / "anchor").touch()
+            (self.backup_log / "origin").write_bytes(b"" if is_copy else self._get_origin())
+
+    def _get_origin(self) -> bytes:
+        """Return what no copying tool can preserve."""
+        return b"%d" % (self.backup_log / "anchor").stat().st_ctime_ns
 
     def get_used_bytes(self) -> int:
         """Return the total size of the directory's contents, without the copy that continuous backup sends."""

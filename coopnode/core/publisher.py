@@ -449,7 +449,8 @@ class CatalogPublisher:
         self.recovery_targets = {}
         self._restored = True
         database_rollback_reports.confirm_loss(tx.meta, self._env.now_ms())
-        if (restore_detection.get_missing_period(tx) or (0, 0))[1] < self._last_known_ms:  # copied back by hand
+        # A restore that has not reported itself, such as that of a disk image.
+        if all(until_ms < self._last_known_ms for _, until_ms in restore_detection.list_missing_periods(tx)):
             restore_detection.record_missing_period(tx, self._last_known_ms, self._env.now_ms())
         self._start_store_generation(
             tx

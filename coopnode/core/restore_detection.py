@@ -7,6 +7,8 @@ of the database, which has since been lost. `CatalogPublisher` decides how to re
 
 from __future__ import annotations
 
+import msgspec
+
 from coopnode.storage import Transaction
 
 GAPS_KEY = "sequence_gaps"
@@ -17,7 +19,7 @@ MIN_GAP_SIZE = 1 << 12
 """Minimum sequence numbers skipped per start. Most restores lose fewer gossip items than this."""
 RANDOM_BYTES, DISCARDED_BITS = 3, 4
 """Adds up to a million numbers per gap, so that 8,000 starts fit into a four-byte cursor."""
-_MISSING_SINCE_KEY, _MISSING_UNTIL_KEY = "missing_since_ms", "missing_until_ms"
+_MISSING_KEY, _MAX_MISSING_PERIODS = "missing_periods_ms", 8
 _NUMBER_BYTES = 8
 _ROW_BYTES = 2 * _NUMBER_BYTES
 
@@ -55,14 +57,13 @@ def is_valid_cursor(tx: Transaction, cursor: int) -> bool:
 
 def record_missing_period(tx: Transaction, since_ms: int, until_ms: int) -> None:
     """Record the period whose changes a restore may have lost, for the operator."""
-    tx.meta.set_int(_MISSING_SINCE_KEY, min(since_ms, until_ms))
-    tx.meta.set_int(_MISSING_UNTIL_KEY, until_ms)
+    periods_ms = [*list_missing_periods(tx), (min(since_ms, until_ms), until_ms)]
+    tx.meta.set(_MISSING_KEY, msgspec.json.encode(periods_ms[-_MAX_MISSING_PERIODS:]))
 
 
-def get_missing_period(tx: Transaction) -> tuple[int, int] | None:
-    """Return the start and end of that period for the latest restore, if there was one."""
-    until_ms = tx.meta.get_int(_MISSING_UNTIL_KEY)
-    return (tx.meta.get_int(_MISSING_SINCE_KEY), until_ms) if until_ms else None
+def list_missing_periods(tx: Transaction) -> list[tuple[int, int]]:
+    """Return the start and end of that period for the recent restores, oldest first."""
+    return msgspec.json.decode(tx.meta.get(_MISSING_KEY) or b"[]", type=list[tuple[int, int]])
 
 
 def _load_gap_bounds(tx: Transaction) -> list[int]:

@@ -31,7 +31,9 @@ from coopnode.common.i18n import Message
 from coopnode.core import keystore, restore_detection
 from coopnode.node.archives import archive, archive_encryption
 from coopnode.node.backups import restore
+from coopnode.node.backups.stores import GENERATION_MS
 from coopnode.node.rpc_schemas import BackupSource
+from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 from coopnode.storage import open_database, snapshot
 from coopnode.storage.image_store import ImageStore
 
@@ -72,6 +74,8 @@ class RestoreResult(Struct, frozen=True):
     """From the last restored change until now."""
     problems: list[Message]
     """The stores of the continuous backup that could not be used."""
+
+    notes: list[Message]
 
 
 @contextmanager
@@ -184,6 +188,8 @@ def restore_backup(
     """
     with _replace_node(data_dir, env) as (staging, previous_path):
         info = _extract_backup(file, passphrase, staging)
+        if before_ms is not None and before_ms < info.created_at_ms:
+            raise NodeError(restore.TOO_EARLY_MESSAGE)
         if staging.config.exists() and b"postgres" in staging.config.read_bytes():
             # The restored database is SQLite; leave the PostgreSQL one untouched.
             config.update_setting(staging.config, "database_url", "")
@@ -195,7 +201,7 @@ def restore_backup(
             keys = keystore.load_keys(staging.keys, get_key_passphrase(staging))
             newer = asyncio.run(restore.catch_up(staging, keys, env, before_ms))
         period_ms = _record_missing_period(staging, max(newer.time_ms or 0, info.created_at_ms), env)
-    return RestoreResult(info, previous_path, keep_keys, period_ms, newer.problems)
+    return RestoreResult(info, previous_path, keep_keys, period_ms, newer.problems, newer.notes)
 
 
 def restore_with_recovery_key(
@@ -205,15 +211,48 @@ def restore_with_recovery_key(
     env: Environment,
     key_passphrase: str | None,
     before_ms: int | None = None,
+    previous_key: str = "",
 ) -> RestoreResult:
     """Like `restore_backup`, from the continuous backup alone. See `restore.restore_from_sheet` for the arguments."""
     with _replace_node(data_dir, env) as (staging, previous_path):
-        result = asyncio.run(restore.restore_from_sheet(source, recovery_key, staging, env, key_passphrase, before_ms))
+        result = asyncio.run(
+            restore.restore_from_sheet(source, recovery_key, staging, env, key_passphrase, before_ms, previous_key)
+        )
         assert result.time_ms is not None
         member_id = keystore.load_keys(staging.keys, key_passphrase).identity.member_id
         info = BackupInfo(config.load_config(staging.config).name, member_id.hex(), "", result.time_ms, True)
         period_ms = _record_missing_period(staging, result.time_ms, env)
-    return RestoreResult(info, previous_path, False, period_ms, result.problems)
+    return RestoreResult(info, previous_path, False, period_ms, result.problems, result.notes)
+
+
+def update_copy(data_dir: DataDirectory, passphrase: str | None, env: Environment) -> Path | None:
+    """Bring a data directory that was copied or imported up to date, if the original has worked on since.
+
+    Returns where the outdated database is kept, or None if there was nothing newer. Settings files stay, because they
+    describe this machine. Raises NodeError or StorageError.
+    """
+    with data_dir.lock():
+        rebuilt, keys = DataDirectory(data_dir.incoming), keystore.load_keys(data_dir.keys, passphrase)
+        try:
+            time_ms = asyncio.run(restore.rebuild_if_outdated(data_dir, rebuilt, keys, env))
+            if time_ms is None:
+                return None
+            _record_missing_period(rebuilt, time_ms, env)
+            archive.end_sessions(rebuilt)
+            ImageStore(data_dir.images).import_own_images(ImageStore(rebuilt.images))
+            previous = DataDirectory(data_dir.path / f"{PREVIOUS_PREFIX}{format_timestamp(env.now_ms())}")
+            previous.create()
+            shutil.copy(data_dir.database, previous.database)
+            shutil.rmtree(data_dir.index, ignore_errors=True)
+            data_dir.high_water.unlink(missing_ok=True)
+            rebuilt.database.chmod(0o600)
+            for path in (rebuilt.database, previous.database, data_dir.path):
+                fsync_path(path)
+            rebuilt.database.replace(data_dir.database)  # last, so that the next start repeats an interrupted update
+            fsync_path(data_dir.path)
+            return previous.path
+        finally:
+            shutil.rmtree(rebuilt.path, ignore_errors=True)
 
 
 @contextmanager
@@ -240,7 +279,11 @@ def _replace_node(data_dir: DataDirectory, env: Environment) -> Iterator[tuple[D
 
 
 def _record_missing_period(staging: DataDirectory, since_ms: int, env: Environment) -> tuple[int, int]:
-    period_ms = since_ms, env.now_ms()
+    # A last change that is dated in the future was made by a wrong clock, and may be as old as its generation.
+    period_ms = (
+        (since_ms if since_ms <= env.now_ms() + MAX_CLOCK_SKEW_MS else env.now_ms() - GENERATION_MS),
+        env.now_ms(),
+    )
     with closing(open_database(staging.database)) as database:
         database.write(restore_detection.record_missing_period, *period_ms)
     return period_ms

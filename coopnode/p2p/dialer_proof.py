@@ -37,21 +37,23 @@ class ChannelBoundRequest(aiohttp.ClientRequest):
         return await super().send(conn)
 
 
-def identify_dialer(membership: CoopMembership, authorization: str, handshake_hash: bytes) -> bytes | None:
-    """Return the ID whose latest key an Authorization header proves, or None. The caller checks the roster."""
+def identify_dialer(
+    membership: CoopMembership, authorization: str, handshake_hash: bytes, *, allows_rotated: bool = False
+) -> bytes | None:
+    """Return the ID whose latest key an Authorization header proves, or None. The caller checks the roster.
+
+    With *allows_rotated*, any key since the last recovery will do. Whoever has one also has the rotation key.
+    """
     if len(authorization) > _MAX_PROOF_CHARS:
         return None
     try:
         proof = tunnel.decode_listener_proof(base64.b64decode(authorization.removeprefix(AUTH_SCHEME), validate=True))
         known = membership.get_identity(proof.member_id)
-        tunnel.verify_listener_proof(
-            proof,
-            membership.coop_id,
-            handshake_hash,
-            () if known is None else known.log,
-            get_recorded_identity_id(membership.roster, proof.member_id),
-            tunnel.DIALER_DOMAIN,
-        )
+        log = () if known is None else known.log
+        recorded_id = get_recorded_identity_id(membership.roster, proof.member_id)
+        if allows_rotated and proof.log and proof.log[-1] in log and proof.log[-1].era == log[-1].era:
+            log, recorded_id = log[: log.index(proof.log[-1]) + 1], proof.log[-1].statement_id
+        tunnel.verify_listener_proof(proof, membership.coop_id, handshake_hash, log, recorded_id, tunnel.DIALER_DOMAIN)
     except (ProtocolError, ValueError):
         return None
     return proof.member_id

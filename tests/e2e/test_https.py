@@ -120,7 +120,7 @@ def test_https_survives_renewal_restart_and_an_unreachable_authority(
         second = get_served_certificate(pebble.https_port, tls)
         assert second != first
         wait_for_responses(stats)
-        assert mail.texts == []
+        assert not any("certificate" in text for text in mail.texts)
 
         pebble.stop()
         failed = anna.try_cli("https", "renew", "--force")
@@ -129,7 +129,7 @@ def test_https_survives_renewal_restart_and_an_unreachable_authority(
         wait_for_responses(stats)
     assert stats.failures == []
     assert get_served_certificate(pebble.https_port, tls) == second
-    warning = wait_until(lambda: mail.texts, "the warning")[0]
+    warning = wait_until(lambda: [text for text in mail.texts if "certificate" in text], "the warning")[0]
     assert "Check this machine's internet connection" in warning
     assert "The current certificate is valid until" in warning
     anna.stop()

@@ -100,6 +100,7 @@ def _verify_backup(file: Path) -> None:
     help="Any member's address or invitation, or your backup directory or S3 URL. Prompts for the recovery key.",
 )
 @click.option("--before", type=click.DateTime(), metavar="TIME", help="Leave out later changes. A date or time in UTC.")
+@click.option("--previous-sheet", is_flag=True, help="Also ask for the recovery key that your current one replaced.")
 @json_option
 @with_examples(
     "coopnode restore --from https://bakery.example",
@@ -108,7 +109,13 @@ def _verify_backup(file: Path) -> None:
 )
 @pass_unchecked_state
 def restore(
-    state: CliContext, *, file: Path | None, directory: Path | None, source: str | None, before: datetime | None
+    state: CliContext,
+    *,
+    file: Path | None,
+    directory: Path | None,
+    source: str | None,
+    before: datetime | None,
+    previous_sheet: bool,
 ) -> None:
     """Restore a backup into a data directory.
 
@@ -131,9 +138,10 @@ def restore(
         )
     elif file is None and source:
         recovery_key = str(click.prompt("Recovery key", hide_input=True, err=True))
+        previous_key = str(click.prompt("Previous recovery key", hide_input=True, err=True)) if previous_sheet else ""
         source = str(Path(source).absolute()) if os.path.isdir(source) else source  # noqa: PTH112  # never raises
         result = node_backup.restore_with_recovery_key(
-            source, recovery_key, target, Environment(), os.environ.get(PASSPHRASE_ENV_VAR), before_ms
+            source, recovery_key, target, Environment(), os.environ.get(PASSPHRASE_ENV_VAR), before_ms, previous_key
         )
     else:
         raise click.UsageError("Give either a backup FILE or --from.")
@@ -146,6 +154,7 @@ def restore(
             "previous_path": previous_path,
             "missing_period_ms": result.missing_period_ms,
             "problems": problems,
+            "notes": list(map(str, result.notes)),
         }
     )
     output.print_line(
@@ -154,8 +163,8 @@ def restore(
     if result.missing_period_ms[0] > result.info.created_at_ms:
         output.print_line("The newer changes in the continuous backup were applied.")
     output.print_findings([describe_missing_period(*result.missing_period_ms)])
-    for problem in problems:
-        output.print_line(problem)
+    for line in (*map(str, result.notes), *problems):
+        output.print_line(line)
     if problems:
         output.print_line(
             "If that period is too long, repeat the restore when those nodes run, before you start this one."

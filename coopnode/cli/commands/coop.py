@@ -9,8 +9,10 @@ from coopnode.cli import output
 from coopnode.cli.commands import members, successor
 from coopnode.cli.context import CliContext, add_command, json_option, pass_state, with_examples
 from coopnode.cli.operations import add_operation
+from coopnode.common.errors import NodeError
 from coopnode.governance.members import rpc_schemas
 from coopnode.governance.procedure.rpc_schemas import ResignOffice
+from coopnode.node.rpc_schemas import SnapshotDatabase
 
 CHARTERS = {
     "worker": "businesses that know each other; every member votes",
@@ -142,7 +144,29 @@ add_operation(coop, rpc_schemas.SupportMember, "You support giving {member} a vo
 add_operation(
     coop, rpc_schemas.ObjectToMember, "The members will decide: `coopnode vote list`.", "'Hill Farm'", broadcast=True
 )
-add_operation(coop, rpc_schemas.RewindChain, "Those minutes are discarded. Propose again what they decided.")
 add_operation(coop, rpc_schemas.AcceptReconvening, "This node will apply those minutes once their date has come.")
 add_operation(coop, ResignOffice, "{result.text}", "", "treasurer", broadcast=True)
 add_operation(coop, rpc_schemas.GetCoop, _print_coop)
+
+
+@coop.command("rewind", help=rpc_schemas.RewindChain.__doc__)
+@click.confirmation_option(prompt="Is this computer's clock right now? Minutes dated after it will be discarded.")
+@json_option
+@with_examples("coopnode coop rewind")
+@pass_state
+def rewind(state: CliContext) -> None:
+    """Discard future minutes, keeping a backup file in case the clock is still wrong."""
+    from coopnode.common.environment import Environment
+    from coopnode.node import backup
+
+    with state.open_client() as client, backup.backup_lock(state.data_dir):
+        state.data_dir.backups.mkdir(mode=0o700, exist_ok=True)
+        file = state.data_dir.backups / f"before-rewind-{backup.format_timestamp(Environment().now_ms())}.backup"
+        backup.write_backup(state.data_dir, client.execute(SnapshotDatabase()), file, Environment(), None)
+        try:
+            result = client.execute(rpc_schemas.RewindChain())
+        except NodeError:
+            file.unlink()
+            raise
+    output.exit_if_json(result)
+    output.print_line(f"Those minutes are discarded. Propose again what they decided. Delete {file} once all is well.")

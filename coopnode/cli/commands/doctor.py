@@ -160,4 +160,7 @@ def _print_findings(
     elif any(finding.component == "reachability" for finding in findings):
         output.print_line("The node works, but buyers or members elsewhere cannot reach it. See the notes above.")
     else:
-        output.print_line("No problems found.")
+        if any(finding.component == "backup" and finding.status.value != "ok" for finding in findings):
+            output.print_line("The node works, but see the notes on its backup above.")
+        else:
+            output.print_line("No problems found.")

@@ -86,7 +86,7 @@ def _run_node(data_dir: DataDirectory, overrides: dict[str, Any], *, with_stdin:
         from coopnode.node.settings import revert_trial
         from coopnode.web.app import serve
 
-    client = connect(data_dir, lambda: get_key_passphrase(data_dir))
+    client = connect(data_dir, lambda: _prepare_start(data_dir))
     if not isinstance(client, LocalRpcClient):
         raise NodeError("The node in {path} is already running. See `coopnode status`.", path=data_dir.path)
     context = client.context
@@ -106,6 +106,23 @@ def _run_node(data_dir: DataDirectory, overrides: dict[str, Any], *, with_stdin:
     finally:
         client.close()
     return _run_node(data_dir, overrides, with_stdin=with_stdin)
+
+
+def _prepare_start(data_dir: DataDirectory) -> str | None:
+    """Return the passphrase of the keys, after updating a copied data directory from the continuous backup."""
+    from coopnode.common.config import load_config
+
+    passphrase = get_key_passphrase(data_dir)
+    if data_dir.is_copy() and data_dir.database.exists() and not load_config(data_dir.config).database_url:
+        from coopnode.common.environment import Environment
+        from coopnode.node import backup, upgrade_backup
+
+        if notice := upgrade_backup.backup_before_upgrade(data_dir, passphrase, Environment()):
+            output.print_note(notice)
+        if previous := backup.update_copy(data_dir, passphrase, Environment()):
+            output.print_note(f"This copy of the shop was updated from its backup. The old database is in {previous}.")
+    data_dir.record_origin()
+    return passphrase
 
 
 def _run_setup(data_dir: DataDirectory, config: NodeConfig) -> PublicListener | None:

@@ -32,6 +32,12 @@ def rotate_keys(tx: Transaction, context: NodeContext, request: rpc_schemas.Rota
         epoch = _next_key_epoch(max(context.publisher.get_epoch(tx), known.current.epoch))
         new_keys = keystore.rotate_keys(_get_rotation_base(context.keys, known), epoch, context.env.random_bytes)
     else:
+        own = context.keys.identity.current
+        if known.current.era > own.era and known.current.next_hash == own.next_hash:
+            raise NodeError(
+                "This shop was restored on another machine, which has newer data. Run this command there. To return "
+                "to this machine, first stop the node and run `coopnode restore --from ADDRESS`."
+            )
         new_keys = keystore.recover_keys(context.keys, known, context.env.random_bytes, seed, next_seed)
         for stolen_key in tx.relay.list_keys():  # senders encrypt their messages again
             tx.relay.delete_key(stolen_key.key_id)

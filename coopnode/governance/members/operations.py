@@ -128,7 +128,10 @@ def call_to_reconvene(tx: Transaction, context: NodeContext, request: CallToReco
 
 def support_member(tx: Transaction, context: NodeContext, request: SupportMember) -> MembershipChange:
     """Support a newcomer on probation. Raises NodeError."""
-    context.sign_statement(tx, statements.SUPPORT, {"newcomer": _find_newcomer(tx, context, request.member)})
+    newcomer_id = _find_newcomer(tx, context, request.member)
+    if context.require_membership().roster.probations[newcomer_id].supporter_id == context.member_id:
+        raise InvalidInputError("You already count as a supporter. A second member must support them.")
+    context.sign_statement(tx, statements.SUPPORT, {"newcomer": newcomer_id})
     context.process_pending(tx)
     return MembershipChange(context.require_membership().roster.name)
 

@@ -6,7 +6,6 @@ who now asks for more gets no order until the new price is accepted as well (`Co
 
 from __future__ import annotations
 
-import hmac
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -314,18 +313,11 @@ def _send_orders(tx: Transaction, context: NodeContext, company: CompanyRow, pur
     tx.table(CompanyTable).save_purchase(purchase)
     tx.buyer_accounts.add_checkout(company.account_id, purchase.cart_id, purchase.decided_at_ms)
     order_notifications.save_access_token(tx, context, purchase.cart_id, access_token)
-    # IDs that follow from the token make a purchase that is sent again after a restore the same orders.
-    drafts = [
-        replace(
-            draft, thread_subject=draft.thread_subject or hmac.digest(access_token.encode(), draft.seller, "sha256")
-        )
-        for draft in request.drafts
-    ]
     checkout.check_out(
         tx,
         context,
         access_token,
-        drafts,
+        request.drafts,
         _build_customer(company, purchase.requester, request),
         {"country": company.country, **request.request_fields, "purchase_order_number": purchase.purchase_order_number},
         verified_email=purchase.requester,

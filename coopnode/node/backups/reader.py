@@ -6,8 +6,8 @@ import re
 import shutil
 import tempfile
 import zlib
-from collections.abc import Iterable, Iterator
-from contextlib import aclosing
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import aclosing, suppress
 from typing import IO
 
 import msgpack
@@ -24,10 +24,19 @@ from coopnode.node.backups.records import (
     SnapshotRecord,
     unpack_records,
 )
-from coopnode.node.backups.stores import BackupStore, StoredGeneration, StoreError, iter_entries
+from coopnode.node.backups.status import format_before_option
+from coopnode.node.backups.stores import GENERATION_MS, BackupStore, StoredGeneration, StoreError, iter_entries
 from coopnode.node.backups.writer import UNLIMITED_SIZE
-from coopnode.protocol.backups import GenerationSecret, LogPosition, decrypt_entry, parse_name, unwrap_start
+from coopnode.protocol.backups import (
+    BackupEntry,
+    GenerationSecret,
+    LogPosition,
+    decrypt_entry,
+    parse_name,
+    unwrap_start,
+)
 from coopnode.protocol.crypto.identity import MemberIdentity
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.storage import RejectedValueError, StorageError, StorageUnavailableError, open_database
 from coopnode.storage.change_log import ChangeLog, RowChange
@@ -37,6 +46,9 @@ from coopnode.storage.snapshot import open_for_replay
 
 MAX_SKIPPED_GENERATIONS = 100_000
 """Bounds the hashing that a forged name can cause."""
+
+
+_MAX_TIME_MS = 2**47
 
 
 class StoredCopy(Struct, frozen=True):
@@ -69,9 +81,11 @@ class FileBase(Struct, frozen=True):
 
 
 class BackupReader:
-    """Reads one member's backups, with the recovery seed or onward from a backup file."""
+    """Reads one member's backups, with recovery seeds or onward from a backup file."""
 
-    def __init__(self, access: bytes | FileBase, identity: MemberIdentity | None, before_ms: int | None) -> None:
+    def __init__(
+        self, access: Sequence[bytes] | FileBase, identity: MemberIdentity | None, before_ms: int | None
+    ) -> None:
         """Without *identity*, any signer counts; only this member knows the key to encrypt to."""
         self._access, self._identity, self.before_ms = access, identity, before_ms or 0
         self.copies: list[StoredCopy] = []
@@ -79,6 +93,8 @@ class BackupReader:
         """How much of each generation has been read."""
         self.problems: list[Message] = []
         """What the operator should know about the stores."""
+
+        self.notes: list[Message] = []
 
     def get_accounted_sizes(self) -> dict[str, int]:
         """Return how much of each generation was read, or was left out on purpose."""
@@ -100,8 +116,24 @@ class BackupReader:
             with tempfile.TemporaryFile(dir=target.path) as file:
                 await self._download(name, [copy for copy in copies if copy.stored.name == name], file)
                 if file.tell() and (shop := self._apply(name, file, target)):
+                    self._note_early_restart(name, copies)
                     return shop
         return None
+
+    def _note_early_restart(self, name: str, copies: Sequence[StoredCopy]) -> None:
+        """Point out a generation that was not due, since it may have superseded orders that it lacks."""
+        started_ms = min(copy.stored.created_ms for copy in copies if copy.stored.name == name)
+        previous = max(
+            (copy.stored for copy in copies if copy.stored.name < name), key=lambda stored: stored.name, default=None
+        )
+        if previous is not None and 0 < started_ms < min(previous.created_ms + GENERATION_MS - DAY_MS, _MAX_TIME_MS):
+            self.notes = [
+                Message(
+                    "The backup began anew at {time} UTC, as it does after an upgrade, a restore or a key change. If "
+                    "that was not you, restore again with `--before {time}`.",
+                    time=format_before_option(started_ms),
+                )
+            ]
 
     async def _download(self, name: str, copies: Iterable[StoredCopy], file: IO[bytes]) -> None:
         """Write the plaintexts to *file*. Where one copy ends or is damaged, go on with the next."""
@@ -119,18 +151,22 @@ class BackupReader:
                             position = (
                                 access.secret.get_start(name)
                                 if isinstance(access, FileBase)
-                                else unwrap_start(entry, access)
+                                else _unwrap_with_any(entry, access)
                             )
                         plaintext, position = decrypt_entry(position, entry)
                         file.write(msgpack.packb(plaintext))
                         self._verified_sizes[name] = position.offset
+                if not self.before_ms and copy.stored.size > (position.offset if position else 0):
+                    self.report(copy.store, Message("its end is cut off"))
             except StoreError as error:
                 self.report(copy.store, error)
             except ProtocolError as error:
                 is_other_key = error.reason is RejectionReason.DECRYPTION_FAILED
                 self.report(
                     copy.store,
-                    Message("it needs another recovery sheet") if is_other_key else Message("it is damaged or forged"),
+                    Message("it needs your previous recovery sheet too")
+                    if is_other_key
+                    else Message("it is damaged or forged"),
                 )
 
     def _apply(self, name: str, file: IO[bytes], target: DataDirectory) -> RebuiltShop | None:
@@ -178,6 +214,13 @@ class BackupReader:
                 yield record, keys
             else:
                 return
+
+
+def _unwrap_with_any(entry: BackupEntry, seeds: Sequence[bytes]) -> LogPosition:
+    for seed in seeds[:-1]:
+        with suppress(ProtocolError):
+            return unwrap_start(entry, seed)
+    return unwrap_start(entry, seeds[-1])
 
 
 def _store_file(target: DataDirectory, record: FileRecord, settings: dict[str, bytes]) -> None:

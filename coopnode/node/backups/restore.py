@@ -1,6 +1,6 @@
 """Restores a shop from its continuous backup, with the recovery key or onward from a backup file.
 
-Both functions work on a staging directory, which the caller moves into place only if they succeed.
+The shop is rebuilt in a separate directory, and moved into place only if that succeeds.
 """
 
 from __future__ import annotations
@@ -10,8 +10,8 @@ import hashlib
 import re
 import shutil
 import tempfile
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
+from contextlib import asynccontextmanager, closing, contextmanager
 from pathlib import Path
 
 from msgspec import Struct
@@ -37,6 +37,7 @@ from coopnode.node.backups.stores import (
     MemberStore,
     StoreError,
     get_era,
+    list_own_locations,
     rank_holders,
 )
 from coopnode.node.backups.writer import load_state, save_state, skip_past
@@ -51,6 +52,8 @@ from coopnode.storage.change_log import ChangeLog
 from coopnode.storage.image_store import ImageStore
 from coopnode.storage.tables.peers import PeerAddressRow
 
+TOO_EARLY_MESSAGE = Message("The backup does not go back that far. Choose a later time. Nothing was changed.")
+
 
 class CatchUpResult(Struct, frozen=True):
     """How far a restore got."""
@@ -58,6 +61,8 @@ class CatchUpResult(Struct, frozen=True):
     time_ms: int | None
     """The time of the last change that was applied; None if the stores had none."""
     problems: list[Message]
+
+    notes: list[Message] = []
 
 
 async def restore_from_sheet(
@@ -67,15 +72,18 @@ async def restore_from_sheet(
     env: Environment,
     passphrase: str | None,
     before_ms: int | None = None,
+    previous_key: str = "",
 ) -> CatchUpResult:
     """Build the shop in the empty directory *staging*, with new keys that shut out the old machine.
 
     *source* is a member's address or invitation, a backup directory or an S3 URL. *passphrase* encrypts the new keys.
-    With *before_ms*, later changes are left out. The recovery key stays valid. Raises NodeError or StorageError.
+    With *before_ms*, later changes are left out. *previous_key* opens backups from before the recovery key was
+    replaced. The recovery key stays valid. Raises NodeError or StorageError.
     """
     seed, rebuilt, keys = keystore.parse_recovery_key(recovery_key), DataDirectory(staging.path / "rebuilt"), None
+    seeds = [seed, keystore.parse_recovery_key(previous_key)] if previous_key.strip() else [seed]
     if is_own_storage(source):
-        reader = BackupReader(seed, None, before_ms)
+        reader = BackupReader(seeds, None, before_ms)
         try:
             await _add_stores(reader, await own_stores.list_stores(source, env.now_ms))
         except StoreError as error:
@@ -83,6 +91,11 @@ async def restore_from_sheet(
                 Message("Cannot read that storage: {reason}. Nothing was changed.", reason=error)
             ) from error
         shop, addresses = await reader.rebuild(rebuilt), []
+        if shop is not None and shop.keys is not None:  # The storage may have been disconnected long ago.
+            keys, count = _recover_from_snapshot(shop.keys, reader, seed, env), len(reader.copies)
+            async with _ask_known_members(reader, rebuilt, keys, env):
+                if len(reader.copies) > count:
+                    shop = await reader.rebuild(rebuilt)
     else:
         with _open_visitor(staging, env) as context:
             addresses = await join.fetch_roster(context, source)
@@ -90,12 +103,14 @@ async def restore_from_sheet(
                 keys = context.keys = keystore.recover_keys(
                     MemberKeys(b"", b"", ()), identity, env.random_bytes, seed, None
                 )
-                reader = BackupReader(seed, identity, before_ms)
+                reader = BackupReader(seeds, identity, before_ms)
                 async with PeerClient(context, addresses[0].url) as client:
                     await _add_members(reader, client, context.require_membership(), {b"": addresses})
                     if shop := await reader.rebuild(rebuilt):
                         break
-    if shop is None or shop.keys is None:
+    if shop is None and before_ms and not reader.problems:
+        raise NodeError(TOO_EARLY_MESSAGE)
+    if shop is None or shop.keys is None or keys is None:
         raise NodeError(
             Message(
                 "No backup for this recovery key was found, and nothing was changed. {problems} Try again when more "
@@ -104,10 +119,6 @@ async def restore_from_sheet(
                 problems=" ".join(problem.translate() for problem in reader.problems),
             )
         )
-    if keys is None:  # No member has told us of earlier restores, but their generations do.
-        identity = shop.keys.identity
-        last_era = min(max(get_era(copy.stored.name) for copy in reader.copies), identity.current.era + MAX_GENERATIONS)
-        keys = keystore.recover_keys(shop.keys, identity, env.random_bytes, seed, None, last_era=last_era)
     keys = replace(
         keys, vault_seeds=shop.keys.vault_seeds, backup_key=derive_encryption_public_key(derive_backup_secret(seed))
     )
@@ -117,39 +128,83 @@ async def restore_from_sheet(
         database.write(backup_secret.renew_secret, env)
         database.write(_prepare_new_keys, addresses)
     keystore.save_keys(staging.keys, keys, passphrase, env.random_bytes)
-    return CatchUpResult(shop.time_ms, reader.problems)
+    return CatchUpResult(shop.time_ms, reader.problems, reader.notes)
 
 
 async def catch_up(staging: DataDirectory, keys: MemberKeys, env: Environment, before_ms: int | None) -> CatchUpResult:
     """Apply the changes made since the backup file that is extracted in *staging*. Raises StorageError."""
-    rebuilt, member_id = DataDirectory(staging.path / "rebuilt"), keys.identity.member_id
-    config = config_module.load_config(staging.config)
-    with closing(open_database(staging.database)) as database:
-        context = NodeContext(staging, replace(keys, signing_seed=b""), config, env, database)  # writes nothing
-        context.keys, membership, base = keys, context.membership, database.read(_load_base, staging)
+    rebuilt = DataDirectory(staging.path / "rebuilt")
+    result, sizes = await _fetch_newer(staging, rebuilt, keys, env, before_ms)
+    if result.time_ms is not None:
+        _install(rebuilt, staging)
+    shutil.rmtree(rebuilt.path, ignore_errors=True)
+    _finish_catching_up(staging, keys, sizes)
+    return result
+
+
+async def rebuild_if_outdated(
+    copy: DataDirectory, rebuilt: DataDirectory, keys: MemberKeys, env: Environment
+) -> int | None:
+    """If the backup is ahead of a copied data directory, fill *rebuilt* and return the time of the last change."""
+    result, sizes = await _fetch_newer(copy, rebuilt, keys, env, None)
+    # What was written with keys that we have since revoked may be a thief's.
+    if result.time_ms is None or get_era(max(sizes)) < keys.identity.current.era:
+        return None
+    _finish_catching_up(rebuilt, keys, sizes)
+    return result.time_ms
+
+
+async def _fetch_newer(
+    old: DataDirectory, rebuilt: DataDirectory, keys: MemberKeys, env: Environment, before_ms: int | None
+) -> tuple[CatchUpResult, dict[str, int]]:
+    with closing(open_database(old.database)) as database:
+        base = database.read(_load_base, old)
+    if base is None:
+        return CatchUpResult(None, []), {}
+    reader, config = BackupReader(base, None, before_ms), config_module.load_config(old.config)
+    member_id = keys.identity.member_id
+    await _add_stores(
+        reader, [own_stores.open_store(location, member_id, env.now_ms) for location in list_own_locations(config)]
+    )
+    async with _ask_known_members(reader, old, keys, env):
+        shop = await reader.rebuild(rebuilt)
+    sizes = {name: size for name, size in reader.get_accounted_sizes().items() if base.can_open(name)}
+    return CatchUpResult(None if shop is None else shop.time_ms, reader.problems, reader.notes), sizes
+
+
+def _finish_catching_up(data_dir: DataDirectory, keys: MemberKeys, sizes: Mapping[str, int]) -> None:
+    with closing(open_database(data_dir.database)) as database:
+        database.write(_finish, keys.identity.member_id, sizes)
+        for name in sizes:
+            database.write(skip_past, name)
+
+
+@asynccontextmanager
+async def _ask_known_members(
+    reader: BackupReader, data_dir: DataDirectory, keys: MemberKeys, env: Environment
+) -> AsyncIterator[None]:
+    """Add the copies of the members whom a database knows. They can be read until the block ends."""
+    config, member_id = config_module.load_config(data_dir.config), keys.identity.member_id
+    with closing(open_database(data_dir.database)) as database:
+        context = NodeContext(data_dir, replace(keys, signing_seed=b""), config, env, database)  # writes nothing
+        context.keys, membership = keys, context.membership
         members = (
             {}
             if membership is None
             else database.read(rank_holders, membership.roster, member_id, MAX_SEARCHED_MEMBERS)
         )
-    if base is None:
-        return CatchUpResult(None, [])
-    reader = BackupReader(base, None, before_ms)
-    locations = filter(None, (config.backup_directory, config.backup_s3_url))
-    await _add_stores(reader, [own_stores.open_store(location, member_id, env.now_ms) for location in locations])
     async with PeerClient(context, config.public_url or f"http://{config.host}") as client:
         if membership is not None:
             await _add_members(reader, client, membership, members)
-        shop = await reader.rebuild(rebuilt)
-    if shop is not None:
-        _install(rebuilt, staging)
-    shutil.rmtree(rebuilt.path, ignore_errors=True)
-    sizes = {name: size for name, size in reader.get_accounted_sizes().items() if base.can_open(name)}
-    with closing(open_database(staging.database)) as database:
-        database.write(_finish, member_id, sizes)
-        for name in sizes:
-            database.write(skip_past, name)
-    return CatchUpResult(None if shop is None else shop.time_ms, reader.problems)
+        yield
+
+
+def _recover_from_snapshot(keys: MemberKeys, reader: BackupReader, seed: bytes, env: Environment) -> MemberKeys:
+    """Return new keys. No member has told us of earlier restores, but the names of the generations do."""
+    last_era = min(
+        max(get_era(copy.stored.name) for copy in reader.copies), keys.identity.current.era + MAX_GENERATIONS
+    )
+    return keystore.recover_keys(keys, keys.identity, env.random_bytes, seed, None, last_era=last_era)
 
 
 def is_own_storage(source: str) -> bool:

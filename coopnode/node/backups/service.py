@@ -15,7 +15,7 @@ from coopnode.core.supervision import cancel_tasks, idle
 from coopnode.node.backups import holder, status
 from coopnode.node.backups.models import BackupCopy
 from coopnode.node.backups.replica import BackupReplica, OutdatedCopyError
-from coopnode.node.backups.stores import BackupStore, MemberStore, rank_holders
+from coopnode.node.backups.stores import BackupStore, MemberStore, list_own_locations, rank_holders
 from coopnode.node.backups.writer import UNLIMITED_SIZE, BackupWriter, OpenGeneration, load_state, save_state, skip_past
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.addresses_and_relays import find_host
@@ -88,7 +88,7 @@ class ContinuousBackup:
             await asyncio.to_thread(status.save_copies, context.data_dir, copies)
 
     async def _back_up(self, replicas: Sequence[BackupReplica]) -> None:
-        time_ms = self._context.env.now_ms()
+        time_ms = self._context.get_confirmed_time_ms()
         is_old = not self._generations or time_ms > self._generations[-1].created_ms + DAY_MS
         if (
             is_old
@@ -130,7 +130,7 @@ class ContinuousBackup:
     def _list_candidates(self, tx: Transaction) -> list[BackupReplica]:
         """Return the operator's own stores, then the members who could hold the backup in their ranked order."""
         context, config, candidates = self._context, self._context.config, []
-        for location in filter(None, (config.backup_directory, config.backup_s3_url)):
+        for location in list_own_locations(config):
             from coopnode.node.backups.own_stores import open_store
 
             replica = self._get_replica(

@@ -40,21 +40,22 @@ def save_copies(data_dir: DataDirectory, copies: Sequence[BackupCopy]) -> None:
 def build_backup_report(tx: Transaction, data_dir: DataDirectory, now_ms: int) -> BackupReport:
     """Return the report. Its first finding is about the newest copy."""
     copies = load_copies(data_dir)
-    remote = [copy for copy in copies if copy.current_at_ms and not copy.is_on_same_disk]
+    remote = [copy for copy in copies if 0 < copy.current_at_ms < now_ms + MAX_AGE_MS and not copy.is_on_same_disk]
     findings = [_describe_copies(tx, remote, now_ms)]
     for copy in copies:
-        if copy.problem and (not copy.member or findings[0].severity != "ok"):
+        if copy.problem and (not copy.member or all(other.problem for other in remote) or findings[0].severity != "ok"):
             text = Message("Backing up to {place} failed: {reason}.", place=copy.label, reason=copy.problem)
             findings.append(BackupFinding("store_failed", "note", text))
-    period_ms = restore_detection.get_missing_period(tx)
+    periods_ms = restore_detection.list_missing_periods(tx)
+    period_ms = periods_ms[-1] if periods_ms else None
     if period_ms is not None and now_ms < period_ms[1] + GAP_NOTICE_MS:
-        findings.append(describe_missing_period(*period_ms))
+        findings += (describe_missing_period(*period) for period in periods_ms if now_ms < period[1] + GAP_NOTICE_MS)
         if places := ", ".join(copy.label for copy in copies if copy.has_unrestored_changes):
             text = Message("Changes that the restore did not get are kept by {places}.", places=places)
             advice = Message(
                 "To get them in place of what you have done since, stop the node and run `coopnode restore --from "
                 "ADDRESS --before {time}`.",
-                time=datetime.fromtimestamp(period_ms[1] // 1_000, UTC).strftime("%Y-%m-%dT%H:%M:%S"),
+                time=format_before_option(period_ms[1]),
             )
             findings.append(BackupFinding("unrestored_changes", "note", text, advice))
     return BackupReport(copies, max((copy.current_at_ms for copy in remote), default=None), findings, period_ms)
@@ -95,7 +96,12 @@ def describe_missing_period(since_ms: int, until_ms: int) -> BackupFinding:
         until=until_ms,
     )
     advice = Message(
-        "Orders with other members come back by themselves. Check your email and bank statement for orders on your "
-        "own site. Orders and invoices continue in a new number series."
+        "Check your email and bank statement for orders on your own site. Orders with other members come back, but "
+        "may be missing from buyers' accounts and budgets. Orders and invoices continue in a new number series."
     )
     return BackupFinding("restored", "note", text, advice)
+
+
+def format_before_option(time_ms: int) -> str:
+    """Format a time for `coopnode restore --before`."""
+    return datetime.fromtimestamp(time_ms // 1_000, UTC).strftime("%Y-%m-%dT%H:%M:%S")

@@ -17,6 +17,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import mkdir_durably, write_durably
 from coopnode.p2p.messaging.addresses_and_relays import get_member_addresses
 from coopnode.p2p.peer_client import BACKUPS_PATH, PeerClient, PeerRequestError, TunnelTarget
@@ -253,3 +254,8 @@ async def iter_entries(
                 raise ProtocolError(RejectionReason.BAD_SIGNATURE, "the entry is not from this member's backup")
             del buffer[:end]
             yield entry
+
+
+def list_own_locations(config: NodeConfig) -> list[str]:
+    """Return the operator's directory and S3 URL. A tenant has none: they would reach into its host's machine."""
+    return [] if config.hosted_by else list(filter(None, (config.backup_directory, config.backup_s3_url)))

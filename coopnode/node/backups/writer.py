@@ -171,7 +171,7 @@ class BackupWriter:
             images = self._list_new_images(generation)
             records = chain(records, self._iter_files(images))
             generation = replace(generation, image_count=generation.image_count + len(images))
-        commit = CommitRecord(self._context.env.now_ms(), seq, changes.get_counters())
+        commit = CommitRecord(self._context.get_confirmed_time_ms(), seq, changes.get_counters())
         with (self.directory.path / f"{generation.name}.log").open("ab") as file:
             file.truncate(position.offset)
             for plaintext in pack_commit(chain(records, [commit])):

@@ -125,12 +125,17 @@ class NodeBuilder:
                 raise InvalidInputError("This file is not a complete coopnode backup.").for_field("backup") from error
             self._keep_local_settings()
 
-    def restore_from_sheet(self, source: str, recovery_key: str) -> None:
+    def restore_from_sheet(self, source: str, recovery_key: str, previous_key: str) -> None:
         """Prepare the whole shop from its continuous backup. Raises NodeError with the field."""
         with _blame("recovery_key"):
             keystore.parse_recovery_key(recovery_key)
+        if previous_key:
+            with _blame("previous_key"):
+                keystore.parse_recovery_key(previous_key)
         with self._prepare(), _blame("source"):
-            backup.restore_with_recovery_key(source, recovery_key, self._staging, self.env, self._passphrase)
+            backup.restore_with_recovery_key(
+                source, recovery_key, self._staging, self.env, self._passphrase, previous_key=previous_key
+            )
             self._keep_local_settings()
             if source.startswith("/"):
                 self._update_settings({"backup_directory": source})

@@ -96,7 +96,7 @@ def get_voting_period(fields: Mapping[str, Any], rule: VotingRule, earliest_ms: 
 
     Requested dates give way to the rule: a proposal recorded late still gets its full notice and minimum voting period.
     """
-    if fields["effect"]["kind"] == "hold":  # A steward must not be able to put off the vote that could lift it.
+    if fields["effect"]["kind"] in ("hold", "grant_vote"):  # The proposer gains from every day without a result.
         return earliest_ms, earliest_ms + rule.get_window_ms(min(fields["window_ms"], MAX_HOLD_WINDOW_MS))
     # An open appeal delays an expulsion, so the appellant cannot postpone it.
     requested_ms = 0 if fields["effect"]["kind"] == "appeal" else fields.get("opens_ms", 0)

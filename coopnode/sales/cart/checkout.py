@@ -7,7 +7,9 @@ checking out twice with the same token orders once.
 from __future__ import annotations
 
 import hashlib
+import hmac
 from base64 import urlsafe_b64encode
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -140,7 +142,9 @@ def check_out(
             # This node decides on its own sale at once. Email about it starts below, with the confirmation.
             subscription = email_consent.identify_subscription(context, checkout_id, verified_email)
             tx.email_subscriptions.add(*subscription, EmailConsent.WITHDRAWN)
+    counts = Counter[bytes]()
     for draft in drafts:
+        counts[draft.seller] += 1
         require_orderable(tx, context, draft.seller, (sku for sku, _quantity in draft.items))
         request_fields = (
             {**destination, "stops": [list(stop) for stop in draft.stops]} if draft.stops else dict(destination)
@@ -161,7 +165,9 @@ def check_out(
             seat=seat,
             price_limit=draft.price_limit,
             payment_method=draft.payment_method,
-            thread_subject=draft.thread_subject,
+            # IDs that follow from the token make a checkout that is sent again after a restore the same orders.
+            thread_subject=draft.thread_subject
+            or hmac.digest(access_token.encode(), b"%b%d" % (draft.seller, counts[draft.seller]), "sha256"),
             company_seed=company_seed,
         )
     if seat == buyer_automation.GUEST_SEAT and customer.get("email") and context.config.smtp_server:

@@ -13,7 +13,7 @@ from typing import Any, cast
 
 import msgspec
 
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.errors import ProtocolError
@@ -116,11 +116,18 @@ def request_quote(
         thread_id = messages.make_thread_id(
             events.ORDER_MESSAGE_KIND, mailbox.context.member_id, seller, thread_subject
         )
+    earlier = mailbox.tx.messages.list_thread(thread_id) if thread_subject else []
+    if thread_subject and not earlier and mailbox.tx.messages.is_thread_deleted(thread_id):
+        thread_id = mailbox.create_thread_id(events.ORDER_MESSAGE_KIND, seller)
+    if earlier and all(messages.decode_direct_message(data).body.get("items") != body["items"] for data in earlier):
+        raise NodeError(
+            "An order with other items was already placed under this reference. Start a new order.", status=409
+        )
     if company_seed is not None:
         home_id, coop_id = mailbox.context.member_id, mailbox.context.require_membership().origin_id
         body["company"] = sign_company_proof(company_seed, coop_id, seller, home_id, thread_id)
     save_authorization(mailbox, thread_id, checkout_id, private, price_limit or PriceLimit(-1, ""), payment_method)
-    if thread_subject and mailbox.tx.messages.list_thread(thread_id):
+    if earlier:
         mailbox.dispatch(events.ORDER_MESSAGE_KIND, thread_id)
         return thread_id
     # The VAT ID may affect the quoted tax, and a person who quotes needs to know for whom and where. All other private

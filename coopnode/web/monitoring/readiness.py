@@ -10,7 +10,6 @@ import asyncio
 from aiohttp import web
 
 from coopnode.common.i18n import _
-from coopnode.core.publisher import PublisherPhase
 from coopnode.node import disk_full
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import StorageError
@@ -59,8 +58,8 @@ class ReadinessChecker:
             )
         if not node.indexer.is_ready:
             reasons.append(_("The search index is being updated."))
-        if node.context.publisher.phase is PublisherPhase.HALTED:
-            reasons.append(_("This node has stopped publishing because another node is running with the same keys."))
+        if (halt_reason := node.context.publisher.halt_reason) is not None:
+            reasons.append(_("This node has stopped publishing: {reason}.", reason=halt_reason.label.translate()))
         return reasons
 
     async def _can_write(self) -> bool:

@@ -227,7 +227,10 @@ class SetupWizard:
 
     async def _restore_from_sheet(self, request: web.Request, form: Form, _errors: FormErrors) -> web.Response:
         await asyncio.to_thread(
-            self._builder.restore_from_sheet, form.get("source", "").strip(), form.get("recovery_key", "")
+            self._builder.restore_from_sheet,
+            form.get("source", "").strip(),
+            form.get("recovery_key", ""),
+            form.get("previous_key", "").strip(),
         )
         return await self._install(request, self._draft.owner)
 

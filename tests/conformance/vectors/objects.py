@@ -500,6 +500,7 @@ STATEMENT_FIELDS: dict[str, dict[str, Any]] = {
     },
     "leave": {"slot": 0, "reason": "I retire."},
     "reactivate": {"slot": 0},
+    "support": {"newcomer": bytes(range(20))},
     "rename": {"slot": 0, "name": "Valley Shop"},
     "withdrawal": {"proposal": PROPOSAL_ID},
     "amendment": {
@@ -629,6 +630,7 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
         "until_ms": [(-1, "out_of_range"), (0, "ok")],
         "reason": [("a" * 2001, "out_of_range"), ("a\nb", "out_of_range"), ("", "ok")],
     },
+    "support": {},
     "leave": {"slot": [(-1, "out_of_range")], "reason": [("a" * 2001, "out_of_range"), ("", "ok")]},
     "withdrawal": {"proposal": [(bytes(31), "wrong_shape")]},
     "amendment": {"base": [(bytes(31), "wrong_shape")], "title": [("", "out_of_range")]},

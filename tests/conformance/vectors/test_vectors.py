@@ -32,6 +32,7 @@ VECTORS: list[tuple[str, Vector]] = [
 
 # Rejection reasons that cannot be derived from the input bytes alone, and what each depends on.
 STATEFUL_REASONS = {
+    RejectionReason.KEY_REPLACED: "which key changes this node knows",
     RejectionReason.QUOTA: "how much the author has published within the last minutes",
     RejectionReason.TOO_MANY: "how many questions this node has not yet answered",
     RejectionReason.TIMED_OUT: "the clock",

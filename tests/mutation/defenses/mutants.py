@@ -1953,6 +1953,46 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/protocol/crypto/identity.py",
+        (
+            "best.overrides(recorded_path[0])",
+            "False",
+            "unit/core/consensus/test_accidents.py::test_recovery_overrides_a_recorded_rotation",
+        ),
+    ),
+    *_in_file(
+        "coopnode/core/consensus/block_dates.py",
+        (
+            "return is_postponed",
+            "return False",
+            "unit/core/consensus/test_accidents.py::test_moving_the_clock_does_not_oust_a_member",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/governance/actions/membership_changes.py",
+        (
+            'parameters.get_int_parameter(state.policy, "leave_ms")',
+            "0",
+            "unit/governance/test_due_process.py::test_notice_to_leave_can_be_undone",
+        ),
+    ),
+    *_in_file(
+        "coopnode/node/backups/reader.py",
+        (
+            "if copy.stored.name == name], file)",
+            "if copy.stored.name == name][-1:], file)",
+            "unit/node/test_continuous_backup.py::test_one_good_holder_is_enough_and_none_is_believed",
+        ),
+    ),
+    *_in_file(
+        "coopnode/node/backups/stores.py",
+        (
+            "GENERATION_MS = RETENTION_MS = 14 * DAY_MS",
+            "GENERATION_MS, RETENTION_MS = 14 * DAY_MS, 0",
+            "unit/node/test_continuous_backup.py::test_thief_cannot_displace_backups_but_they_expire",
+        ),
+    ),
+    *_in_file(
         "requirements.lock",
         ("\nclick==", "\nanything==1.0 \\\nclick==", "tools/test_dependencies.py::test_every_package_has_hashes"),
     ),

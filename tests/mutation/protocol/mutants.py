@@ -585,8 +585,8 @@ MUTANTS: tuple[Mutant, ...] = (
         (
             "resolve equal-rank forks by ID",
             "identity 1.3",
-            "elif len(successors) > 1 and successors[0][0] == successors[1][0]:",
-            "elif False:",
+            "is_tie = len(successors) > 1 and successors[0][0] == successors[1][0]",
+            "is_tie = False",
             REQUIRED,
             "violations",
         ),

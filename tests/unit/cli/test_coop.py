@@ -85,7 +85,8 @@ def test_member_leaves_coop(net: InMemoryCoop, members: dict[str, NetworkCliRunn
     assert bert.invoke("coop", "leave", stdin="n\n").exit_code == 1
     advance_time(net, 2)
     assert "3 members" in anna.run_ok("coop", "roster")
-    assert "as soon as the co-op has recorded it" in bert.run_ok("coop", "leave", "--yes", "--reason", "We close")
+    assert "when the notice period ends" in bert.run_ok("coop", "leave", "--yes", "--reason", "We close")
+    advance_time(net, 2)
     advance_time(net, 2)
     assert anna.run_ok("coop", "roster").endswith(
         "2 members, 2 eligible to vote.\n1 former member: `coopnode coop roster --all`.\n"
@@ -93,6 +94,15 @@ def test_member_leaves_coop(net: InMemoryCoop, members: dict[str, NetworkCliRunn
     assert "left" in anna.run_ok("coop", "roster", "--all")
     assert "Readmission requires a vote" in bert.run_failing("vote", "propose", "Hello?")
     assert "Co-op: North, left" in bert.run_ok("status")
+
+
+@pytest.mark.on_file
+def test_rewind_asks_first_and_keeps_no_file_if_refused(
+    net: InMemoryCoop, members: dict[str, NetworkCliRunner]
+) -> None:
+    assert "Aborted" in members["anna"].invoke("coop", "rewind", stdin="n\n").stderr
+    assert "clock" in members["anna"].run_failing("coop", "rewind", "--yes")
+    assert list(net.get_data_dir("anna").backups.iterdir()) == []
 
 
 def test_reactivate_and_reconvene(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:

@@ -26,7 +26,7 @@ def corrupt_database(member: NodeCli) -> None:
 def test_healthy_node_reports_no_problems(member: NodeCli) -> None:
     result = member.invoke("doctor")
     assert result.exit_code == 0
-    assert result.stdout.splitlines()[-1] == "No problems found."
+    assert result.stdout.splitlines()[-1] == "The node works, but see the notes on its backup above."
     assert member.run_json("doctor")["is_healthy"] is True
 
 

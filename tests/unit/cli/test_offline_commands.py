@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.protocol.limits import EPOCHS_PER_KEY
+from coopnode.protocol.limits import EPOCHS_PER_ERA, EPOCHS_PER_KEY
 from tests.unit.cli.runner import VALID_CSV, NodeCli
 
 
@@ -208,7 +208,7 @@ def test_key_rotation_keeps_member_id_and_inventory(member: NodeCli) -> None:
     assert second.invoke("key", "rotate", "--recovery", stdin=f"{recovery.lower()}\n").exit_code == 0
     after = second.run_json("status")
     assert after["member"] == before["member"]
-    assert after["published_version"]["epoch"] == 2 * EPOCHS_PER_KEY
+    assert after["published_version"]["epoch"] == EPOCHS_PER_ERA
     assert second.list_skus() == ["A1", "B2"]
     assert "Check the recovery sheet" in second.run_failing("key", "rotate", "--recovery", stdin=f"{recovery[:-1]}2\n")
     assert "Check the recovery sheet" in second.run_failing(

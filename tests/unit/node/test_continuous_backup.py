@@ -63,6 +63,17 @@ class BackedUpShop:
     async def back_up(self) -> None:
         await self.service.run_round()
 
+    async def rotate_key(self, sheet: str | None) -> str:
+        rotated, anna_id = await self.anna.node.execute(RotateKey(sheet)), self.anna.context.member_id
+        await wait_until(
+            lambda: all(
+                live.context.require_membership().roster.members[anna_id].key
+                == self.anna.context.keys.identity.current.key
+                for live in self.cluster.nodes.values()
+            )
+        )
+        return rotated.recovery_key or ""
+
     def list_held(self) -> list[Path]:
         return sorted(self.cluster.path.glob(f"*/backups/held/{self.anna.context.member_id.hex()}/*.log"))
 
@@ -73,10 +84,12 @@ class BackedUpShop:
     def target(self) -> DataDirectory:
         return DataDirectory(self.cluster.path / "new machine")
 
-    async def restore(self, source: str = "", sheet: str = SHEET, before_ms: int | None = None) -> backup.RestoreResult:
+    async def restore(
+        self, source: str = "", sheet: str = SHEET, before_ms: int | None = None, previous_sheet: str = ""
+    ) -> backup.RestoreResult:
         source = source or self.cluster.nodes["bert"].node.url
         return await asyncio.to_thread(
-            backup.restore_with_recovery_key, source, sheet, self.target, Environment(), None, before_ms
+            backup.restore_with_recovery_key, source, sheet, self.target, Environment(), None, before_ms, previous_sheet
         )
 
     def get_restored_note(self) -> bytes | None:
@@ -159,6 +172,8 @@ async def test_one_good_holder_is_enough_and_none_is_believed(shop: BackedUpShop
     assert result.missing_period_ms[0] <= old_ms
     assert any("forged" in str(problem) for problem in result.problems) == (fault == "forged")
 
+    assert any("cut off" in str(problem) for problem in result.problems) or fault != "truncated"
+
 
 async def test_failed_restores_overwrite_nothing(shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(NodeError, match="No backup for this recovery key"):
@@ -179,7 +194,9 @@ async def test_failed_restores_overwrite_nothing(shop: BackedUpShop, monkeypatch
     assert shop.get_restored_note() == b"second"
 
 
-@pytest.mark.parametrize("when", ["before the first backup", "in this generation", "in an earlier generation"])
+@pytest.mark.parametrize(
+    "when", ["before the first backup", "in this generation", "in an earlier generation", "before a rotation"]
+)
 async def test_old_file_catches_up(shop: BackedUpShop, when: str) -> None:
     context = shop.anna.context
     if when != "before the first backup":
@@ -187,6 +204,8 @@ async def test_old_file_catches_up(shop: BackedUpShop, when: str) -> None:
     source = context.database.read(snapshot_database, context, SnapshotDatabase())
     file = backup.write_backup(context.data_dir, source, shop.cluster.path, context.env, None)
     shop.advance_clocks(15 * (when == "in an earlier generation"))
+    if when == "before a rotation":
+        await shop.rotate_key(None)
     await shop.back_up()
     await shop.anna.add_listing("1", "Rye bread")
     await shop.save(b"new")
@@ -195,9 +214,42 @@ async def test_old_file_catches_up(shop: BackedUpShop, when: str) -> None:
         backup.restore_backup, file, None, shop.target, Environment(), get_key_passphrase=lambda _: None
     )
     assert shop.get_restored_note() == b"new"
+    if when == "before a rotation":
+        return
     restored = await shop.cluster.start(shop.target.path.name)
     await ContinuousBackup(restored.node).run_round()
     assert restored.context.publisher.halt_reason is None
+
+
+async def test_backup_from_before_a_new_sheet_needs_both_sheets(shop: BackedUpShop) -> None:
+    await shop.save(b"old")
+    sheet = await shop.rotate_key(SHEET)
+    with pytest.raises(NodeError, match="previous recovery sheet"):
+        await shop.restore(sheet=sheet)
+    await shop.restore(sheet=sheet, previous_sheet=SHEET)
+    assert shop.get_restored_note() == b"old"
+    await shop.save(b"new")
+    assert "--before" in str((await shop.restore(sheet=sheet)).notes[0])
+    with pytest.raises(NodeError, match="does not go back that far"):
+        await shop.restore(sheet=sheet, before_ms=1)
+
+
+async def test_restore_from_a_disconnected_disk_asks_the_members_too(shop: BackedUpShop) -> None:
+    (disk := shop.cluster.path / "disk").mkdir()
+    for directory, note in ((str(disk), b"old"), ("", b"new")):
+        configure(shop.anna, backup_directory=directory)
+        await shop.save(note)
+    await shop.restore(str(disk))
+    assert shop.get_restored_note() == b"new"
+
+
+async def test_old_machine_cannot_undo_a_restore(shop: BackedUpShop) -> None:
+    await shop.save(b"old")
+    await shop.restore()
+    await shop.cluster.start(shop.target.path.name)
+    await wait_until(lambda: shop.anna.phase is PublisherPhase.HALTED)
+    with pytest.raises(NodeError, match="restored on another machine"):
+        await shop.rotate_key(SHEET)
 
 
 async def test_thief_cannot_displace_backups_but_they_expire(shop: BackedUpShop) -> None:

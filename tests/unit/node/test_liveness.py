@@ -129,7 +129,7 @@ def test_two_of_three_are_guided_through_reconvening(net: InMemoryCoop) -> None:
     net.connect("anna")
     assert get_codes(get_report(net)) == ["stalled"]
 
-    assert take_notices(net, "bert") == []
+    assert take_notices(net, "bert") == ["proposal_made"]
     net.run_operation("anna", rpc(CallToReconvene))
     assert take_notices(net, "bert") == ["reconvene_called"]
     net.run_operation("anna", rpc(CallToReconvene))

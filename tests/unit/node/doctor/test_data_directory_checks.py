@@ -10,6 +10,8 @@ import pytest
 from coopnode.common.data_dir import DataDirectory
 from coopnode.core import keystore
 from coopnode.inventory.rpc_schemas import AddListing
+from coopnode.node.backups.models import BackupCopy
+from coopnode.node.backups.status import save_copies
 from coopnode.node.doctor.data_directory_checks import run_checks
 from coopnode.node.doctor.models import CheckResult, CheckStatus
 from coopnode.node.doctor.repair import repair_data_directory
@@ -25,6 +27,7 @@ def data_dir(net: InMemoryCoop) -> DataDirectory:
     net.create_coop("anna", "bert")
     net.publish_listings("anna", {"bread": "Rye bread"})
     net.stop("anna")
+    save_copies(net.get_data_dir("anna"), [BackupCopy("bert", "", current_at_ms=net.clock.now_us // 1_000)])
     return net.get_data_dir("anna")
 
 
@@ -60,7 +63,8 @@ def test_world_readable_key_file_is_reported(net: InMemoryCoop, data_dir: DataDi
 @pytest.mark.on_file
 def test_running_node_can_be_checked(net: InMemoryCoop) -> None:
     net.create_coop("anna")
-    assert {item.status for item in get_findings(net.get_data_dir("anna"), net.clock)} == {CheckStatus.OK}
+    findings = get_findings(net.get_data_dir("anna"), net.clock)
+    assert [item.component for item in findings if item.status is not CheckStatus.OK] == ["backup"]
     net.publish_listings("anna", {"bread": "Rye bread"})
     assert net["anna"].get_titles() == {"bread": "Rye bread"}
 
