@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+from coopnode.common.data_dir import DataDirectory
 from coopnode.protocol.durations import DAY_MS, HOUR_MS
 from tests.system.machine import Machine, wait_for
 from tests.unit.sales.order_environment import INVOICE_SETTINGS
@@ -242,6 +243,10 @@ class CoopYear:
         member.kill()
         shutil.rmtree(member.home)
         self._other.home.rename(member.home)
+        if self._rng.random() < 0.5:  # copied files catch up by themselves
+            member.start()
+            return
+        DataDirectory(member.home).record_origin()  # as in a disk image, which cannot tell that it is a copy
         member.start()
         wait_for(lambda: "outdated_copy" in member.list_alerts(), "the old copy to be noticed")
         member.kill()

@@ -22,7 +22,7 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.core.publisher import PublisherPhase
+from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.node import backup
 from coopnode.node.backups import holder
@@ -291,6 +291,19 @@ async def test_failing_holder_is_replaced(shop: BackedUpShop, fault: str) -> Non
     assert [copy.label for copy in shop.get_report().copies if copy.problem] == [name]
     await shop.restore(shop.cluster.nodes["cora" if name == "bert" else "bert"].node.url)
     assert shop.get_restored_note() == b"second"
+
+
+async def test_disk_image_stops_selling(shop: BackedUpShop) -> None:
+    await shop.save(b"old")
+    await shop.cluster.stop("anna")
+    shutil.copytree(shop.anna.data_dir.path, shop.target.path)
+    shop.anna = await shop.cluster.start("anna")
+    shop.service = ContinuousBackup(shop.anna.node)
+    await shop.save(b"new")
+    await shop.cluster.stop("anna")
+    image = await shop.cluster.start(shop.target.path.name)
+    await ContinuousBackup(image.node).run_round()
+    assert image.context.publisher.halt_reason is HaltReason.OUTDATED_COPY
 
 
 async def test_holder_cannot_stop_the_shop_by_replaying_entries(shop: BackedUpShop) -> None:
