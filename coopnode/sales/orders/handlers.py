@@ -6,8 +6,10 @@ When a guest on this node buys from the node's own member, both sides are local 
 from __future__ import annotations
 
 import logging
+from collections.abc import Iterator
 
 from coopnode.common import features
+from coopnode.common.money import format_amount
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -34,6 +36,7 @@ from coopnode.sales.orders import (
 )
 from coopnode.sales.orders.loading import load_customer as load_customer
 from coopnode.sales.orders.loading import reduce_thread as reduce_thread  # re-exported
+from coopnode.sales.orders.rpc_schemas import CustomerDetails
 from coopnode.sales.payments import status as payment_status
 from coopnode.sales.shipping import delivery_days
 from coopnode.storage import Transaction
@@ -158,6 +161,12 @@ def _get_next_seller_action(order: OrderState) -> str:
     is_negotiating = order.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED)  # the buyer may still order again
     if order.foreign_balances or (order.balance_due_minor < 0 and not is_negotiating):
         return events.OrderEventKind.REFUND
+    if (
+        order.status is OrderStatus.ACCEPTED
+        and not order.pending_amendment
+        and payment_status.is_awaiting_payment(order)
+    ):
+        return events.OrderEventKind.CONFIRM_PAYMENT
     fulfillment = {
         OrderStatus.ORDERED: events.OrderEventKind.ACCEPT.value,
         OrderStatus.ACCEPTED: "" if order.pending_amendment else events.OrderEventKind.SHIPMENT.value,
@@ -199,6 +208,7 @@ def _index_order(
     )
     if side is OrderSide.SELLER:
         integration_events.publish_sale_events(mailbox, thread_id, order, previous)
+    customer = loading.load_customer_details(mailbox, order) if side is OrderSide.SELLER else CustomerDetails()
     row = OrderRow(
         thread_id,
         side_name,
@@ -212,13 +222,14 @@ def _index_order(
         now_ms if previous is None else previous.created_at_ms,
         tx.messages.get_last_activity_ms(thread_id),
         checkout_id,
-        loading.load_customer_details(mailbox, order).name if side is OrderSide.SELLER else "",
+        customer.name,
         order.buyer[-1] != 0,
         notified_count,
         payment_status.get_payment_status(order),
         payment_status.get_due_ms(order),
         (order.quote or {}).get("payment_reference", ""),
         own_event_count=sum(event.side is side for event in order.history),
+        search_terms="\n".join(filter(None, _iter_search_terms(order, customer))),
     )
     tx.orders.save(row)
     hooks.order_changed.run(tx, LocalOrder(mailbox, thread_id, order, side), row, previous)
@@ -270,3 +281,20 @@ HANDLERS = {
         treasury_reporting.check_message_date,
     )
 }
+
+
+def _iter_search_terms(order: OrderState, customer: CustomerDetails) -> Iterator[str]:
+    """Yield what a buyer, a bank or a carrier may quote, besides the columns of the order list."""
+    yield from (
+        customer.email,
+        customer.phone,
+        "".join(filter(str.isdigit, customer.phone)),
+        order.purchase_order_number,
+    )
+    for address in filter(None, (customer.shipping_address, customer.billing_address)):
+        yield f"{address.name} {address.street} {address.postcode} {address.city}"
+    yield from (document.number for document in (*order.invoices, *order.credit_notes))
+    yield from (shipment.details.get("tracking_number", "") for shipment in order.shipments)
+    if order.currency:
+        total = format_amount(order.total.total_minor, order.currency)
+        yield f"{total} {total.replace('.', ',')}"

@@ -52,6 +52,7 @@ from coopnode.sales.orders.rpc_schemas import (
 )
 from coopnode.sales.payments import recording
 from coopnode.sales.payments import status as payment_status
+from coopnode.sales.payments.references import find_payment_references
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import SORT_ORDERS, OrderFilter, OrderRow
 
@@ -125,7 +126,8 @@ def build_order_filter(tx: Transaction, catalog: CatalogReader, request: ListOrd
     payment = request.payment or request.status
     if request.payment and request.payment not in PAYMENT_FILTERS:
         raise InvalidInputError("Unknown status filter. Choose one of: {choices}.", choices=", ".join(PAYMENT_FILTERS))
-    text = request.query.strip()
+    # A bank statement has the reference in groups of four, among other text.
+    text = next(iter(find_payment_references(request.query)), request.query.strip())
     members = tuple(
         member_id
         for member_id in (tx.orders.list_counterparties(request.side) if text else ())

@@ -225,6 +225,8 @@ class OrderView(Struct, kw_only=True):
     """The seller's minimums that the order has fallen below. Shown only to the seller."""
     needs_credit_note: bool
     """Whether an invoice charges for something that has since been canceled, returned, repriced or discounted."""
+    is_awaiting_payment: bool
+    """Whether it was to be paid in advance and is not."""
     needs_invoice: bool
     shipping_method: ShippingOptionSchema | None
     delivery_date: str

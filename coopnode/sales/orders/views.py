@@ -58,7 +58,7 @@ from coopnode.sales.orders.rpc_schemas import (
 from coopnode.sales.orders.tax_exemptions import has_tax_added
 from coopnode.sales.payments import providers
 from coopnode.sales.payments import views as payment_views
-from coopnode.sales.payments.status import mark_overdue
+from coopnode.sales.payments.status import is_awaiting_payment, mark_overdue
 from coopnode.sales.schemas import DeliveryDaysSchema, QuoteSchema, ShipmentSchema, ShippingOptionSchema
 from coopnode.sales.shipping import delivery_days
 from coopnode.storage.tables.messages import OutboxEntry
@@ -120,6 +120,7 @@ def build_order_view(
         else amendment_views.build_amendment_view(order, pending.body, pending.message_id),
         unmet_minimums=repricing.list_unmet_minimums(mailbox, order) if side is OrderSide.SELLER else [],
         needs_credit_note=bool(invoices.list_invoices_to_credit(order)),
+        is_awaiting_payment=is_awaiting_payment(order),
         needs_invoice=bool(order.number)
         and (any(line.uninvoiced > 0 for line in order.lines) or invoices.can_invoice_shipping(order)),
         shipping_method=None if method is None else build_shipping_option(method, total.total_minor, currency),

@@ -50,6 +50,11 @@ def get_payment_status(order: OrderState) -> PaymentStatusName:
     return "refunded" if order.refunded_minor else ""
 
 
+def is_awaiting_payment(order: OrderState) -> bool:
+    """Return whether an order was to be paid in advance and is not, so that its goods should stay in the shop."""
+    return get_payment_kind(order) in PREPAID_KINDS and get_payment_status(order) in OPEN_STATUSES
+
+
 def mark_overdue(status: _StatusT, due_ms: int | None, now_ms: int) -> _StatusT | Literal["overdue"]:
     """Return "overdue" if money is owed past the due date, and otherwise *status*."""
     return "overdue" if status in OPEN_STATUSES and due_ms is not None and due_ms < now_ms else status

@@ -67,8 +67,12 @@ class OrderRow(Struct, frozen=True):
     own_event_count: int = 0
     """Number of this side's own messages that have been checked for webhooks."""
 
+    search_terms: str = ""
+    """Further text by which to find the order. Stored case-folded in `search_text`, and erased with `customer`."""
 
-_ORDER_FIELDS = OrderRow.__struct_fields__
+
+_ORDER_FIELDS = OrderRow.__struct_fields__[:-1]
+_TERMS_SEPARATOR = "\x1f"
 _FOR_GUEST = _ORDER_FIELDS.index("for_guest")
 _ASSIGNMENTS = ", ".join(f"{column} = excluded.{column}" for column in (*_ORDER_FIELDS[2:], "search_text"))
 """All but the primary key."""
@@ -83,7 +87,7 @@ class OrderFilter(Struct, frozen=True):
     statuses: tuple[str, ...] = ()
     """Only orders with one of these statuses; empty means any."""
     text: str = ""
-    """Matches the order number, customer name or title. Orders with one of `members` match as well."""
+    """Matches the number, customer, title, payment reference or search terms, or else one of `members`."""
     members: tuple[bytes, ...] = ()
     payment_statuses: tuple[str, ...] = ()
     """Only orders with one of these payment statuses; empty means any."""
@@ -210,7 +214,7 @@ class OrderTable(Table):
         """Erase the customer's name from an order, and the record of emails to them."""
         self._execute("DELETE FROM payment_emails WHERE thread = ?", (thread_id,))
         for row in self._select("thread = ?", thread_id):
-            self.save(replace(row, customer=""))
+            self.save(replace(row, customer="", search_terms=""))
 
     def add_payment_email(self, digest: bytes, thread_id: bytes) -> bool:
         """Record that the payment details with this hash are emailed. Returns False if they already were."""
@@ -400,13 +404,14 @@ class OrderTable(Table):
 
 
 def _parse_row(*row: Any) -> OrderRow:
-    values = list(row[:-1])  # without the search text
+    values = [*row[:-1], row[-1].rpartition(_TERMS_SEPARATOR)[2]]
     values[_FOR_GUEST] = bool(values[_FOR_GUEST])  # SQLite stores booleans as integers.
     return OrderRow(*values)
 
 
 def _build_search_text(order: OrderRow) -> str:
-    return f"{order.number}\n{order.customer}\n{order.title}".casefold()
+    columns = f"{order.number}\n{order.customer}\n{order.title}\n{order.payment_reference}"
+    return f"{columns}{_TERMS_SEPARATOR}{order.search_terms}".casefold()
 
 
 def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:

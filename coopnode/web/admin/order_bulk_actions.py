@@ -22,12 +22,13 @@ from coopnode.sales.orders.rpc_schemas import GetOrder, OrderView, SubmitOrderAc
 from coopnode.storage import Transaction
 from coopnode.web.admin import lists
 from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.order_forms import require_payment
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import flash
 
 LIST_PATH = "/admin/orders"
 PATH = f"{LIST_PATH}/bulk"
-_ORDERS_UPDATED = flash("orders_updated", "The selected orders have been updated. The customers will be notified.")
+_ORDERS_UPDATED = flash("orders_updated", "The selected orders have been updated.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -110,6 +111,7 @@ def _check_can_ship(order: OrderView) -> None:
         raise InvalidInputError(
             "It has nothing to ship. Status: {label}.", label=descriptions.get_status_label(order.status)
         )
+    require_payment(order)
     if order.collector or (order.shipping_method and order.shipping_method.kind == ShippingKind.PICKUP.value):
         raise InvalidInputError("It will be picked up. Open the order to mark it as ready for pickup.")
     if any(line.unfulfilled and line.fulfillment for line in order.lines):

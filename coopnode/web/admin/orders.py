@@ -83,13 +83,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def post_order_event(request: web.Request, form: Form) -> web.StreamResponse:
         """Add the event named by `action` to an order."""
         order = request.match_info["order"]
-        side = (await admin.execute(request, rpc_schemas.GetOrder(order, form.get("side", "")))).side
+        view = await admin.execute(request, rpc_schemas.GetOrder(order, form.get("side", "")))
         try:
+            if form.get("action") == OrderEventKind.SHIPMENT and not form.keys() & {"shipment", "ship_unpaid"}:
+                order_forms.require_payment(view)
             version = read_integer(form, "version")
             data = order_forms.parse_event_data(form)
             await admin.execute(
                 request,
-                rpc_schemas.SubmitOrderAction(order, form.get("action", ""), data, side, version, "keep_price" in form),
+                rpc_schemas.SubmitOrderAction(
+                    order, form.get("action", ""), data, view.side, version, "keep_price" in form
+                ),
             )
         except NodeError as error:
             if error.code == INCOMPLETE_INVOICE and form.get("action") == OrderEventKind.INVOICE:

@@ -24,6 +24,6 @@ def get_flash_message(key: str, *, for_buyers: bool = False) -> str:
 SAVED = flash("saved", "Saved. The change is now visible to buyers.")
 ACCOUNT_SAVED = flash("saved", "Saved.", for_buyers=True)
 REMOVED = flash("gone", "Removed.")
-ORDER_UPDATED = flash("order_updated", "Done. The other party will be notified.")
+ORDER_UPDATED = flash("order_updated", "The order has been updated.")
 PROPOSED = flash("proposed", "Proposal submitted. It is now visible to the other members.")
 AWAITING_BLOCK = flash("awaiting_block", "Submitted. The co-op usually records it within seconds.")

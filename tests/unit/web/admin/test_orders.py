@@ -105,7 +105,7 @@ async def test_seller_processes_an_order_to_completion(anna: AdminSession, order
     assert "Clara Muster Mill Lane 3" in page.text
     await submit_action(anna, order, "accept", quantity0="2", quantity1="2")
     page = parse_page(await anna.get(f"{ORDERS}/{order}?done=order_updated"))
-    assert "Done. The other party will be notified." in page.text
+    assert "The order has been updated." in page.text
     assert "Accepted as order 2027-00002: 2 × Flour 1 kg, 2 × Salt" in page.text
     await submit_action(anna, order, "shipment", quantity0="2", quantity1="0", status="shipped", carrier="Post")
     slip = next(
