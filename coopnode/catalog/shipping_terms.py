@@ -39,6 +39,9 @@ class ShippingTerms:
     max_weight_g: int | None = None
     tax_included: bool = True
 
+    postcodes: tuple[str, ...] = ()
+    """The postal codes served, or empty for all. A final `*` matches any ending."""
+
     def get_fee_minor(self, goods_minor: int, weight_g: int) -> int | None:
         """Return the fee for goods of this value and weight, or None if they are below the minimum or too heavy."""
         if goods_minor < self.minimum_minor or weight_g > (self.max_weight_g or weight_g):
@@ -47,15 +50,30 @@ class ShippingTerms:
             return 0
         return next((fee for over_g, fee in reversed(self.weight_rates) if weight_g > over_g), self.fee_minor)
 
-    def can_ship_to(self, distance_m: int | None, country: str, seller_country: str) -> bool:
+    def can_ship_to(
+        self, distance_m: int | None, country: str, seller_country: str, postcode: str | None = None
+    ) -> bool:
         """Return whether this shipping method reaches a buyer who is *distance_m* away in *country*.
 
-        An unknown country is accepted. An unknown distance is rejected if the method has a maximum distance.
+        An unknown country is accepted. An unknown distance is rejected if the method has a maximum distance. Likewise
+        a *postcode* of None fails a list of postal codes, while "" stands for one that the buyer has yet to enter.
         """
+        if self.postcodes and postcode != "" and not self._serves(normalize_postcode(postcode or "")):
+            return False
         if self.within_m is not None and (distance_m is None or distance_m > self.within_m):
             return False
         destinations = self.countries or ((seller_country,) if seller_country else ())
         return not country or not destinations or country in destinations
+
+    def _serves(self, postcode: str) -> bool:
+        return any(
+            postcode.startswith(code[:-1]) if code.endswith("*") else postcode == code for code in self.postcodes
+        )
+
+
+def normalize_postcode(postcode: str) -> str:
+    """Return a postal code in capitals, without spaces and hyphens."""
+    return "".join(filter(str.isalnum, postcode)).upper()
 
 
 def derive_shipping_key(name: str) -> bytes:
@@ -81,6 +99,7 @@ def parse_shipping_terms(key: bytes, value: Mapping[str, Any]) -> ShippingTerms 
         tuple(sorted((over_g, fee_minor) for over_g, fee_minor in value.get("weight_rates", ()))),
         value.get("max_weight_g"),
         value.get("tax_included", True),
+        tuple(value.get("postcodes", ())),
     )
 
 

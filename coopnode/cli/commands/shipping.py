@@ -37,6 +37,7 @@ def shipping() -> None:
 @click.option(
     "--country", "countries", multiple=True, type=COUNTRY, help="Country: its name or two-letter code. Repeatable."
 )
+@click.option("--postcode", "postcodes", multiple=True, help="Deliver only there, such as 79098 or 791*. Repeatable.")
 @click.option("--days", help="Delivery time in days, such as 2 or 1-3.")
 @click.option(
     "--over", "weight_rates", multiple=True, metavar="KG=FEE", help="Rate for orders heavier than KG. Repeatable."
@@ -53,6 +54,7 @@ def set_shipping_method(
     currency: str | None,
     within_km: float | None,
     countries: tuple[str, ...],
+    postcodes: tuple[str, ...],
     days: str | None,
     weight_rates: tuple[str, ...],
     max_weight_kg: float | None,
@@ -71,6 +73,7 @@ def set_shipping_method(
         minimum_minor=None if minimum is None else parse_price_input(minimum, currency),
         within_m=None if within_km is None else round(within_km * METERS_PER_KM),
         countries=countries,
+        postcodes=postcodes,
         days=None if days is None else _parse_days(days),
         weight_rates=_parse_weight_rates(weight_rates, currency),
         max_weight_g=None if max_weight_kg is None else round(max_weight_kg * 1_000),
@@ -89,7 +92,7 @@ def _print_shipping_methods(result: rpc_schemas.ShippingMethodList) -> None:
 
 
 def _format_row(method: rpc_schemas.ShippingTermsView) -> tuple[str, ...]:
-    area = ", ".join(method.countries)
+    area = ", ".join((*method.countries, *method.postcodes))
     if method.within_m is not None:
         area = f"within {method.within_m / METERS_PER_KM:g} km {area}".rstrip()
     fees = [format_minor(method.fee_minor, method.currency)]

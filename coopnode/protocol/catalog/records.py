@@ -400,6 +400,7 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             "per_stop_minor": validation.integer(0, MAX_PRICE_MINOR),
             "skus": validation.array(_SKU, 1, 128),
             "tag": _LABEL,
+            "postcodes": validation.array(validation.text(1, 16), 1, 256),
             "postcode": validation.text(1, 16),
             "region": validate_region,
             "tax_bp": validate_tax_rate,

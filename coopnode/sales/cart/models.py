@@ -7,6 +7,7 @@ server storage; see `large_carts`.
 from __future__ import annotations
 
 import json
+import re
 import zlib
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Iterable, Mapping
@@ -93,6 +94,12 @@ class ShoppingCart:
     region: str = ""
     """The destination's state or province. Like `postcode`, it is asked for only if a seller's tax depends on it."""
     postcode: str = ""
+
+    @property
+    def destination_postcode(self) -> str:
+        """The postal code, which the buyer may have entered as their location; empty if there is none."""
+        is_postcode = re.fullmatch(r"[A-Za-z]{0,2}\d\w{0,6}([ -](\w{2,3}|\d{4}))?", self.near)
+        return self.postcode or (self.near if is_postcode else "")
 
     def add_items(
         self,

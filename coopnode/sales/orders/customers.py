@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
+from coopnode.catalog.shipping_terms import normalize_postcode
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -26,7 +27,6 @@ from coopnode.sales.orders import loading
 from coopnode.sales.orders.quotes import NO_SHIPPING_METHOD_NAME, PICKUP_METHOD_NAME
 from coopnode.sales.orders.rpc_schemas import CustomerDetails
 from coopnode.sales.schemas import PostalAddress
-from coopnode.sales.taxes.table import normalize_postcode
 
 MIN_PHONE_DIGITS = 5
 
@@ -73,20 +73,26 @@ def check_destination(seller: SellerTerms, address: PostalAddress | None, method
         return
     profile = seller.get_profile()
     methods = [method for method in seller.list_shipping_methods() if method_name in ("", method.name)]
-    if methods and not any(method.can_ship_to(0, address.country, profile.get("country", "")) for method in methods):
-        raise InvalidInputError(
-            "The selected delivery method is not available for {country}. Choose another address or method, or pickup.",
-            country=address.country,
-        )
+    for postcode, place in (("", address.country), (address.postcode or None, f"{address.postcode} {address.city}")):
+        if methods and not any(
+            method.can_ship_to(0, address.country, profile.get("country", ""), postcode) for method in methods
+        ):
+            raise InvalidInputError(
+                "The selected delivery method is not available for {country}. Choose another address or method, or "
+                "pickup.",
+                country=place,
+            )
 
 
 def build_tax_destination(seller: SellerTerms, address: PostalAddress, *, is_pickup: bool) -> dict[str, str]:
-    """Return the fields of a quote request that the seller needs to tax goods shipped to *address*.
+    """Return the fields of a quote request that the seller needs to tax and ship goods to *address*.
 
-    They cannot be erased later, so they are no more precise than the seller's tax table requires. Raises
+    They cannot be erased later, so they are no more precise than the seller's terms require. Raises
     InvalidInputError if the address lacks one.
     """
     names = [] if is_pickup else seller.tax_table.list_required_fields(address.country)
+    if not is_pickup and any(method.postcodes for method in seller.list_shipping_methods()):
+        names.append("postcode")
     if "region" in names and not re.fullmatch("[A-Za-z0-9]{1,3}", address.region):
         raise InvalidInputError("Enter the code of your state or province, such as NY. The tax depends on it.")
     return {name: value.upper() for name in ("country", *names) if (value := getattr(address, name))}

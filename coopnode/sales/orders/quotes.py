@@ -247,7 +247,9 @@ def list_shipping_methods(
         for shipping_terms in terms.list_shipping_methods()
         if shipping_terms.currency == currency
         and (fee_minor := shipping_terms.get_fee_minor(goods_minor, weight_g)) is not None
-        and shipping_terms.can_ship_to(distance, request.get("country", ""), profile.get("country", ""))
+        and shipping_terms.can_ship_to(
+            distance, request.get("country", ""), profile.get("country", ""), request.get("postcode")
+        )
     ]
     methods.sort(key=lambda method: (method["fee_minor"], method["name"]))
     return [*methods[: MAX_SHIPPING_METHODS - 1], build_pickup_method(terms)]

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+
 from msgspec import convert
 from msgspec.structs import asdict
 
@@ -16,6 +20,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.core.rpc import mutation, query
 from coopnode.protocol.catalog.records import POLICY
+from coopnode.sales.addresses import parse_postcode
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.shipping.rpc_schemas import (
     ListShippingMethods,
@@ -34,6 +39,9 @@ def set_shipping_method(tx: Transaction, context: NodeContext, request: SetShipp
         raise InvalidInputError("Enter a name for the shipping method, such as parcel or cargo bike.")
     countries = list(dict.fromkeys(map(regions.parse_country, request.countries)))
     record = omit_empty({**asdict(request), "kind": SHIPPING_KIND, "name": name, "countries": countries})
+    if request.postcodes:
+        home = countries or [SellerTerms(tx, context, context.member_id).get_profile().get("country", "")]
+        record["postcodes"] = list(dict.fromkeys(_parse_postcode(text, home) for text in request.postcodes))
     if request.weight_rates:
         record["weight_rates"] = sorted(map(list, request.weight_rates))
     record.pop("tax_included", None)  # a record states it only if it is false
@@ -41,6 +49,19 @@ def set_shipping_method(tx: Transaction, context: NodeContext, request: SetShipp
         record["tax_included"] = False
     own_records.publish_records(tx, context, [(POLICY, shipping_terms.derive_shipping_key(name), record)])
     return PublishResult(get_publication_status(tx, context))
+
+
+def _parse_postcode(text: str, countries: Sequence[str]) -> str:
+    """Return an entry of a delivery area. A range or several codes in one would silently match nothing."""
+    if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9 -]{0,9}\*?", text := text.strip()):
+        if text.endswith("*"):
+            return shipping_terms.normalize_postcode(text) + "*"
+        for country in countries:
+            with suppress(InvalidInputError):
+                return shipping_terms.normalize_postcode(parse_postcode(country, text))
+    raise InvalidInputError(
+        "'{text}' is not a postal code. Separate codes with commas.", text=truncate_input(text)
+    ).for_field("postcodes")
 
 
 def remove_shipping_method(tx: Transaction, context: NodeContext, request: RemoveShippingMethod) -> PublishResult:

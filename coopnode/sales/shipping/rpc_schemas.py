@@ -27,6 +27,8 @@ class ShippingTermsView(Struct):
     max_weight_g: int | None
     tax_included: bool
 
+    postcodes: tuple[str, ...]
+
 
 class ShippingMethodList(PublishResult):
     """The member's shipping methods."""
@@ -62,6 +64,9 @@ class SetShippingMethod(RpcRequest[PublishResult], tag="shipping.set"):
     max_weight_g: Annotated[int | None, Input("Maximum weight (kg)", "quantity", "max_weight")] = None
     tax_included: bool = True
     """Whether the fees include tax."""
+
+    postcodes: tuple[str, ...] = ()
+    """Deliver only to these postal codes. A final `*` matches any ending."""
 
 
 class RemoveShippingMethod(RpcRequest[PublishResult], tag="shipping.remove"):

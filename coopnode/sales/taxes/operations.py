@@ -7,6 +7,7 @@ from contextlib import suppress
 
 from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.catalog.shipping_terms import normalize_postcode
 from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError, parsing_input, truncate_input
 from coopnode.common.money import format_tax_rate, parse_tax_rate
@@ -18,7 +19,7 @@ from coopnode.protocol.decimals import ExactNumber
 from coopnode.sales import addresses
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.taxes.rpc_schemas import ListTaxRates, RemoveTaxRate, SetTaxRate, TaxRateList, TaxRateRow
-from coopnode.sales.taxes.table import DestinationRate, normalize_postcode
+from coopnode.sales.taxes.table import DestinationRate
 from coopnode.storage import Transaction
 
 _POSTCODE = re.compile(r"[A-Za-z0-9][A-Za-z0-9 -]*\*?")

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from coopnode.catalog.shipping_terms import normalize_postcode
 from coopnode.common.money import format_tax_rate
 from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.decimals import ExactNumber, decode_decimal, encode_decimal
@@ -92,8 +93,3 @@ class TaxTable:
             default=None,
         )
         return {} if best is None else {"tax_bp": encode_decimal(best.rate_bp)}
-
-
-def normalize_postcode(postcode: str) -> str:
-    """Return a postal code in capitals, without spaces and hyphens."""
-    return "".join(filter(str.isalnum, postcode)).upper()

@@ -39,6 +39,10 @@ class PlaceTable(Table):
         sql = "SELECT * FROM places WHERE search_key = ? ORDER BY country, postcode, name, region LIMIT ?"
         return [PlaceRow(*row) for key in search_keys for row in self._execute(sql, (key, MAX_RESULTS))]
 
+    def is_empty(self) -> bool:
+        """Return whether no places have been imported."""
+        return not self._exists("SELECT 1 FROM places LIMIT 1")
+
     def count_postcodes(self) -> dict[str, int]:
         """Return the number of postal codes by country."""
         sql = "SELECT country, count(DISTINCT postcode) FROM places GROUP BY country ORDER BY country"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from aiohttp import web
@@ -9,15 +10,21 @@ from msgspec.structs import replace
 
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, parsing_input
+from coopnode.common.money import parse_price_input
 from coopnode.common.rpc import RequestT
+from coopnode.node.rpc_schemas import GetProfile
 from coopnode.sales.shipping import rpc_schemas
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import format_form, parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues
+from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import REMOVED, SAVED
 
 PATH = "/admin/shipping"
 MAX_DISTANCE_KM = 21_000
+
+
+MAX_RATE_ROWS = 64
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -28,11 +35,21 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         methods = (await admin.execute(request, rpc_schemas.ListShippingMethods())).shipping_methods
         selected = next((method for method in methods if method.name == request.query.get("name")), None)
         values = form or (_to_form_values(selected) if selected else {"currency": admin.node.context.config.currency})
-        return {"shipping_methods": methods, "form": values}
+        return {"shipping_methods": methods, "form": values, "rate_count": max(_list_rate_rows(values), default=-1) + 3}
+
+    async def save(request: web.Request, form: Form) -> web.StreamResponse:
+        """Create or replace a shipping method."""
+        method = _parse_form(form)
+        if method.within_m and not (await admin.execute(request, GetProfile())).place:
+            raise InvalidInputError(
+                "A radius needs your shop's location. Enter it in your shop profile, or list postal codes instead."
+            ).for_field("within_km")
+        await admin.execute(request, method)
+        return see_other(PATH, done=SAVED)
 
     page = AdminPage(admin, PATH, "admin/shipping.html", load, inputs=rpc_schemas.SetShippingMethod)
     yield page.route(rpc_schemas.ListShippingMethods)
-    yield page.action("", rpc_schemas.SetShippingMethod, SAVED, _parse_form)
+    yield page.form("", save, rpc_schemas.SetShippingMethod)
     yield page.button("/remove", rpc_schemas.RemoveShippingMethod, REMOVED)
 
 
@@ -43,10 +60,9 @@ def _to_form_values(method: rpc_schemas.ShippingTermsView) -> Form:
         **({} if method.minimum_minor else {"minimum": ""}),
         **dict(zip(("min_days", "max_days"), map(str, method.days or ()), strict=False)),
         "countries": " ".join(method.countries),
-        "weight_rates": "; ".join(
-            f"{money.format_milli(grams)}={money.format_amount(fee, method.currency)}"
-            for grams, fee in method.weight_rates
-        ),
+        "postcodes": ", ".join(method.postcodes),
+        **{f"over{row}": money.format_milli(grams) for row, (grams, _) in enumerate(method.weight_rates)},
+        **{f"rate{row}": money.format_amount(fee, method.currency) for row, (_, fee) in enumerate(method.weight_rates)},
         "is_net": "" if method.tax_included else "1",
     }
 
@@ -54,12 +70,20 @@ def _to_form_values(method: rpc_schemas.ShippingTermsView) -> Form:
 def _parse_form(form: Form) -> rpc_schemas.SetShippingMethod:
     """Parse the shipping method form. Raises InvalidInputError."""
     form = {**form, "currency": form.get("currency") or "EUR"}
-    method = parse_terms(rpc_schemas.SetShippingMethod, form, tax_included=not form.get("is_net"))
+    postcodes = tuple(filter(str.strip, re.split("[,;\n]", form.get("postcodes", ""))))
+    method = parse_terms(rpc_schemas.SetShippingMethod, form, tax_included=not form.get("is_net"), postcodes=postcodes)
     if method.within_m is not None and not 0 < method.within_m <= MAX_DISTANCE_KM * 1_000:
         raise InvalidInputError("Enter the distance in kilometers, such as 8 or 2.5.").for_field("within_km")
-    rates = filter(str.strip, form.get("weight_rates", "").split(";"))
-    with parsing_input("weight_rates"):
-        return replace(method, weight_rates=tuple(money.parse_weight_rate(text, method.currency) for text in rates))
+    rates = []
+    for row in _list_rate_rows(form):
+        with parsing_input(f"over{row}"):
+            grams = money.parse_quantity(form.get(f"over{row}", ""))
+        rates.append((grams, parse_price_input(form.get(f"rate{row}", ""), method.currency, f"rate{row}")))
+    return replace(method, weight_rates=tuple(rates))
+
+
+def _list_rate_rows(form: Form) -> list[int]:
+    return [row for row in range(MAX_RATE_ROWS) if form.get(f"over{row}") or form.get(f"rate{row}")]
 
 
 def parse_terms(request_type: type[RequestT], form: Form, **given: object) -> RequestT:

@@ -32,13 +32,14 @@ from coopnode.sales.schemas import (
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog, endpoints
 from coopnode.web.api.routing import bind_operation, no_store_json_response, parse_json_body
+from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.services.checkout import (
     build_destination,
     respond_with_transfer_file,
     to_seller_order,
 )
 from coopnode.web.services.container import WebServices
-from coopnode.web.services.locations import parse_location
+from coopnode.web.services.locations import locate_delivery, parse_location
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
@@ -81,7 +82,10 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         access_token = body.access_token or cart_checkout.generate_access_token(node.context.env)
         addresses = {"billing_address": body.billing_address, "shipping_address": body.shipping_address}
         customer = msgspec.to_builtins(body.customer) | msgspec.to_builtins(addresses)
-        destination = build_destination(body.country, parse_location(body.near))
+        location = parse_location(body.near) and await locate_delivery(
+            node, (), body.near, body.shipping_address, get_client_key(request)
+        )
+        destination = build_destination(body.country, location)
         destination["return_url"] = catalog.get_site_url(node) + RETURN_PATH
         await checkout.place_orders(
             request, access_token, [to_seller_order(order) for order in body.orders], customer, destination

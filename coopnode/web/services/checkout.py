@@ -63,7 +63,7 @@ class CheckoutService:
         """Return a cart's cost per seller and in total, at the prices that `catalog` shows."""
         destination = build_destination(cart.country, location) | {
             "region": cart.region.upper(),
-            "postcode": cart.postcode,
+            "postcode": cart.destination_postcode,
         }
         parts = estimate.estimate_cart(tx, self._node.context, cart, destination, customer_id=catalog.customer_id)
         route = None

@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from msgspec import Struct
 
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.places import gazetteer, geocoding
 from coopnode.catalog.places.geocoding import FoundPlace
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.shipping_terms import list_shipping_terms
+from coopnode.common.config import NodeConfig
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.core.rpc import parse_member_id
 from coopnode.node.map_servers import MapServerError, build_search_url
 from coopnode.node.runtime import NodeRuntime
+from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
 from coopnode.web.shop.search_urls import is_member_id
 
@@ -71,6 +76,36 @@ async def look_up_location(node: NodeRuntime, text: str, client: str | None) -> 
         point = geocoding.locate_town(text, members)
         place = point and FoundPlace(*point)
     return LocationLookup(place, error if place is None else None)
+
+
+def has_geographic_data(tx: Transaction, config: NodeConfig) -> bool:
+    """Return whether this site can locate more than its members' own towns."""
+    return bool(config.geocoder_url) or not tx.places.is_empty()
+
+
+async def locate_delivery(
+    node: NodeRuntime, sellers: Iterable[bytes], near: str, address: PostalAddress | None, client: str | None
+) -> SearchLocation | None:
+    """Return where an order goes, or None if that is unknown or irrelevant.
+
+    The shipping address decides. The cart's location, *near*, counts until there is one, and as coordinates on a site
+    that cannot locate addresses. The street is never sent to a geocoding server.
+    """
+    if address is None or not (address.postcode or address.city):
+        return (await look_up_location(node, near, client)).to_location()
+
+    def has_radius(tx: Transaction) -> bool:
+        return any(method.within_m for seller in set(sellers) for method in list_shipping_terms(tx, seller))
+
+    if not near and not await node.read(has_radius):
+        return None
+    texts = [f"{address.postcode} {address.city}"]
+    if not await node.read(has_geographic_data, node.context.config):
+        texts = [near] if geocoding.parse_coordinates(near) else [*texts, address.postcode, address.city]
+    for text in texts:
+        if location := (await look_up_location(node, text, client)).to_location():
+            return location
+    return None
 
 
 def _get_point(catalog: CatalogReader, member_id: bytes) -> tuple[int, int] | None:

@@ -44,7 +44,7 @@ from coopnode.web.request_bodies import (
 )
 from coopnode.web.services.checkout import wait_for_payment_links
 from coopnode.web.services.container import WebServices
-from coopnode.web.services.locations import LocationLookup, look_up_location
+from coopnode.web.services.locations import LocationLookup, has_geographic_data, look_up_location
 from coopnode.web.shop.catalog import find_alternatives
 
 CHECKOUT_PATH = f"{CART_PATH}/checkout"
@@ -55,7 +55,14 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     node, checkout = services.node, services.checkout
 
     async def locate(request: web.Request, cart: ShoppingCart) -> LocationLookup:
-        return await look_up_location(node, cart.near, get_client_key(request))
+        lookup = await look_up_location(node, cart.near, get_client_key(request))
+        if (
+            lookup.error
+            and cart.near == cart.destination_postcode
+            and not await node.read(has_geographic_data, node.context.config)
+        ):
+            return LocationLookup()  # lists of postal codes need no coordinates
+        return lookup
 
     async def show_cart(request: web.Request) -> web.Response:
         """Show the cart with its estimated cost."""

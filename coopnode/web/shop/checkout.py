@@ -39,6 +39,7 @@ from coopnode.sales.invoices import settings as invoice_settings
 from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.orders.buyer_automation import GUEST_SEAT, MEMBER_SEAT
 from coopnode.sales.payments.providers import RETURN_PATH
+from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.admin.forms import FormErrors
@@ -53,7 +54,7 @@ from coopnode.web.request_bodies import (
 )
 from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order
 from coopnode.web.services.container import WebServices
-from coopnode.web.services.locations import look_up_location
+from coopnode.web.services.locations import locate_delivery
 from coopnode.web.shop import checkout_form
 from coopnode.web.shop.account.saved_pages import get_checkout_defaults
 from coopnode.web.shop.account.session import BuyerAuth
@@ -183,8 +184,10 @@ class _CheckoutPage:
         if (country := form.get("shipping_country", "")) in addresses.list_country_codes():
             region, postcode = form.get("shipping_region", "")[:3], form.get("shipping_postcode", "")[:16]
             cart = dataclasses.replace(cart, country=country, region=region, postcode=postcode)
-        lookup = await look_up_location(self._node, cart.near, get_client_key(request))
-        return _CheckoutState(request, form, cart, lookup.to_location(), is_member, buyer, extensions)
+        address = PostalAddress(postcode=form.get("shipping_postcode", ""), city=form.get("shipping_city", ""))
+        sellers = (item.seller for item in cart.items)
+        location = await locate_delivery(self._node, sellers, cart.near, address, get_client_key(request))
+        return _CheckoutState(request, form, cart, location, is_member, buyer, extensions)
 
     def _build_review(self, tx: Transaction, catalog: CatalogReader, state: _CheckoutState) -> CheckoutReview:
         estimate = self._service.estimate_cart(tx, catalog, state.cart, state.location)
@@ -323,7 +326,7 @@ def _get_defaults(tx: Transaction, context: NodeContext, cart: ShoppingCart, is_
     defaults = {
         "shipping_city": "" if any(map(str.isdigit, cart.near)) else cart.near,
         "shipping_region": cart.region.upper(),
-        "shipping_postcode": cart.postcode,
+        "shipping_postcode": cart.destination_postcode,
         "shipping_country": cart.country or (countries.pop() if len(countries) == 1 else ""),
     }
     if defaults["shipping_country"] not in addresses.list_country_codes():

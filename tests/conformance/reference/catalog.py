@@ -201,6 +201,7 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "weight_rates": array_of(1, 32, pair_of(integer(1, 10**9), integer(0, 10**15))),
             "minimum_minor": integer(0, 10**15),
             "name": text_field(1, 120),
+            "postcodes": array_of(1, 256, text_field(1, 16)),
             "within_m": integer(1, 21_000_000),
         },
     ),

@@ -982,6 +982,7 @@ def build_record_vectors() -> list[Vector]:
         "free_from_minor": 5_000,
         "minimum_minor": 2_000,
         "within_m": 8_000,
+        "postcodes": ["6003", "601*"],
     }
     add_case("shipping", "every field", "policy", b"shipping/bike", shipping)
     for field, value in {
@@ -993,6 +994,7 @@ def build_record_vectors() -> list[Vector]:
         "free_from_minor": "free",
         "minimum_minor": 10**15 + 1,
         "within_m": 0,
+        "postcodes": [],
     }.items():
         add_case(f"shipping, {field}", f"{field} is bad", "policy", b"d", {**shipping, field: value}, "record_value")
     no_currency = {name: item for name, item in shipping.items() if name != "currency"}
