@@ -173,6 +173,26 @@ class GovernanceView:
             return "notice"
         return "open" if self._now_ms < poll.closes_at_ms else "counting"
 
+    def list_awaiting_second(self) -> list[schemas.ProposalSchema]:
+        """Return the other members' proposals that lack seconders and that this member can still second."""
+        member_id = self._context.member_id
+        pending = (
+            self._tx.gossip_items.list_statements(statements.PROPOSAL.encode())
+            if self._state.is_active(member_id)
+            else ()
+        )
+        return [
+            self.serialize_summary(proposal)
+            for proposal in pending
+            if proposal.member_id != member_id
+            and self.get_state(proposal.statement_id) == "proposed"
+            and len((detail := self.serialize_detail(proposal)).seconders) < detail.required_seconders
+            and not any(
+                (statement.kind, statement.member_id) == (statements.SECOND, member_id)
+                for statement in self._tx.gossip_items.list_statements(proposal.statement_id)
+            )
+        ]
+
     def list_awaiting_ballot(self) -> list[schemas.ProposalSchema]:
         """Return the open polls in which this member is eligible and has not voted."""
         member_id = self._context.member_id

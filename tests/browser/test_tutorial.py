@@ -117,14 +117,14 @@ async def prepare_to_sell(seller: Person) -> None:
     await seller.click("Enter tax and invoice details")
     await seller.fill({"Legal business name": "Hardware Store GmbH", "Street address": "Mill Street 4"})
     await seller.fill({"Postal code": "10115", "City": "Berlin", "VAT ID": "DE136695976"})
-    await seller.fill({"IBAN": "DE89 3704 0044 0532 0130 00"})
+    await seller.fill({"IBAN": "DE89 3704 0044 0532 0130 00", "Default tax rate": "19"})
     await seller.click("Save")
     await seller.navigate("Dashboard")
     await seller.click("Choose how you get paid")
     await seller.click(re.compile("^Bank transfer"))
     await seller.click("Save")
     await seller.navigate("Dashboard")
-    await expect(seller.page.get_by_text("4 of 7 done")).to_be_visible()
+    await expect(seller.page.get_by_text("4 of 8 done")).to_be_visible()
     await seller.capture("checklist")
 
 

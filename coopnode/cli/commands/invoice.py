@@ -76,6 +76,7 @@ def invoice_settings() -> None:
     default=None,
     help="Charge no tax on exports outside the European Union.",
 )
+@click.option("--default-tax-rate", metavar="PERCENT", help="For products without a tax rate of their own.")
 @click.option("--iban", help="IBAN for payments.")
 @click.option("--bic", help="BIC; only needed for banks outside the euro area.")
 @click.option("--account-holder", help="Account holder, if different from the business name.")
@@ -95,6 +96,7 @@ def set_invoice_settings(state: CliContext, /, **options: str | int | None) -> N
 def _print_settings(settings: InvoiceSettingsView) -> None:
     output.exit_if_json(settings)
     fields = asdict(settings.issuer) | {
+        "default_tax_rate": settings.default_tax_rate,
         "tax_free_eu_sales": settings.tax_free_eu_sales,
         "reverse_charge_tag": settings.reverse_charge_tag,
         "account_holder": settings.account_holder,

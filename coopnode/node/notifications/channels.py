@@ -239,15 +239,32 @@ def _describe_smtp_error(error: Exception) -> Message:
     )
 
 
+_TESTED_KEY = "tested_email_settings"
+
+
 async def send_test_notification(node: NodeHost) -> list[ChannelTestResult]:
     """Send the operator a test email, if email is configured. Webhooks have their own test event."""
     context = node.context
     if not context.config.smtp_server:
         return []
+    settings_hash = _hash_email_settings(context)
     with i18n.use_locale(context.config.language):
         text = _("{name}: this is a test. You will be notified of votes and orders this way.", name=context.config.name)
     try:
         await EmailChannel(context).send(OutgoingNotification(f"{context.env.now_ms()}.test", {"text": text}, text))
     except NotificationDeliveryError as error:
         return [ChannelTestResult("email", error.message.translate())]
+    await node.write(lambda tx: tx.meta.set(_TESTED_KEY, settings_hash))
     return [ChannelTestResult("email", "")]
+
+
+def is_email_tested(tx: Transaction, context: NodeContext) -> bool:
+    """Return whether the mail server has accepted a test message with the current settings."""
+    return tx.meta.get(_TESTED_KEY) == _hash_email_settings(context)
+
+
+def _hash_email_settings(context: NodeContext) -> bytes:
+    config = context.config
+    return hashlib.sha256(
+        repr((config.email, config.smtp_server, config.smtp_user, config.smtp_password)).encode()
+    ).digest()

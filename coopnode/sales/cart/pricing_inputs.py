@@ -27,7 +27,7 @@ from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import LICENSE, StorefrontOperator
 from coopnode.sales.customer_accounts import CustomerContract, get_accounts
-from coopnode.sales.taxes.table import TAX_RATE_KIND, TaxTable
+from coopnode.sales.taxes.table import DEFAULT_TAX_KIND, TAX_RATE_KIND, TaxTable
 from coopnode.storage import Transaction
 
 
@@ -64,6 +64,8 @@ class SellerTerms:
             record = self._read_record(LISTING, key)
         else:
             record = _parse_record(LISTING, key, remote.listing.value)
+        if record is not None and "tax_bp" not in record and "tax_category" not in record:
+            record = record | self._default_tax
         listing = cast("ListingRecord | None", record)
         return listing if self.visibility.shows_listing(self.member_id, sku, listing) else None
 
@@ -144,6 +146,12 @@ class SellerTerms:
         """Return the seller's valid `policy` records of one kind, in key order."""
         parsed = (_parse_record(POLICY, key, row) for key, row in sorted(self._policies.items()))
         return [record for record in parsed if record is not None and record["kind"] == kind]
+
+    @cached_property
+    def _default_tax(self) -> dict[str, Any]:
+        key = DEFAULT_TAX_KIND.encode()
+        policy = (key in self._policies and _parse_record(POLICY, key, self._policies[key])) or {}
+        return {"tax_bp": policy["tax_bp"]} if "tax_bp" in policy else {}
 
     @cached_property
     def tax_table(self) -> TaxTable:

@@ -31,7 +31,12 @@ from coopnode.sales.invoices.rpc_schemas import (
     SetInvoiceSettings,
     VoidInvoice,
 )
-from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings, save_invoice_settings
+from coopnode.sales.invoices.settings import (
+    get_issuer,
+    load_invoice_settings,
+    publish_default_tax,
+    save_invoice_settings,
+)
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders import sending
 from coopnode.sales.orders.rpc_schemas import OrderView
@@ -51,6 +56,8 @@ def get_invoice_settings(tx: Transaction, context: NodeContext, _: GetInvoiceSet
 def set_invoice_settings(tx: Transaction, context: NodeContext, request: SetInvoiceSettings) -> InvoiceSettingsView:
     """Update the given invoice settings."""
     save_invoice_settings(tx, request)
+    if request.default_tax_rate is not None:
+        publish_default_tax(tx, context)
     check_transfer_accounts(tx, context)
     return get_invoice_settings(tx, context, GetInvoiceSettings())
 

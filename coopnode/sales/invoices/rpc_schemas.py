@@ -67,6 +67,9 @@ class InvoiceSettings(InvoiceIssuer, frozen=True):
     retention_years: int = 10
     """Full calendar years for which issued and received invoices survive the erasure of customer data."""
 
+    default_tax_rate: str = ""
+    """In percent, for products without a rate of their own. Empty for none."""
+
 
 class InvoiceSettingsView(InvoiceSettings, frozen=True, kw_only=True):
     """The invoice settings, with the resulting seller details and the required fields that are still missing."""
@@ -111,6 +114,8 @@ class SetInvoiceSettings(RpcRequest[InvoiceSettingsView], tag="invoice.settings.
     prefix: Annotated[str | None, Input("Invoice prefix", max_length=12)] = None
     automatic: bool | None = None
     retention_years: Annotated[int | None, Input("Retention period (years)", max_length=2)] = None
+
+    default_tax_rate: Annotated[str | None, Input("Default tax rate (%)", max_length=10)] = None
 
     def list_permissions(self) -> list[Permission]:
         """Bank details need a further permission."""

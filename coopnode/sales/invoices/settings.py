@@ -9,8 +9,12 @@ from msgspec.structs import asdict, replace
 
 from coopnode.common import regions
 from coopnode.common.email_addresses import normalize_email, parse_email
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, parsing_input
+from coopnode.common.money import format_tax_rate, parse_tax_rate
+from coopnode.core import own_records
 from coopnode.core.context import NodeContext
+from coopnode.protocol.catalog.records import POLICY
+from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.events import OrderEventKind
@@ -18,6 +22,7 @@ from coopnode.sales import addresses
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.invoices import bank_details, tax_ids
 from coopnode.sales.invoices.rpc_schemas import InvoiceIssuer, InvoiceSettings, SetInvoiceSettings
+from coopnode.sales.taxes.table import DEFAULT_TAX_KIND
 from coopnode.storage import Transaction
 
 MAX_PAYMENT_DAYS = 365
@@ -40,6 +45,14 @@ def save_invoice_settings(tx: Transaction, request: SetInvoiceSettings) -> None:
         if value is not None
     }
     tx.meta.set(_SETTINGS_KEY, msgspec.json.encode(_validate_settings(replace(load_invoice_settings(tx), **updates))))
+
+
+def publish_default_tax(tx: Transaction, context: NodeContext) -> None:
+    """Publish the default tax rate, so that a cart on any site shows the tax that will be quoted."""
+    rate, key = load_invoice_settings(tx).default_tax_rate, DEFAULT_TAX_KIND.encode()
+    if rate or own_records.get_own_record(tx, context, POLICY, key):
+        record = {"kind": DEFAULT_TAX_KIND, "tax_bp": encode_decimal(parse_tax_rate(rate))} if rate else None
+        own_records.publish_records(tx, context, [(POLICY, key, record)])
 
 
 def get_issuer(tx: Transaction, context: NodeContext, settings: InvoiceSettings) -> InvoiceIssuer:
@@ -72,6 +85,13 @@ def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
         iban=bank_details.parse_iban(settings.iban) if settings.iban else "",
         bic=bank_details.parse_bic(settings.bic) if settings.bic else "",
     )
+    if settings.default_tax_rate:
+        with parsing_input("default_tax_rate"):
+            settings = replace(settings, default_tax_rate=format_tax_rate(parse_tax_rate(settings.default_tax_rate)))
+        if settings.exemption_reason:
+            raise InvalidInputError("Enter either a default tax rate or a tax exemption note.").for_field(
+                "default_tax_rate"
+            )
     addresses.parse_postcode(settings.country, settings.postcode)
     if not 1 <= settings.retention_years <= MAX_RETENTION_YEARS:
         raise InvalidInputError("The retention period must be between 1 and {limit} years.", limit=MAX_RETENTION_YEARS)

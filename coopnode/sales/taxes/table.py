@@ -19,6 +19,10 @@ from coopnode.protocol.orders.bodies import QuoteLine, RequestBody
 TAX_RATE_KIND = "tax_rate"
 
 
+DEFAULT_TAX_KIND = "default_tax"
+"""The kind and the key of the policy with the rate for listings that state none."""
+
+
 @dataclass(frozen=True, slots=True, order=True)
 class DestinationRate:
     """One row of a tax table. An empty `region` or `postcode` matches any."""

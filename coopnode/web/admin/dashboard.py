@@ -50,6 +50,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             shop = catalog.get_member(node.context.member_id, include_hidden=True)
+            governance = GovernanceView(tx, node.context, catalog)
             return {
                 "shop": shop,
                 "moderation": decisions.get_tasks(tx, node.context),
@@ -62,7 +63,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "low_stock": inventory_operations.list_inventory(
                     tx, node.context, ListInventory(MAX_DASHBOARD_ITEMS, stock="low", is_published=True, sort="stock")
                 ),
-                "polls": GovernanceView(tx, node.context, catalog).list_awaiting_ballot(),
+                "polls": [*governance.list_awaiting_ballot(), *governance.list_awaiting_second()],
                 "unconfirmed_ballots": list_unconfirmed_ballots(tx, node.context),
                 "connectivity": report,
                 "liveness": liveness_report,

@@ -15,6 +15,7 @@ from coopnode.common.permissions import Permission
 from coopnode.node.backups.status import build_backup_report
 from coopnode.node.connectivity.address_test import is_publicly_reachable
 from coopnode.node.connectivity.models import ConnectivityReport
+from coopnode.node.notifications.channels import is_email_tested
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.legal_texts import LegalTextKind
 from coopnode.sales.invoices.requirements import list_missing_settings
@@ -56,12 +57,14 @@ def get_checklist(
     """Return whether each setup task is done, or {} if the owner has hidden the checklist."""
     if tx.meta.get(HIDDEN_KEY):
         return {}
-    context = node.context
+    context, settings = node.context, load_invoice_settings(tx)
     return {
         "products": catalog.get_member(context.member_id, include_hidden=True)["listings"] > 0,
         "shipping": bool(list_shipping_methods(tx, context, ListShippingMethods()).shipping_methods),
         "payment": bool(load_payment_methods(tx)),
-        "invoices": not list_missing_settings(get_issuer(tx, context, load_invoice_settings(tx))),
+        "invoices": not list_missing_settings(get_issuer(tx, context, settings))
+        and bool(settings.default_tax_rate or settings.exemption_reason),
+        "email": is_email_tested(tx, context),
         "legal": {text.kind for text in load_texts(tx, context, context.member_id)} == set(LegalTextKind),
         "address": is_publicly_reachable(tx, report),
         "backup": bool(node.backups.list_backups())
