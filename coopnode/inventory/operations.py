@@ -43,7 +43,15 @@ from coopnode.storage.tables.inventory import CATEGORY_SEPARATOR, SORT_ORDERS, S
 
 def add_listing(tx: Transaction, context: NodeContext, request: AddListing) -> ListingChanged:
     """Create or replace a listing."""
-    rows: list[tuple[str, bytes, Json]] = [(LISTING, _parse_listing_key(request.sku), request.listing)]
+    key = _parse_listing_key(request.sku)
+    saved = None if request.can_drop_fields else _find_listing(tx, context, key)
+    if saved and (dropped := records.decode_listing(key, saved).keys() - request.listing.keys()):
+        raise InvalidInputError(
+            "'{sku}' exists and would lose: {fields}. Change it with `coopnode stock edit`, or add --replace.",
+            sku=request.sku,
+            fields=", ".join(sorted(dropped)),
+        )
+    rows: list[tuple[str, bytes, Json]] = [(LISTING, key, request.listing)]
     if request.quantity_milli is not None:
         stock = {"updated_at_ms": context.env.now_ms(), "quantity_milli": request.quantity_milli}
         rows.append((STOCK, records.make_stock_key(request.sku), stock))

@@ -129,6 +129,9 @@ class AddListing(RpcRequest[ListingChanged], tag="stock.add"):
     """The fields of the listing record, which the protocol layer validates."""
     quantity_milli: int | None = None
 
+    can_drop_fields: bool = True
+    """If false, refuse to replace a listing that has other fields than these."""
+
 
 class RemoveListing(RpcRequest[ListingChanged], tag="stock.remove"):
     """Remove a product from your catalog."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 import click
@@ -34,6 +35,50 @@ def set_stock(state: CliContext, sku: str, quantity: str) -> None:
     output.print_published(state.execute(request), f"{sku}: {label}")
 
 
+_PRODUCT_OPTIONS = (
+    click.option("--price", help="Price, such as 4.20."),
+    click.option("--currency", type=CURRENCY, help="Currency of the price. Default: the configured currency."),
+    click.option("--quantity", help="Stock quantity, such as 12 or 2.5."),
+    click.option("--unit", help="Unit of measure: piece, kg, litre, m, ... or a UN/ECE code."),
+    click.option("--per", "base_quantity", help="Number of units that the price is for, such as 100."),
+    click.option("--step", "quantity_step", help="Sell in multiples of this, such as 0.25, or 1 for whole units only."),
+    click.option(
+        "--final-weight",
+        "weight_tolerance_percent",
+        metavar="PERCENT",
+        help="Bill by final weight, which may be this much more.",
+    ),
+    click.option(
+        "--fulfillment", type=click.Choice(["physical", "digital", "service"]), help="The last two need no shipping."
+    ),
+    click.option("--deposit", help="Refundable deposit for each unit, such as 0.25."),
+    click.option("--weight", "weight_g", metavar="GRAMS", help="Shipping weight of one unit."),
+    click.option("--tax", metavar="PERCENT", help="Tax rate, such as 19 or 8.875."),
+    click.option("--net", "is_net", is_flag=True, help="The price excludes tax."),
+    click.option("--tax-class", help="Selects the rate for other destinations; see `coopnode tax`."),
+    click.option("--tax-category", type=click.Choice(["exempt", "out-of-scope"]), help="Why no tax is charged."),
+    click.option("--exemption-reason", help="The same in words, for invoices."),
+    click.option("--text", help="Description."),
+    click.option("--brand", help="Brand or manufacturer."),
+    click.option("--manufacturer", "manufacturer_contact", help="The manufacturer's name, postal address and email."),
+    click.option("--responsible-person", help="The same, of the representative of a manufacturer outside the EU."),
+    click.option("--safety", "safety_information", help="Warnings and safety information."),
+    click.option("--ingredients", help="The list of ingredients."),
+    click.option("--allergens", help="Allergens that it contains, such as 'gluten, milk'."),
+    click.option("--traces", "allergen_traces", help="Allergens that it may contain."),
+    click.option("--gtin", help="EAN, UPC or GTIN."),
+    click.option("--category", help="Category path: 'Food > Bread'."),
+    click.option("--tag", "tags", multiple=True, help="Search tag. Repeatable."),
+    click.option("--url", help="URL of the product page."),
+)
+
+
+def _product_options(command: Callable[..., None]) -> Callable[..., None]:
+    for option in reversed(_PRODUCT_OPTIONS):
+        command = option(command)
+    return command
+
+
 @add_command(
     inventory,
     "add",
@@ -44,49 +89,41 @@ def set_stock(state: CliContext, sku: str, quantity: str) -> None:
 )
 @click.argument("sku")
 @click.argument("title", default="")
-@click.option("--price", help="Price, such as 4.20.")
-@click.option("--currency", type=CURRENCY, help="Currency of the price. Default: the configured currency.")
-@click.option("--quantity", help="Stock quantity, such as 12 or 2.5.")
-@click.option("--unit", help="Unit of measure: piece, kg, litre, m, ... or a UN/ECE code.")
-@click.option("--per", "base_quantity", help="Number of units that the price is for, such as 100.")
-@click.option("--step", "quantity_step", help="Sell in multiples of this, such as 0.25, or 1 for whole units only.")
-@click.option(
-    "--final-weight",
-    "weight_tolerance_percent",
-    metavar="PERCENT",
-    help="Bill by final weight, which may be this much more.",
-)
-@click.option(
-    "--fulfillment", type=click.Choice(["physical", "digital", "service"]), help="The last two need no shipping."
-)
-@click.option("--deposit", help="Refundable deposit for each unit, such as 0.25.")
-@click.option("--weight", "weight_g", metavar="GRAMS", help="Shipping weight of one unit.")
-@click.option("--tax", metavar="PERCENT", help="Tax rate, such as 19 or 8.875.")
-@click.option("--net", "is_net", is_flag=True, help="The price excludes tax.")
-@click.option("--tax-class", help="Selects the rate for other destinations; see `coopnode tax`.")
-@click.option("--tax-category", type=click.Choice(["exempt", "out-of-scope"]), help="Why no tax is charged.")
-@click.option("--exemption-reason", help="The same in words, for invoices.")
-@click.option("--text", help="Description.")
-@click.option("--brand", help="Brand or manufacturer.")
-@click.option("--manufacturer", "manufacturer_contact", help="The manufacturer's name, postal address and email.")
-@click.option("--responsible-person", help="The same, of the representative of a manufacturer outside the EU.")
-@click.option("--safety", "safety_information", help="Warnings and safety information.")
-@click.option("--ingredients", help="The list of ingredients.")
-@click.option("--allergens", help="Allergens that it contains, such as 'gluten, milk'.")
-@click.option("--traces", "allergen_traces", help="Allergens that it may contain.")
-@click.option("--gtin", help="EAN, UPC or GTIN.")
-@click.option("--category", help="Category path: 'Food > Bread'.")
-@click.option("--tag", "tags", multiple=True, help="Search tag. Repeatable.")
-@click.option("--url", help="URL of the product page.")
-def add_product(state: CliContext, /, sku: str, title: str, *, quantity: str | None, **options: Any) -> None:
-    """Add or replace a product.
+@_product_options
+@click.option("--replace", is_flag=True, help="If the product exists, drop the fields that are not given.")
+def add_product(
+    state: CliContext, /, sku: str, title: str, *, quantity: str | None, replace: bool, **options: Any
+) -> None:
+    """Add a product.
 
     Without TITLE, the title, brand, category, size and image are copied from other members' listings with the same
     --gtin.
     """
     quantity_milli = None if quantity is None else parse_quantity_option(quantity)
-    result = state.execute(rpc_schemas.AddListing(sku, _build_listing(state, title, options), quantity_milli))
+    result = state.execute(rpc_schemas.AddListing(sku, _build_listing(state, title, options), quantity_milli, replace))
     output.print_published(result, f"Saved {sku}.")
+
+
+@add_command(inventory, "edit", "RYE-1KG --price 4.50", "RYE-1KG --title 'Dark rye bread' --clear brand")
+@click.argument("sku")
+@click.option("--title", help="The product's name.")
+@_product_options
+@click.option("--clear", multiple=True, metavar="FIELD", help="Remove a field of `stock show --json`. Repeatable.")
+def edit_product(
+    state: CliContext, /, sku: str, *, title: str | None, quantity: str | None, clear: tuple[str, ...], **options: Any
+) -> None:
+    """Change some fields of a product, and keep the others."""
+    saved = state.execute(rpc_schemas.GetInventoryItem(sku)).listing
+    if options["currency"] and options["price"] is None:
+        raise click.UsageError("--currency needs --price.")
+    options["currency"] = options["currency"] or saved.get("currency")
+    listing = {name: value for name, value in saved.items() if name not in clear}
+    if unknown := set(clear) - saved.keys():
+        raise click.UsageError(f"{sku} has no field {min(unknown)}. It has: {', '.join(saved)}.")
+    listing = _build_listing(state, title or saved["title"], options, listing)
+    quantity_milli = None if quantity is None else parse_quantity_option(quantity)
+    request = rpc_schemas.SaveProduct([rpc_schemas.VariantInput(sku, listing, quantity_milli, False, None)])
+    output.print_published(state.execute(request), f"Saved {sku}.")
 
 
 @add_command(inventory, "list", "", "--limit 100 --offset 1000 --json")
@@ -153,12 +190,17 @@ def parse_quantity_option(text: str) -> int:
         raise InvalidInputError("{reason}. Enter a number such as 12 or 2.5.", reason=error) from error
 
 
-def _build_listing(state: CliContext, title: str, options: dict[str, Any]) -> dict[str, Any]:
-    """Build a listing from the options of `stock add`, using the importers' parsers."""
+def _build_listing(
+    state: CliContext, title: str, options: dict[str, Any], saved: dict[str, Any] | None = None
+) -> dict[str, Any]:
+    """Apply the product options to a new or *saved* listing, using the importers' parsers."""
     from coopnode.common import money
     from coopnode.inventory.importers import detail_fields, fields
 
-    listing: dict[str, Any] = {} if title else _fetch_product_data(state, options["gtin"])
+    listing = dict(saved or {}) if title else _fetch_product_data(state, options["gtin"])
+    for name, field in detail_fields.DETAIL_FIELDS.items():
+        if options.get(name) is not None:  # a default, such as "physical", is stored by leaving the field out
+            listing.pop(field.key, None)
     title = title or listing.get("title", "")
     listing |= {name: options[name] for name in ("text", "brand", "url") if options[name] is not None}
     with parsing_input():

@@ -15,6 +15,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.catalog.variants import MAX_OPTIONS
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import _
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
@@ -25,7 +26,7 @@ from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.admin.images import ImageUploader
 from coopnode.web.admin.inventory import EDITOR_PATH, list_categories
-from coopnode.web.admin.product_form import ProductForm, format_listing
+from coopnode.web.admin.product_form import ProductForm, VariantRow, format_listing
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import flash
 from coopnode.web.request_bodies import (
@@ -43,9 +44,14 @@ class ProductEditor:
         self._uploader = ImageUploader(admin.node)
 
     async def show(self, request: web.Request) -> web.StreamResponse:
-        """Show a product. For a new one, `gtin` fills in what other members publish about that barcode."""
+        """Show a product. A new one starts from the product `copy`, or from what others publish about `gtin`."""
         if sku := request.query.get("sku", ""):
             return await self._render(request, sku, (await self._load(request, sku))[0], FormErrors())
+        if original := request.query.get("copy", ""):
+            product = (await self._load(request, original))[0]
+            product.rows = [VariantRow(row.values, price=row.price) for row in product.rows]
+            product.values["title"] = _("Copy of {title}", title=product.values["title"])
+            return await self._render(request, "", product, FormErrors(), is_unsaved=True)
         errors, lookup = FormErrors(), None
         if gtin := request.query.get("gtin", "").strip():
             with errors.catch():

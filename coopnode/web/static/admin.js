@@ -68,4 +68,14 @@ for (const selectAll of document.querySelectorAll("[data-select-all]")) {
 const saveBar = document.querySelector(".save-bar");
 if (saveBar) document.getElementById("product").addEventListener("input", () => saveBar.classList.add("unsaved"));
 
+// Ask before edits are lost. A form that the server has sent back is unsaved too.
+const editedForms = new Set([...document.querySelectorAll("[aria-invalid=true], .unsaved button[form]")].map(({ form }) => form));
+document.addEventListener("input", ({ target }) => {
+  if (target.form?.getAttribute("method") === "post" && !target.closest(".count, .select, .bulk-actions")) editedForms.add(target.form);
+});
+document.addEventListener("submit", ({ target }) => editedForms.delete(target));
+addEventListener("beforeunload", (event) => {
+  if ([...editedForms].some((form) => form?.getAttribute("method") === "post")) event.preventDefault();
+});
+
 document.querySelector("[aria-invalid=true]")?.focus();
