@@ -31,7 +31,13 @@ _PLACEHOLDER = (
 
 
 def render_product_grid(
-    items: Iterable[ProductCard], images: bool, rank: int = 2, *, single_seller: bool = False, eager_count: int = 0
+    items: Iterable[ProductCard],
+    images: bool,
+    rank: int = 2,
+    *,
+    single_seller: bool = False,
+    eager_count: int = 0,
+    return_path: str = "",
 ) -> Markup:
     """Render product cards.
 
@@ -41,12 +47,21 @@ def render_product_grid(
         rank: The level of each card's heading.
         single_seller: Whether to leave out the seller's name.
         eager_count: How many images are visible without scrolling, and are therefore loaded at once.
+        return_path: The page's own path and query. With it, cards get a button that adds to the cart and returns.
     """
-    cards = (
-        _render_card(item, _render_image(item if images else None, "medium", index >= eager_count), rank, single_seller)
-        for index, item in enumerate(items)
-    )
-    return Markup(f'<ul class="product-grid">{"".join(cards)}</ul>')  # noqa: S704
+    label, cards = _escape(_("Add to cart")), []
+    for index, item in enumerate(items):
+        card = _render_card(
+            item, _render_image(item if images else None, "medium", index >= eager_count), rank, single_seller
+        )
+        cards.append(f"<li>{card}{_render_add_button(item, index, label) if return_path else ''}</li>\n")
+    html = f'<ul class="product-grid">{"".join(cards)}</ul>'
+    if return_path:
+        html = (
+            f'<form method="post" action="/cart" data-added="{_escape(_("Added to your cart."))}">'
+            f'<input type="hidden" name="return_path" value="{_escape(return_path)}">{html}</form>'
+        )
+    return Markup(html)  # noqa: S704
 
 
 def render_product_image(
@@ -77,7 +92,7 @@ def _render_card(item: ProductCard, image: str, rank: int, single_seller: bool) 
     offer_count = item["offer_count"]
     path = _escape(filters.get_listing_path(item) if offer_count == 1 else item["path"])
     language = f' lang="{_escape(item["language"])}"' if "language" in item else ""
-    parts = [f'<li>{image}<h{rank}><a href="{path}"><bdi{language}>{_escape(item["title"])}</bdi></a></h{rank}>']
+    parts = [f'{image}<h{rank}><a href="{path}"><bdi{language}>{_escape(item["title"])}</bdi></a></h{rank}>']
     if not single_seller:
         distance = "" if item["distance_m"] is None else f" · {filters.format_distance(item['distance_m'])}"
         parts.append(f'<p class="seller"><bdi>{_escape(item["member_name"])}</bdi>{distance}</p>')
@@ -97,7 +112,22 @@ def _render_card(item: ProductCard, image: str, rank: int, single_seller: bool) 
         parts.append(f'<p><span class="status warning">{_escape(age)}</span></p>')
     if item["score_components"]:
         parts.append(_render_score(item))
-    return "\n".join(parts) + "</li>\n"
+    return "\n".join(parts)
+
+
+def _render_add_button(item: ProductCard, index: int, label: str) -> str:
+    """Render the button, unless the buyer has to choose a variant or the card shows another offer's price."""
+    price, lowest_minor = item["price"], item["lowest_price_minor"]
+    if not price or item.get("variant_count", 1) > 1 or is_sold_out(item):
+        return ""
+    if item["offer_count"] > 1 and lowest_minor is not None and lowest_minor < price["minor"]:
+        return ""
+    value = escape(f"{item['member']}:{item.get('min_quantity', item.get('quantity_step', 1))}:{item['sku']}")
+    # Browsers keep the fragment across the redirect, so the page comes back at this card.
+    return (
+        f'\n<button class="secondary" id="add{index}" formaction="/cart#add{index}" name="add" value="{value}" '
+        f'aria-label="{label}: {_escape(item["title"])}">{label}</button>'
+    )
 
 
 def _render_badge(badge: Json) -> str:

@@ -122,7 +122,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             node,
             request,
             (await load_cart(node, request)).add_items(items, shipping_methods, via),
-            see_other(CART_PATH, done="added", **return_params),
+            see_other(path)
+            if (path := form.get_text("return_path"))
+            else see_other(CART_PATH, done="added", **return_params),
         )
 
     async def update_cart(request: web.Request) -> web.Response:

@@ -23,12 +23,35 @@ for (const currentItem of document.querySelectorAll(".tabs [aria-current]")) {
 
 // Pages are the same for all visitors, so the cart's item count is stored in the browser.
 const cartLink = document.getElementById("cart");
-if (cartLink && navigator.cookieEnabled) {
-  const itemCount = document.querySelector("[data-items]");
+function showItemCount(page) {
+  if (!cartLink || !navigator.cookieEnabled) return;
+  const itemCount = page.querySelector("[data-items]");
   if (itemCount) localStorage.setItem(cartLink.pathname, itemCount.dataset.items);
   const badge = cartLink.querySelector(".badge");
   badge.textContent = localStorage.getItem(cartLink.pathname);
   badge.hidden = !Number(badge.textContent);
+}
+showItemCount(document);
+
+// Add from a result card without leaving the page. Requests take turns, because each one replaces the cart's cookie.
+for (const form of document.querySelectorAll("form[data-added]")) {
+  const status = form.appendChild(Object.assign(document.createElement("p"), { className: "visually-hidden", ariaLive: "polite" }));
+  let queue = Promise.resolve();
+  async function add(button) {
+    const body = new URLSearchParams({ add: button.value });
+    const response = await fetch(form.action, { method: "POST", body, keepalive: true }).catch(() => null);
+    if (!response?.ok) {
+      form.onsubmit = null;
+      return form.requestSubmit(button); // Shows the error.
+    }
+    showItemCount(new DOMParser().parseFromString(await response.text(), "text/html"));
+    button.classList.add("added");
+    status.textContent = `${button.parentNode.querySelector("a").textContent}: ${form.dataset.added}`;
+  }
+  form.onsubmit = (event) => {
+    event.preventDefault();
+    queue = queue.finally(() => add(event.submitter));
+  };
 }
 
 // Reload pages that await a response, unless the user has started interacting.
