@@ -19,6 +19,7 @@ MAX_IMAGE_BYTES = 12 * 1024 * 1024
 """Maximum size of an input file; enough for camera photos."""
 MAX_PIXELS = {"JPEG": 60_000_000, "PNG": 25_000_000, "WEBP": 17_000_000, "GIF": 25_000_000}
 """Pixel limit per format. JPEG can be decoded at reduced size, while the others need up to 15 bytes per pixel."""
+MAX_HEIC_PIXELS = 50_000_000
 MAX_JPEG_SCANS = 40
 """Limit on the scans of a progressive JPEG. A thousand take minutes to decode; encoders write about ten."""
 _JPEG_SCAN_MARKER = b"\xff\xda"
@@ -48,6 +49,28 @@ def resize_image(data: bytes, max_side_px: int) -> bytes:
     except Exception as error:  # malformed files make Pillow raise many exception types
         raise InvalidInputError("This image cannot be read. Use a JPEG, PNG, WebP or GIF file.") from error
     return output.getvalue()
+
+
+def convert_heic(data: bytes) -> bytes:
+    """Return a HEIC photo as a reduced PNG, and any other file unchanged. Raises InvalidInputError.
+
+    Only for the member's own uploads, so that other nodes cannot reach the decoder.
+    """
+    if data[4:8] != b"ftyp":
+        return data
+    import pi_heif  # type: ignore[import-untyped]
+
+    output = BytesIO()
+    try:
+        photo = pi_heif.open_heif(BytesIO(data))
+        if photo.size[0] * photo.size[1] <= MAX_HEIC_PIXELS:
+            image = photo.to_pillow()  # already rotated
+            image.thumbnail((LARGE_SIZE_PX, LARGE_SIZE_PX))
+            image.save(output, "PNG", compress_level=1)
+            return output.getvalue()
+    except (ValueError, EOFError, SyntaxError, RuntimeError, OSError) as error:
+        raise InvalidInputError("This image cannot be read. Use a JPEG, PNG, WebP or GIF file.") from error
+    raise InvalidInputError("This image is too large. Resize it first.")
 
 
 def list_image_sources(listing: Mapping[str, Any]) -> list[str]:

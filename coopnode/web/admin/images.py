@@ -12,7 +12,7 @@ from typing import IO
 from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.image_processing import MAX_IMAGE_BYTES
+from coopnode.common.image_processing import MAX_IMAGE_BYTES, convert_heic
 from coopnode.core import own_records
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage.image_store import MB, ImageStore
@@ -54,4 +54,4 @@ class ImageUploader:
         if len(data) > MAX_IMAGE_BYTES:
             raise InvalidInputError("This image is too large. Resize it and try again.")
         own_records.check_disk_quota(self._node.context)
-        return self._image_store.add_own_image(data)
+        return self._image_store.add_own_image(convert_heic(data))

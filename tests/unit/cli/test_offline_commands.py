@@ -197,6 +197,23 @@ def test_profile_status_takeover_publish(member: NodeCli) -> None:
     assert "No node is running" in member.run_failing("stop")
 
 
+def test_changing_one_field_loses_no_other(member: NodeCli) -> None:
+    shop = NodeCli(member.work_dir / "shop")
+    shop.run_json("init", "--name", "Mill")
+    shop.run_json("coop", "create", "Valley")
+    shop.run_json("stock", "add", "A", "Rye", "--price", "4", "--currency", "CHF", "--text", "Dark", "--brand", "Own")
+    assert "would lose: brand, text" in shop.run_failing("stock", "add", "A", "Rye", "--price", "9")
+    shop.run_json("stock", "edit", "A", "--price", "9", "--clear", "brand")
+    assert shop.run_json("stock", "show", "A")["listing"] == {
+        "title": "Rye",
+        "price_minor": 900,
+        "currency": "CHF",
+        "text": "Dark",
+    }
+    shop.run_json("stock", "add", "A", "Rye", "--replace")
+    assert shop.run_json("stock", "show", "A")["listing"] == {"title": "Rye"}
+
+
 def test_key_rotation_keeps_member_id_and_inventory(member: NodeCli) -> None:
     member.invoke("init", "--port", "0")
     second = NodeCli(member.work_dir / "second")

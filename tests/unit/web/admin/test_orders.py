@@ -17,6 +17,7 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import (
+    EraseCustomerData,
     GetOrder,
 )
 from coopnode.storage import Transaction
@@ -96,6 +97,13 @@ async def test_member_buys_a_quotes_products_again_at_todays_prices(market: Orde
         cookie = (await bert.post_form("/cart", add=item)).headers["Set-Cookie"].partition(";")[0]
         cart = await node.request("GET", "/cart", headers={"Cookie": f"{bert.cookie}; {cookie}"})
         assert "€25.00" in parse_page(cart).text
+
+
+async def test_order_is_found_by_its_address_until_that_is_erased(anna: AdminSession, orders: list[str]) -> None:
+    assert orders[1] in (await anna.get(f"{ORDERS}?q=mill+lane")).text
+    await anna.node.perform(rpc(EraseCustomerData), order=orders[1], force=True)
+    page = (await anna.get(f"{ORDERS}?q=mill+lane")).text
+    assert [order in page for order in orders] == [True, False]
 
 
 async def test_seller_processes_an_order_to_completion(anna: AdminSession, orders: list[str]) -> None:

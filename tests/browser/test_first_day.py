@@ -1,0 +1,123 @@
+"""A baker's first day on a phone, from an empty directory and with a real mail server."""
+
+from __future__ import annotations
+
+import base64
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from playwright.async_api import Browser, expect
+
+from tests.browser.page_checks import check_page
+from tests.browser.test_tutorial import Person, enter_details, finish_setup
+from tests.e2e import test_https
+from tests.e2e.test_setup import launch_new_node
+
+pytestmark = [pytest.mark.timeout(600)]
+mail = test_https.mail
+
+RED_HEIC = base64.b64decode(
+    "AAAAHGZ0eXBoZWljAAAAAG1pZjFoZWljbWlhZgAAAVZtZXRhAAAAAAAAACFoZGxyAAAAAAAAAABwaWN0AAAAAAAAAAAAAAAAAAAAACJpbG9jAA"
+    "AAAERAAAEAAQAAAAABegABAAAAAAAAABwAAAAjaWluZgAAAAAAAQAAABVpbmZlAgAAAAABAABodmMxAAAAAA5waXRtAAAAAAABAAAA1mlwcnAA"
+    "AAC3aXBjbwAAAHhodmNDAQNwAAAAkAAAAAAAHvAA/P34+AAADwNgAAEAGEABDAH//wNwAAADAJAAAAMAAAMAHroCQGEAAQArQgEBA3AAAAMAkA"
+    "AAAwAAAwAeoDCBBZbqSSmubgIaDAgAAAMAyAAAAwAIQGIAAQAHRAHBcrAiQAAAABNjb2xybmNseAABAA0ABoAAAAAUaXNwZQAAAAAAAABgAAAA"
+    "QAAAABBwaXhpAAAAAAMICAgAAAAXaXBtYQAAAAAAAAABAAEEgQIDBAAAACRtZGF0AAAAGCgBrxmA93yFN//4oYf+a1r/r8FeK0KzwA=="
+)
+
+
+@pytest.fixture
+def link(tmp_path: Path) -> Iterator[str]:
+    shop, url = launch_new_node(tmp_path / "bakery")
+    yield url
+    shop.kill()
+
+
+async def set_up(baker: Person, site: str, photo: Path, mail_port: int) -> None:
+    await baker.click("Add product", within="main")
+    await baker.fill({"Title": "Rye loaf", "Price": "4.28", "Add images": photo})
+    async with baker.page.expect_event("dialog") as leaving:
+        await baker.page.evaluate("setTimeout(() => { location.href = '/admin' })")
+    await (await leaving.value).dismiss()
+    await baker.click("Save")
+    await expect(baker.page.get_by_text("Main image")).to_be_visible()
+    await baker.open(f"{site}/admin/shipping")
+    await baker.fill({"Shipping method": "Bike", "Shipping rate": "2", "Delivery radius": "10"})
+    await baker.click("Save")
+    await expect(baker.page.locator("#within_km-error")).to_contain_text("needs your shop's location")
+    await check_page(baker.page, "first-day-shipping")
+    await baker.fill({"Delivery radius": "", "Only to these postal codes": "79098, 791*"})
+    await baker.click("Save")
+    await baker.open(f"{site}/admin/invoice-settings")
+    await baker.fill({"Legal business name": "Bakery GmbH", "Street address": "Mill Street 4", "City": "Freiburg"})
+    await baker.fill({"Postal code": "79098", "VAT ID": "DE136695976", "Default tax rate": "7"})
+    await baker.fill({"IBAN": "DE89 3704 0044 0532 0130 00"})
+    await baker.click("Save")
+    await baker.open(f"{site}/admin/payments")
+    await baker.click(re.compile("^Bank transfer"))
+    await baker.click("Save")
+    await baker.open(f"{site}/admin/settings/email")
+    await baker.fill({"Email address": "owner@example.org", "SMTP server": f"127.0.0.1:{mail_port}"})
+    await baker.click("Save")
+    await baker.click("Send a test message")
+    await baker.open(f"{site}/admin")
+    await expect(baker.page.get_by_text("5 of 8 done")).to_be_visible()
+    await check_page(baker.page, "first-day-dashboard")
+
+
+async def buy_loaf(buyer: Person, site: str) -> None:
+    await buyer.open(f"{site}/?q=rye")
+    await buyer.page.get_by_role("button", name="Add to cart").click()
+    await expect(buyer.page.locator("#cart .badge")).to_have_text("1")
+    assert buyer.page.url == f"{site}/?q=rye"
+    await check_page(buyer.page, "first-day-results")
+    await buyer.open(f"{site}/cart/checkout")
+    await buyer.fill({"Postal code": "10117", "Name": "Gil Guest", "Email": "gil@example.org"})
+    await expect(buyer.page.get_by_text("cannot ship this order")).to_be_visible()
+    await buyer.fill({"Postal code": "79100", "City": "Freiburg", "Street": "Elm Street 3", "Bike": True})
+    await expect(buyer.page.locator(".sum").first).to_contain_text("6.28")
+    await buyer.click("Order with obligation to pay")
+
+
+async def test_baker_sells_a_loaf_for_local_delivery(
+    browser: Browser, link: str, mail: test_https.MailServer, tmp_path: Path
+) -> None:
+    baker, buyer = [Person(await browser.new_page(viewport={"width": 390, "height": 844})) for _ in range(2)]
+    site, photo = link.partition("/setup")[0], tmp_path / "loaf.heic"
+    photo.write_bytes(RED_HEIC)
+    await enter_details(baker, link, "Mill Street Bakery")
+    await baker.fill({"Name of the co-op": "Valley Traders"})
+    await baker.click("Create the co-op")
+    await finish_setup(baker)
+    await set_up(baker, site, photo, mail.port)
+    assert "this is a test" in mail.texts[0]
+    await buy_loaf(buyer, site)
+
+    [reference, *_] = re.findall(r"RF\d\d(?: ?\w{4}){3}", await buyer.page.inner_text("main"))
+    await baker.open(f"{site}/admin/orders?q=SEPA {reference.lower()} thanks")
+    await baker.click(re.compile(r"\d{4}-00001"), within="main")
+    await expect(baker.page.get_by_role("heading", name="Awaiting payment")).to_be_visible()
+    await expect(baker.page.get_by_role("button", name="Mark as shipped")).to_be_hidden()
+    await check_page(baker.page, "first-day-order")
+    for action in ("Mark as paid", "Mark as shipped", "Create invoice"):
+        await baker.click(action)
+    await baker.page.locator("main a[href*='/invoice/']").first.click()
+    await expect(baker.page.locator("body")).to_contain_text("0.41")  # 7 % in 6.28
+
+    without_script = Person(await browser.new_page(java_script_enabled=False))
+    await without_script.open(f"{site}/?q=rye")
+    await without_script.click("Add to cart: Rye loaf")
+    assert without_script.page.url == f"{site}/?q=rye#add0"
+    await without_script.open(f"{site}/cart")
+    await without_script.fill({"Town or postal code": "79098"})
+    await without_script.click("Update cart")
+    await expect(without_script.page.get_by_label("Bike")).to_be_checked()
+    await expect(without_script.page.get_by_text("could not find")).to_have_count(0)
+
+    await baker.open(f"{site}/admin/stock")
+    await baker.click("Rye loaf")
+    await baker.click("Duplicate")
+    await baker.click("Save")
+    await baker.open(f"{site}/admin/stock")
+    await expect(baker.page.get_by_role("link", name=re.compile("^(Copy of )?Rye loaf$"))).to_have_count(2)
