@@ -287,7 +287,7 @@ class CoopYear:
         for member in self.members:
             self._check_sales(member, [sale for sale in self._sales if sale.seller is member])
             member.cli("minutes", "verify")
-        wait_for(lambda: len({json.dumps(member.cli("minutes")) for member in self.members}) == 1, "equal minutes")
+        wait_for(lambda: len(set(map(_read_minutes, self.members))) == 1, "equal minutes")
         wait_for(self._is_treasury_right, "the treasury to add up on every node")
         print(
             f"{len(self._sales)} sales, {sum(sale.may_be_lost for sale in self._sales)} in a last minute: all correct."
@@ -323,9 +323,14 @@ class CoopYear:
             for year in range(self._first_year, time.gmtime(self._now_ms() / 1_000).tm_year + 1):
                 for currency in site.cli("treasury", "show", str(year))["currencies"]:
                     for entry in currency["members"]:
-                        sold[entry["member_name"]] += entry["sold"]["minor"] + entry["guest_sales"]["minor"]
+                        sold[entry["member_name"]] += entry["sold"]["minor"]
             for member in self.members:
                 if sold[member.name] / NET_PRICE_MINOR not in self._list_possible_totals(member):
                     print(f"{site.name} counts {sold[member.name]} for {member.name}")
                     return False
         return True
+
+
+def _read_minutes(member: Machine) -> str:
+    """Return the minutes without the signers, since each node may hold the signatures of a different quorum."""
+    return json.dumps([block | {"signed_by": None} for block in member.cli("minutes")["blocks"]])
