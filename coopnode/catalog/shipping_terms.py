@@ -6,6 +6,7 @@ See protocol/spec/catalog.md.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -58,7 +59,7 @@ class ShippingTerms:
         An unknown country is accepted. An unknown distance is rejected if the method has a maximum distance. Likewise
         a *postcode* of None fails a list of postal codes, while "" stands for one that the buyer has yet to enter.
         """
-        if self.postcodes and postcode != "" and not self._serves(normalize_postcode(postcode or "")):
+        if self.postcodes and postcode != "" and not self._serves(postcode or ""):
             return False
         if self.within_m is not None and (distance_m is None or distance_m > self.within_m):
             return False
@@ -66,6 +67,7 @@ class ShippingTerms:
         return not country or not destinations or country in destinations
 
     def _serves(self, postcode: str) -> bool:
+        postcode = normalize_postcode(re.sub(r"^(\d{5})-\d{4}$", r"\1", postcode))  # ZIP+4
         return any(
             postcode.startswith(code[:-1]) if code.endswith("*") else postcode == code for code in self.postcodes
         )

@@ -36,7 +36,7 @@ def link(tmp_path: Path) -> Iterator[str]:
 
 async def set_up(baker: Person, site: str, photo: Path, mail_port: int) -> None:
     await baker.click("Add product", within="main")
-    await baker.fill({"Title": "Rye loaf", "Price": "4.28", "Add images": photo})
+    await baker.fill({"Product name": "Rye loaf", "Price": "4.28", "Add images": photo})
     async with baker.page.expect_event("dialog") as leaving:
         await baker.page.evaluate("setTimeout(() => { location.href = '/admin' })")
     await (await leaving.value).dismiss()
@@ -91,7 +91,7 @@ async def test_baker_sells_a_loaf_for_local_delivery(
     await baker.click("Create the co-op")
     await finish_setup(baker)
     await set_up(baker, site, photo, mail.port)
-    assert "this is a test" in mail.texts[0]
+    assert any("this is a test" in text for text in mail.texts)
     await buy_loaf(buyer, site)
 
     [reference, *_] = re.findall(r"RF\d\d(?: ?\w{4}){3}", await buyer.page.inner_text("main"))
@@ -121,3 +121,17 @@ async def test_baker_sells_a_loaf_for_local_delivery(
     await baker.click("Save")
     await baker.open(f"{site}/admin/stock")
     await expect(baker.page.get_by_role("link", name=re.compile("^(Copy of )?Rye loaf$"))).to_have_count(2)
+    for path in ("admin/settings/backups", "admin/membership", "votes"):
+        await baker.open(f"{site}/{path}")
+        await expect(baker.page.locator("body.admin")).to_be_visible()
+        await check_page(baker.page, f"first-day-{path.rpartition('/')[2]}")
+
+
+async def test_wrong_recovery_key_is_named_at_its_field(browser: Browser, link: str) -> None:
+    owner = Person(await browser.new_page())
+    await owner.open(link)
+    await owner.open(f"{link.partition('/setup')[0]}/setup/sheet")
+    await owner.fill({"Recovery key": "wrong", "Address of any": "http://127.0.0.1:1"})
+    await owner.click("Restore")
+    await expect(owner.page.locator("#recovery_key-error")).to_be_visible()
+    await check_page(owner.page, "first-day-sheet")

@@ -118,6 +118,10 @@ def edit_product(
         raise click.UsageError("--currency needs --price.")
     options["currency"] = options["currency"] or saved.get("currency")
     listing = {name: value for name, value in saved.items() if name not in clear}
+    if options["currency"] != saved.get("currency") and listing.keys() & {"price_tiers", "deposit_minor"}:
+        raise click.UsageError("Another currency would change the value of price_tiers and deposit_minor. Clear them.")
+    if options["tax"] is not None and "tax_category" in listing:
+        raise click.UsageError(f"{sku} is sold without tax. Add --clear tax_category to charge it.")
     if unknown := set(clear) - saved.keys():
         raise click.UsageError(f"{sku} has no field {min(unknown)}. It has: {', '.join(saved)}.")
     listing = _build_listing(state, title or saved["title"], options, listing)

@@ -130,7 +130,7 @@ def support_member(tx: Transaction, context: NodeContext, request: SupportMember
     """Support a newcomer on probation. Raises NodeError."""
     newcomer_id = _find_newcomer(tx, context, request.member)
     if context.require_membership().roster.probations[newcomer_id].supporter_id == context.member_id:
-        raise InvalidInputError("You already count as a supporter. A second member must support them.")
+        raise InvalidInputError("You already count as a supporter. They need the support of someone else.")
     context.sign_statement(tx, statements.SUPPORT, {"newcomer": newcomer_id})
     context.process_pending(tx)
     return MembershipChange(context.require_membership().roster.name)

@@ -154,7 +154,7 @@ class _PunchOutPages:
         if session is None:
             raise NotFoundError("This PunchOut session has ended. Start again in your procurement system.")
         cart = await load_cart(node, request)
-        destination = {"country": cart.country, "region": cart.region.upper(), "postcode": cart.postcode}
+        destination = {"country": cart.country, "region": cart.region.upper(), "postcode": cart.destination_postcode}
         destination |= await self._locate(request, cart.near)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:

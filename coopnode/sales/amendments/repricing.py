@@ -58,7 +58,10 @@ class _AmendmentTerms(SellerTerms):
         return listing and listing | {"min_quantity": 0, "quantity_step": "0.001"}
 
     def list_shipping_methods(self) -> tuple[ShippingTerms, ...]:
-        return tuple(replace(method, minimum_minor=0, max_weight_g=None) for method in super().list_shipping_methods())
+        return tuple(
+            replace(method, minimum_minor=0, max_weight_g=None, postcodes=())
+            for method in super().list_shipping_methods()
+        )
 
 
 def get_quantities(order: OrderState) -> dict[str, Quantity]:

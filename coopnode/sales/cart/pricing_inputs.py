@@ -5,7 +5,7 @@ Quotes and cart estimates both use this, so they agree whenever both nodes have 
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from functools import cached_property
 from typing import Any, cast
 
@@ -64,8 +64,7 @@ class SellerTerms:
             record = self._read_record(LISTING, key)
         else:
             record = _parse_record(LISTING, key, remote.listing.value)
-        if record is not None and "tax_bp" not in record and "tax_category" not in record:
-            record = record | self._default_tax
+        record = record and record | self.get_default_tax(record)
         listing = cast("ListingRecord | None", record)
         return listing if self.visibility.shows_listing(self.member_id, sku, listing) else None
 
@@ -146,6 +145,10 @@ class SellerTerms:
         """Return the seller's valid `policy` records of one kind, in key order."""
         parsed = (_parse_record(POLICY, key, row) for key, row in sorted(self._policies.items()))
         return [record for record in parsed if record is not None and record["kind"] == kind]
+
+    def get_default_tax(self, listing: Mapping[str, object]) -> dict[str, Any]:
+        """Return the fields that the seller's default rate adds to a listing: none if it says anything about tax."""
+        return {} if listing.keys() & {"tax_bp", "tax_category", "tax_class"} else self._default_tax
 
     @cached_property
     def _default_tax(self) -> dict[str, Any]:

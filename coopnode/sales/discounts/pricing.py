@@ -7,8 +7,10 @@ Guests, API clients and other nodes always see published prices, because their `
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import cache
 from itertools import pairwise
 from math import ceil
+from typing import cast
 
 from coopnode.catalog.listing_views import ListingView, ProductCard, require_price, to_priced_record
 from coopnode.catalog.models import ProductCode
@@ -70,6 +72,7 @@ class CustomerPrices:
         self._context = context
         self._now_ms = context.env.now_ms()
         self._cache: dict[str, _SellerRules | None] = {}
+        self._get_terms = cache(lambda member: SellerTerms(tx, context, bytes.fromhex(member)))
 
     def apply(self, listing: ListingView) -> ListingView:
         """Return the listing with the customer's price and tiers, or unchanged if no discount applies.
@@ -83,6 +86,9 @@ class CustomerPrices:
             return listing
         rules, buyer, contract = seller_rules
         listing_rules, part_number = contract.look_up(listing["sku"], listing)
+        if listing_rules and (tax := self._get_terms(listing["member"]).get_default_tax(listing)):
+            listing = listing | cast("ListingView", tax)  # converts between net and gross, as the quote will
+            listing_rules = contract.look_up(listing["sku"], listing)[0]
         if part_number:
             listing = listing | {"part_number": part_number}
         if not (rules := [*rules, *listing_rules]):

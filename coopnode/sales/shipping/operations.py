@@ -53,7 +53,7 @@ def set_shipping_method(tx: Transaction, context: NodeContext, request: SetShipp
 
 def _parse_postcode(text: str, countries: Sequence[str]) -> str:
     """Return an entry of a delivery area. A range or several codes in one would silently match nothing."""
-    if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9 -]{0,9}\*?", text := text.strip()):
+    if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9 -]{0,9}|[A-Za-z0-9]{1,9}\*", text := text.strip()):
         if text.endswith("*"):
             return shipping_terms.normalize_postcode(text) + "*"
         for country in countries:

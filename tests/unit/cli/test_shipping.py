@@ -43,6 +43,7 @@ def test_shipping_methods_are_added_updated_and_removed(member: NodeCli) -> None
         "countries": ["DE"],
         "days": [1, 3],
         "weight_rates": [],
+        "postcodes": [],
         "max_weight_g": None,
         "tax_included": True,
     }

@@ -234,6 +234,8 @@ async def test_shipping_methods_and_opening_hours_are_public(node: RunningNode, 
         "as a whole number"
         in parse_page(await member.post_form("/admin/shipping", **shipping_method | {"max_days": "soon"}), 400).text
     )
+    assert "location" in parse_page(await member.post_form("/admin/shipping", **shipping_method), 400).text
+    await member.post_form("/admin/profile", place="47.05, 8.30")
     assert (await member.post_form("/admin/shipping", **shipping_method)).status == 303
     assert {"4.50", "40.00", "7.5"} <= set(
         parse_page(await member.get("/admin/shipping?name=Cargo+bike")).attribute_values("input", "value")

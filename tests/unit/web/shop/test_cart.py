@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -14,6 +15,7 @@ from coopnode.sales.orders.rpc_schemas import (
     ListOrders,
 )
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
+from coopnode.storage.tables.places import PlaceRow
 from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.services import checkout, guest_quota
 from tests.support.rpc import rpc
@@ -101,6 +103,27 @@ async def test_shipping_methods_depend_on_buyer_location(shop: RunningNode) -> N
     assert "€4.10" in (await guest.page("/cart/checkout")).text
     await guest.post("/cart/update", {"item": f"{members[MILL]}:1:w1", "quantity": "1", "near": "Atlantis"})
     assert "We could not find “Atlantis”" in (await guest.page("/cart")).text
+
+
+@pytest.mark.parametrize("area", [{"within_m": 5_000}, {"postcodes": ["60*"]}])
+async def test_shipping_address_decides_local_delivery(shop: RunningNode, area: dict[str, Any]) -> None:
+    await shop.perform(rpc(SetShippingMethod), name="Bike", fee_minor=250, currency="EUR", **area)
+    await shop.node.write(
+        lambda tx: tx.places.add([PlaceRow("6003", "CH", "6003", "Luzern", "", 470_000_000, 83_000_000)])
+    )
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    await guest.add_to_cart((members[MILL], "w1", 1))
+    await guest.post("/cart/update", {"item": f"{members[MILL]}:1:w1", "quantity": "1", "near": "6003"})
+    form = (
+        hidden_fields(await guest.page("/cart/checkout"))
+        | CUSTOMER
+        | {"shipping_country": "CH", "shipping_street": "Weg 1"}
+    )
+    for postcode, city, status in (("1201", "Genève", 409), ("6003", "Luzern", 303)):
+        address = {"shipping_postcode": postcode, "shipping_city": city, "email": "gil@example.org"}
+        assert (await guest.post("/cart/checkout", form | address)).status == status
+    (order,) = (await shop.perform(rpc(ListOrders), side="seller"))["orders"]
+    assert (order["status"], order["total"]["minor"]) == ("accepted", 410)
 
 
 async def test_one_checkout_orders_from_all_shops(shop: RunningNode) -> None:
