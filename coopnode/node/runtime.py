@@ -428,11 +428,17 @@ class NodeRuntime:
             log.info("enough members have responded: publishing resumes")
             await self.start_coop_services()
 
-    async def halt_publishing(self, reason: str, instance: bytes | None) -> None:
-        """Stop publishing because another node, identified by `instance`, uses the same keys. `reason` is logged."""
-        if self.context.publisher.phase is not PublisherPhase.HALTED:
-            log.warning("publishing halted: %s", reason)
-        await self.write(self.context.publisher.halt, HaltReason.DUPLICATE_NODE, instance)
+    async def halt_publishing(self, reason: str, instance: bytes | None, key: bytes) -> None:
+        """Stop publishing if another node, identified by `instance`, signs with our `key`. `reason` is logged."""
+
+        def halt(tx: Transaction) -> None:
+            if key != self.context.keys.identity.current.key:
+                return  # such as a thief whom a recovery has just shut out
+            if self.context.publisher.phase is not PublisherPhase.HALTED:
+                log.warning("publishing halted: %s", reason)
+            self.context.publisher.halt(tx, HaltReason.DUPLICATE_NODE, instance)
+
+        await self.write(halt)
 
     async def ingest_head(self, data: bytes, connection: PeerConnection) -> SignedHead | None:
         """Ingest a signed catalog head (version and root hash) from a peer's response.

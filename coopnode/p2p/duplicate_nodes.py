@@ -81,10 +81,10 @@ class DuplicateNodeDetector:
 
     async def handle_report(self, connection: PeerConnection, report: DuplicateNodeMessage) -> None:
         """Stop publishing if a peer proves that another live node has signed with our key."""
-        context = self._host.context
+        context, identity = self._host.context, self._host.context.keys.identity
         try:
             instance = duplicate_nodes.verify_duplicate_proof(
-                report.proof, context.require_membership().coop_id, context.keys.identity
+                report.proof, context.require_membership().coop_id, identity
             )
         except ProtocolError as error:
             log.info("%r reported a duplicate of this node without valid proof: %s", connection, error)
@@ -92,7 +92,9 @@ class DuplicateNodeDetector:
         # Ignore our own earlier instances, whose signatures anyone may have saved. Count each duplicate only once, or a
         # late or replayed proof would undo every takeover.
         if instance not in await self._host.read(_load_known_instances):
-            await self._host.halt_publishing("another node of this member is connected to the network", instance)
+            await self._host.halt_publishing(
+                "another node of this member is connected to the network", instance, identity.current.key
+            )
 
 
 def _load_known_instances(tx: Transaction) -> set[bytes]:

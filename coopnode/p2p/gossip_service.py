@@ -247,8 +247,11 @@ class GossipService:
     async def _start_admission(self, connection: PeerConnection, peer: bytes) -> None:
         """Send our status to an authenticated peer and wait until it is confirmed as a member."""
         if peer == self._context.member_id:
+            assert connection.identity is not None
             await self._host.halt_publishing(
-                "another node of this member answered a connection from this one", connection.instance
+                "another node of this member answered a connection from this one",
+                connection.instance,
+                connection.identity.current.key,
             )
             return
         connection.send(await self._host.read(build_status, self._context, peer))

@@ -63,7 +63,7 @@ class PeerHost(NodeHost, Protocol):
     async def record_peer_synced(self, member_id: bytes) -> None:
         """Record that a peer has told us which version of our own catalog it has."""
 
-    async def halt_publishing(self, reason: str, instance: bytes | None) -> None:
+    async def halt_publishing(self, reason: str, instance: bytes | None, key: bytes) -> None:
         """Stop publishing because another running node uses this member's keys."""
 
     # Catalog sync

@@ -13,6 +13,8 @@ from coopnode.governance.members.rpc_schemas import (
     RotateKey,
     SupportMember,
 )
+from coopnode.governance.rpc_schemas import CreateProposal, SecondProposal
+from coopnode.governance.views import GovernanceView
 from coopnode.node.notifications.scheduler import get_due_reminders, mark_reminder_sent
 from coopnode.protocol.durations import DAY_MS
 from tests.support.members import InMemoryCoop, set_initial_policy
@@ -109,3 +111,16 @@ def test_subject_of_an_expulsion_is_told_at_each_step(coop: InMemoryCoop) -> Non
     assert "you can appeal until" in take_notifications(coop, "cora")
     assert "passed; takes effect on" in take_notifications(coop, "bert")
     assert take_notifications(coop, "bert") == take_notifications(coop, "cora") == ""
+
+
+def test_proposal_awaits_those_who_can_still_second_it(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    def count_awaiting(name: str) -> int:
+        context = net[name].context
+        return context.database.read(lambda tx: len(GovernanceView(tx, context).list_awaiting_second()))
+
+    set_initial_policy(monkeypatch, {"seconders": 2})
+    net.create_coop(*(names := ("anna", "bert", "cora", "dora")))
+    proposal_id = net.run_operation("anna", rpc(CreateProposal), title="Open on Mondays?")["id"]
+    for seconder, counts in (("bert", [0, 0, 1, 1]), ("cora", [0, 0, 0, 0])):
+        net.run_operation(seconder, rpc(SecondProposal), proposal=proposal_id)
+        assert list(map(count_awaiting, names)) == counts

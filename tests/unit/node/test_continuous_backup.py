@@ -293,6 +293,13 @@ async def test_failing_holder_is_replaced(shop: BackedUpShop, fault: str) -> Non
     assert shop.get_restored_note() == b"second"
 
 
+async def test_late_news_of_a_thief_does_not_halt_the_recovered_node(shop: BackedUpShop) -> None:
+    stolen_key = shop.anna.context.keys.identity.current.key
+    await shop.rotate_key(SHEET)
+    await shop.anna.node.halt_publishing("a thief answered", bytes(8), stolen_key)
+    assert shop.anna.phase is PublisherPhase.READY
+
+
 async def test_disk_image_stops_selling(shop: BackedUpShop) -> None:
     await shop.save(b"old")
     await shop.cluster.stop("anna")
