@@ -7,7 +7,7 @@ import re
 from tests.tools import dependencies
 
 PERMISSIVE_LICENSE = re.compile(r"MIT|BSD|ISC|Unlicense|Apache|PSF|Python Software Foundation|SIL OFL")
-LGPL_PACKAGES = {"python-stdnum", "zeroconf"}
+LGPL_PACKAGES = {"pi-heif", "python-stdnum", "zeroconf"}
 """Allowed because they are used as unmodified libraries."""
 MPL_PACKAGES = {"certifi"}
 """Installed with google-i18n-address, whose update script needs it. See the decision log."""

@@ -149,13 +149,16 @@ add_operation(coop, ResignOffice, "{result.text}", "", "treasurer", broadcast=Tr
 add_operation(coop, rpc_schemas.GetCoop, _print_coop)
 
 
-@coop.command("rewind", help=rpc_schemas.RewindChain.__doc__)
+@coop.command("rewind")
 @click.confirmation_option(prompt="Is this computer's clock right now? Minutes dated after it will be discarded.")
 @json_option
 @with_examples("coopnode coop rewind")
 @pass_state
 def rewind(state: CliContext) -> None:
-    """Discard future minutes, keeping a backup file in case the clock is still wrong."""
+    """Discard the minutes that were made while this computer's clock was ahead.
+
+    Correct the clock first. A backup file is kept, in case it is still wrong. Orders and products are not affected.
+    """
     from coopnode.common.environment import Environment
     from coopnode.node import backup
 

@@ -47,7 +47,7 @@ def render_product_grid(
         rank: The level of each card's heading.
         single_seller: Whether to leave out the seller's name.
         eager_count: How many images are visible without scrolling, and are therefore loaded at once.
-        return_path: The page's own path and query. With it, cards get a button that adds to the cart and returns.
+        return_path: The page's own path and query, percent-encoded. With it, cards get a button for the cart.
     """
     label, cards = _escape(_("Add to cart")), []
     for index, item in enumerate(items):

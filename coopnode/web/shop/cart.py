@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from urllib.parse import unquote
 
 from aiohttp import web
 
@@ -122,7 +123,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             node,
             request,
             (await load_cart(node, request)).add_items(items, shipping_methods, via),
-            see_other(path)
+            see_other(unquote(path))
             if (path := form.get_text("return_path"))
             else see_other(CART_PATH, done="added", **return_params),
         )

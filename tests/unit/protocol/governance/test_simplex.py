@@ -21,6 +21,7 @@ from coopnode.protocol.governance.simplex import (
     VoteKind,
     max_faulty,
     quorum_size,
+    select_witnesses,
 )
 from coopnode.protocol.limits import MAX_PROPOSALS_PER_SLOT, MAX_SLOT_TIMEOUT_MS, MAX_SLOTS_AHEAD, SLOT_TIMEOUT_MS
 
@@ -524,3 +525,9 @@ def test_state_is_independent_of_message_order(order: list[BlockProposal | Conse
         "D": {"final 1 p", "final 3 next", "final 4 last", "final 5 empty"},
     }
     assert set(drain_votes(engine)) == expected[me]
+
+
+def test_restored_tellers_repeat_votes_only_if_the_others_lack_a_quorum() -> None:
+    tellers = [b"a", b"b", b"c", b"d"]
+    assert select_witnesses(tellers, [b"a"]) is None
+    assert select_witnesses(tellers, [b"a", b"b"]) == {b"c", b"d"}

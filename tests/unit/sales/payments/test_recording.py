@@ -84,7 +84,7 @@ def test_payment_in_another_currency_is_held_apart(shop: OrderEnvironment, order
     with pytest.raises(InvalidInputError, match="Enter the amount in CHF"):
         shop.send_event("anna", order, "refund", currency="CHF")
     view = shop.send_event("anna", order, "refund", currency="CHF", amount_minor=950)
-    assert (view["payment"]["other_currencies"], view["next_action"]) == ([], "shipment")
+    assert (view["payment"]["other_currencies"], view["next_action"]) == ([], "confirm_payment")
 
 
 def test_late_order_is_overdue_until_paid_and_can_be_reminded(shop: OrderEnvironment, order: str) -> None:

@@ -13,7 +13,7 @@ from aiohttp import HttpVersion10, HttpVersion11, web
 from aiohttp.test_utils import make_mocked_request
 
 from coopnode.common.config import parse_networks
-from coopnode.core.publisher import PublisherPhase
+from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.governance.operator_alerts import get_alerts
 from coopnode.storage import StorageUnavailableError
 from coopnode.web.middleware.rate_limit import TRUSTED_PROXIES_KEY, detect_untrusted_proxy
@@ -52,6 +52,7 @@ async def test_healthy_node_is_live_and_ready(node: RunningNode) -> None:
 
 async def test_readiness_lists_failure_reasons(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(node.node.context.publisher, "phase", PublisherPhase.HALTED)
+    node.node.context.publisher.halt_reason = HaltReason.DUPLICATE_NODE
     monkeypatch.setattr(node.node.context.database, "write_error", "The disk is full: free some space for /home/anna.")
     monkeypatch.setattr(node.node.indexer, "_is_broken", True)
     response = await node.get("/readyz")

@@ -145,7 +145,7 @@ async def test_search_and_listing_pages(coop: LocalCoop) -> None:
         assert "Price on request" in page.text
         assert "Bert & Söhne" in page.text
         assert "This site lists" not in page.text, "a complete catalog needs no explanation"
-        assert page.attribute_values("input", "value") == ["hammer"]
+        assert page.attribute_values("input", "value") == ["hammer", "%2F%3Fq%3Dhammer"]
         front = parse_page(await node.get("/"))
         assert "Shop from 2 independent businesses" in front.text
         assert {f"/members/{seller.context.member_id.hex()}" for seller in (anna, bert)} <= set(
