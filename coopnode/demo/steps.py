@@ -260,9 +260,7 @@ class DemoScenario:
                 CheckoutRequest(
                     orders=tuple(map(build_order, parts)),
                     customer=CustomerInput(name="A guest", phone="+41 41 000 00 01"),
-                    shipping_address=PostalAddress(
-                        street="Mill Lane 9", postcode="6000", city="Lower Valley", country="CH"
-                    ),
+                    shipping_address=PostalAddress(street="Mill Lane 9", postcode="6005", city="Luzern", country="CH"),
                     near=TRIP_START,
                 )
             )

@@ -34,7 +34,7 @@ class PostponedBlock(Struct, frozen=True):
     time_ms: int
     signers: list[bytes]
     needs_consent: bool
-    """Whether members reconvened without us and seem to have skipped the wait. Time alone does not mend that."""
+    """Whether members reconvened without us and seem to have skipped the wait. Time alone does not fix that."""
 
 
 def get_postponed(tx: Transaction) -> PostponedBlock | None:

@@ -95,7 +95,7 @@ class ContinuousBackup:
             and any(replica.has_wrong_data for replica in replicas)
             and all(replica.copy.problem for replica in replicas)
         ):
-            await self._writer.stop()  # Only a new generation mends a damaged copy, which may also be ours.
+            await self._writer.stop()  # Only a new generation fixes a damaged copy, which may also be ours.
         previous = [entry.name for entry in self._generations[:-1]]
         keeps_previous = any(
             replica.current_generation in (*previous, "") and not replica.failing_since_ms for replica in replicas
