@@ -530,4 +530,4 @@ def test_state_is_independent_of_message_order(order: list[BlockProposal | Conse
 def test_restored_tellers_repeat_votes_only_if_the_others_lack_a_quorum() -> None:
     tellers = [b"a", b"b", b"c", b"d"]
     assert select_witnesses(tellers, [b"a"]) is None
-    assert select_witnesses(tellers, [b"a", b"b"]) == {b"c", b"d"}
+    assert select_witnesses(tellers, [b"a", b"b"]) == frozenset([b"c", b"d"])
