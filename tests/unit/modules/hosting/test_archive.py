@@ -46,7 +46,13 @@ def test_import_restores_data_without_sessions(exported: tuple[DataDirectory, Pa
     old, file, code = exported
     new = DataDirectory(tmp_path / "new" / "home")
     archive.import_node(file, code, new)
-    assert {entry.name for entry in new.path.iterdir()} == {"keys.json", "config.toml", "node.db", "images"}
+    assert {entry.name for entry in new.path.iterdir()} == {
+        "keys.json",
+        "config.toml",
+        "node.db",
+        "images",
+        "backup-log",
+    }
     assert new.keys.read_bytes() == old.keys.read_bytes()
     assert ImageStore(new.images).get_own_image(IMAGE_HASH) == b"image"
     assert new.keys.stat().st_mode & 0o077 == 0
