@@ -180,7 +180,7 @@ async def test_member_proposes_and_votes(page: Page, shop: RunningNode, peer_nod
 
     poll = await shop.perform(rpc(CreateProposal), title="A van?", window_ms=3_600_000)
     await wait_until_poll_opens(shop, f"/votes/{poll['id']}")
-    await page.get_by_role("link", name="My shop").click()
+    await page.get_by_role("link", name="Dashboard").click()
     await page.get_by_role("link", name="Vote on “A van?”").click()
     await page.get_by_label("Yes").check()
     await page.get_by_label("Reason (optional)").fill("We need one")

@@ -108,7 +108,7 @@ async def test_member_nominates_votes_against_and_gives_proxy(
     await reload_and_check(page, "ballot")
 
     await page.goto(f"{shop.url}/votes")
-    await page.get_by_role("link", name="Your proxy and offices").click()
+    await page.locator("main").get_by_role("link", name="Your proxy and offices").click()
     await page.wait_for_url("**/admin/proxy")
     await reload_and_check(page, "proxy")
     await page.get_by_label("Member", exact=True).select_option(label="Bert's Household")

@@ -622,7 +622,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
         (
             "duplicate_nodes.verify_duplicate_proof(\n"
-            "                report.proof, context.require_membership().coop_id, context.keys.identity\n"
+            "                report.proof, context.require_membership().coop_id, identity\n"
             "            )",
             "report.instance",
             "unit/p2p/test_gossip_service.py::test_unproven_duplicate_claim_does_not_halt_node",

@@ -87,7 +87,8 @@ def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypat
     (note,) = net.run_operation("anna", rpc(GetStatus))["warnings"]
     assert "The elected tellers' term ends on" in note
     context = net["anna"].context
-    (reminder,) = context.database.read(get_due_reminders, context, "http://anna.test")
+    reminders = context.database.read(get_due_reminders, context, "http://anna.test")
+    (reminder,) = [entry for entry in reminders if "term ends" in entry.subject]
     assert (reminder.body["kind"], note in reminder.body["text"]) == ("term_ending", True)
     context.write(mark_reminder_sent, context, reminder.notification_id)
     assert context.database.read(get_due_reminders, context, "http://anna.test") == []
