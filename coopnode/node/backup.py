@@ -29,6 +29,7 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.core import keystore, restore_detection
+from coopnode.core.instance_ids import RUN_IDS_KEY
 from coopnode.node.archives import archive, archive_encryption
 from coopnode.node.backups import restore
 from coopnode.node.backups.stores import GENERATION_MS
@@ -239,6 +240,7 @@ def update_copy(data_dir: DataDirectory, passphrase: str | None, env: Environmen
                 return None
             _record_missing_period(rebuilt, time_ms, env)
             archive.end_sessions(rebuilt)
+            _keep_run_ids(data_dir, rebuilt)
             ImageStore(data_dir.images).import_own_images(ImageStore(rebuilt.images))
             previous = DataDirectory(data_dir.path / f"{PREVIOUS_PREFIX}{format_timestamp(env.now_ms())}")
             previous.create()
@@ -276,6 +278,13 @@ def _replace_node(data_dir: DataDirectory, env: Environment) -> Iterator[tuple[D
             if not data_dir.is_restoring:
                 shutil.rmtree(data_dir.incoming, ignore_errors=True)
             raise
+
+
+def _keep_run_ids(copy: DataDirectory, rebuilt: DataDirectory) -> None:
+    """Do not count the original's later runs as our own, or it would go unnoticed that one is still going."""
+    with closing(open_database(copy.database)) as old, closing(open_database(rebuilt.database)) as new:
+        run_ids = old.read(lambda tx: tx.meta.get(RUN_IDS_KEY))
+        new.write(lambda tx: tx.meta.set(RUN_IDS_KEY, run_ids))
 
 
 def _record_missing_period(staging: DataDirectory, since_ms: int, env: Environment) -> tuple[int, int]:

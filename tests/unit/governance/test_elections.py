@@ -88,9 +88,10 @@ def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypat
     assert "The elected tellers' term ends on" in note
     context = net["anna"].context
     reminders = context.database.read(get_due_reminders, context, "http://anna.test")
-    (reminder,) = [entry for entry in reminders if "term ends" in entry.subject]
+    (reminder,) = [entry for entry in reminders if entry.body["kind"] == "term_ending"]
     assert (reminder.body["kind"], note in reminder.body["text"]) == ("term_ending", True)
-    context.write(mark_reminder_sent, context, reminder.notification_id)
+    for entry in reminders:
+        context.write(mark_reminder_sent, context, entry.notification_id)
     assert context.database.read(get_due_reminders, context, "http://anna.test") == []
     open_poll(net, effect=effect, window_ms=DAY_MS, secret=False)
     assert net.run_operation("anna", rpc(GetTellers))["warning"] is None, "an election is in progress"
