@@ -29,7 +29,6 @@ from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.core import keystore, restore_detection
-from coopnode.core.instance_ids import RUN_IDS_KEY
 from coopnode.node.archives import archive, archive_encryption
 from coopnode.node.backups import restore
 from coopnode.node.backups.stores import GENERATION_MS
@@ -37,6 +36,7 @@ from coopnode.node.rpc_schemas import BackupSource
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 from coopnode.storage import open_database, snapshot
 from coopnode.storage.image_store import ImageStore
+from coopnode.storage.instance_ids import RUN_IDS_KEY
 
 MAGIC = b"coopnode backup 1\n"
 INCLUDED_FILES = ("keys.json", "config.toml", "columns.json", "high-water.json")

@@ -177,6 +177,7 @@ const RECORD_SCHEMAS = {
       skus: array(1, 128, validateSku),
       tag: text(1, 100),
       postcode: text(1, 16),
+      postcodes: array(1, 256, text(1, 16)),
       region: matching(/^[A-Z0-9]{1,3}$/),
       tax_bp: decimal(0, 10000, 2),
       tax_class: text(1, 40),
