@@ -326,6 +326,7 @@ CREATE INDEX audit_log_by_sensitivity ON audit_log (is_sensitive, id);
 CREATE TABLE inventory_index (
     part INTEGER NOT NULL,
     sku TEXT NOT NULL,
+    search_text TEXT NOT NULL DEFAULT '',
     has_listing INTEGER NOT NULL DEFAULT 0,
     is_published INTEGER NOT NULL DEFAULT 0,
     quantity_milli INTEGER NOT NULL DEFAULT -1,
@@ -333,7 +334,6 @@ CREATE TABLE inventory_index (
     price_minor INTEGER NOT NULL DEFAULT -1,
     category TEXT NOT NULL DEFAULT '',
     variant_of TEXT NOT NULL DEFAULT '',
-    search_text TEXT NOT NULL DEFAULT '',
     sort_title TEXT NOT NULL DEFAULT '',
     PRIMARY KEY (part, sku)
 ) STRICT, WITHOUT ROWID;
@@ -344,6 +344,7 @@ CREATE INDEX inventory_by_quantity ON inventory_index (
     part, quantity_milli, sku, has_listing, is_published
 ) WHERE has_listing = 1;
 CREATE INDEX inventory_without_listing ON inventory_index (has_listing) WHERE has_listing = 0;
+CREATE INDEX inventory_unpublished ON inventory_index (part, sort_title) WHERE has_listing = 1 AND is_published = 0;
 CREATE INDEX inventory_by_category ON inventory_index (category) WHERE category > '';
 CREATE INDEX inventory_by_variant ON inventory_index (part, variant_of, sort_title) WHERE variant_of <> '';
 

@@ -129,7 +129,7 @@ class BackupReader:
         if previous is not None and 0 < started_ms < min(previous.created_ms + GENERATION_MS - DAY_MS, _MAX_TIME_MS):
             self.notes = [
                 Message(
-                    "The backup began anew at {time} UTC, as it does after an upgrade, a restore or a key change. If "
+                    "The backup began again at {time} UTC, as it does after an upgrade, a restore or a key change. If "
                     "that was not you, restore again with `--before {time}`.",
                     time=format_before_option(started_ms),
                 )

@@ -48,9 +48,10 @@ _UNKNOWN_MILLI, _UNCOUNTED_MILLI = -1, 2**62
 _IN_EVERY_PART = f"part IN {tuple(range(256))}"
 """Always true, but lets SQLite seek in each part of an index, and leave it once its rows are too late for the page."""
 _SEEK, _SCAN = f"has_listing = 1 AND {_IN_EVERY_PART}", "has_listing + 0 = 1"
-"""Text and categories are found faster by reading the table. The sum keeps the planner off the indexes."""
+"""Text and categories are not in the indexes of the sort orders. The sum keeps the planner off the indexes."""
 _SORT_CHARS = 60
-_MAX_SORTED_MATCHES, _MIN_SKIPPED_ROWS, _SAMPLE_RATIO = 8_000, 1_000, 16
+_MAX_SORTED_TEXT_MATCHES, _MAX_SORTED_CATEGORY_MATCHES = 8_000, 12_000
+_MIN_SKIPPED_ROWS, _SAMPLE_RATIO, _ESTIMATE_RATIO = 1_000, 16, 128
 _KEYS_PER_QUERY = 250
 _NO_LISTING = (0, 0, "", "", "", "", "", -1)
 _LISTING_COLUMNS = (
@@ -95,11 +96,17 @@ class InventoryTable(Table):
         """Return a page of the SKUs of matching products, and their total number. *sort* is a key of `SORT_ORDERS`."""
         (condition, values), order = _build_where(inventory_filter), SORT_ORDERS[sort]
         is_text = bool(inventory_filter.text.strip())
-        if is_text and self._count(_to_sample(condition), values) * _SAMPLE_RATIO < _MAX_SORTED_MATCHES:
+        max_sorted = _MAX_SORTED_TEXT_MATCHES if is_text else _MAX_SORTED_CATEGORY_MATCHES
+        if (
+            _SCAN in condition
+            and self._count(_to_sample(condition, _ESTIMATE_RATIO), values) * _ESTIMATE_RATIO < max_sorted
+        ):
+            if not is_text:
+                condition, values = _seek_category(condition, values, inventory_filter.category)
             skus = self._list(str, f"SELECT sku FROM inventory_index WHERE {condition} ORDER BY {order}", values)
-            return skus[offset : offset + limit], len(skus)  # One scan has both found and counted them.
+            return skus[offset : offset + limit], len(skus)  # One pass has both found and counted them.
         skus = [row[0] for row in self._select_page(condition, values, order, limit, offset)]
-        return skus, len(skus) if not offset and len(skus) < limit else self._count(condition, values)
+        return skus, len(skus) if not offset and len(skus) < limit else self.count(inventory_filter)
 
     def _select_page(self, condition: str, values: list[Any], order: str, limit: int, offset: int) -> list[Any]:
         """Return the rows of a page without sorting all rows before it, or all matches of a filter.
@@ -126,7 +133,10 @@ class InventoryTable(Table):
 
     def count(self, inventory_filter: InventoryFilter) -> int:
         """Return the number of matching products."""
-        return self._count(*_build_where(inventory_filter))
+        condition, values = _build_where(inventory_filter)
+        if (category := inventory_filter.category) and not inventory_filter.text.strip():
+            condition, values = _seek_category(condition, values, category)
+        return self._count(condition, values)
 
     def _count(self, condition: str, values: Sequence[Any]) -> int:
         if condition == _SEEK:  # SQLite counts a whole table without reading its rows.
@@ -143,9 +153,10 @@ class InventoryTable(Table):
         """Return the category paths in use, sorted."""
         # Jumps from one value to the next in the index, where DISTINCT would read an entry for every product.
         sql = (
+            "SELECT /* cached */ path FROM ("
             "WITH RECURSIVE paths (path) AS (SELECT min(category) FROM inventory_index WHERE category > ''"
             " UNION ALL SELECT (SELECT min(category) FROM inventory_index WHERE category > path AND category > '')"
-            " FROM paths WHERE path IS NOT NULL) SELECT path FROM paths WHERE path IS NOT NULL LIMIT ?"
+            " FROM paths WHERE path IS NOT NULL) SELECT path FROM paths WHERE path IS NOT NULL LIMIT ?) AS found"
         )
         return [row[0] for row in self._execute(sql, (limit,))]
 
@@ -335,16 +346,21 @@ def _add_margin(position: int) -> int:
     return position + 3 * isqrt(position) + 3
 
 
-def _to_sample(condition: str) -> str:
-    return f"{condition.replace(_IN_EVERY_PART, '1 = 1')} AND part IN {tuple(range(256 // _SAMPLE_RATIO))}"
+def _to_sample(condition: str, ratio: int = _SAMPLE_RATIO) -> str:
+    return f"{condition.replace(_IN_EVERY_PART, '1 = 1')} AND part IN {tuple(range(256 // ratio))}"
+
+
+def _seek_category(condition: str, values: list[Any], category: str) -> tuple[str, list[Any]]:
+    """Read only the range of the category index that holds *category* and its subcategories."""
+    condition = condition.replace(_SCAN, "category > ''")  # Only listings have a category.
+    return f"category >= ? AND category < ? AND {condition}", [category, f"{category}!", *values]
 
 
 def _build_where(inventory_filter: InventoryFilter) -> tuple[str, list[Any]]:
     values: list[Any] = [to_search_pattern(word) for word in inventory_filter.text[:MAX_QUERY_CHARS].split()]
     conditions = [*[SEARCH_CONDITION] * len(values), _SCAN if values or inventory_filter.category else _SEEK]
     if inventory_filter.is_published is not None:
-        conditions.append("is_published = ?")
-        values.append(int(inventory_filter.is_published))
+        conditions.append(f"is_published = {int(inventory_filter.is_published)}")  # a literal, for the partial index
     if inventory_filter.stock:
         conditions.append(STOCK_CONDITIONS[inventory_filter.stock])
     if category := inventory_filter.category:

@@ -10,6 +10,7 @@ import re
 from collections.abc import Callable, Iterator
 from datetime import datetime
 from decimal import Decimal
+from functools import lru_cache
 from typing import Any, cast
 from urllib.parse import quote, urlsplit
 
@@ -42,6 +43,7 @@ count = i18n.format_integer
 # (U+200E, U+200F, U+061C) and the joiners used in emoji and Persian are kept.
 _UNSAFE_CHARS = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ufeff\ufff9-\ufffb\ud800-\udfff]")
 _LINE_ENDS = re.compile("\r\n?|[\u0085\u2028\u2029]")
+_to_markup = lru_cache(maxsize=1_024)(Markup)
 _HUNDRED = 100
 MINUTE, HOUR, DAY = 60, 3_600, 86_400
 
@@ -65,6 +67,8 @@ def sanitize_output(value: Any) -> Any:
 
 def translate_html(text: str, /, **values: Any) -> Markup:
     """Translate a message, sanitizing and bidi-isolating the interpolated values."""
+    if not values:
+        return _to_markup(_(text))
     return Markup(_(text, **{name: _format_value(value) for name, value in values.items()}))  # noqa: S704
 
 
@@ -83,7 +87,7 @@ def _format_value(value: Any) -> str:
         return value
     text = sanitize_text(str(value))
     if text.isascii():  # ASCII cannot change the text direction
-        return Markup("{}").format(text)
+        return escape(text)
     return Markup("<bdi>{}</bdi>").format(text)
 
 
