@@ -16,6 +16,7 @@ class ListingDetails(TypedDict, total=False):
     brand: str
     category: list[str]
     deposit_minor: int
+    regular_price_minor: int
     exemption_reason: str
     fulfillment: str
     gtin: str

@@ -310,6 +310,7 @@ _LISTING_OPTIONAL: dict[str, validation.FieldValidator] = {
     "price_minor": validation.integer(0, MAX_PRICE_MINOR),
     "price_tiers": _validate_price_tiers,
     "quantity_step": validate_quantity,
+    "regular_price_minor": validation.integer(0, MAX_PRICE_MINOR),
     "responsible_person": _CONTACT,
     "safety_information": _NOTICE,
     "tags": validation.array(_LABEL, 1, 32),

@@ -150,6 +150,8 @@ class RequestBody(TypedDict, total=False):
     company: dict[str, bytes]
     country: str
     delivery_date: str
+    discount_key: bytes
+    entered_by_seller: bool
     for_group_buy: str
     group_buy: str
     guest: bool
@@ -181,6 +183,7 @@ class QuoteBody(TypedDict, total=False):
     block: int
     commission: CommissionFields
     delivery_dates: Rows
+    discount_code: str
     emails_payment_details: bool
     export: bool
     fee_bp: int

@@ -76,6 +76,8 @@ class OrderEventKind(StrEnum):
     CONFIRM_PAYMENT = "confirm_payment"
     PAYMENT_LINK = "payment_link"
     PAYMENT_REMINDER = "payment_reminder"
+    CORRECT_CUSTOMER = "correct_customer"
+    """Its private part replaces fields of the customer's details."""
     COMPLETE = "complete"
 
     CANCEL = "cancel"
@@ -306,6 +308,8 @@ EVENT_SCHEMAS: dict[
             "company": _map_schema({"key": validation.binary(32), "signature": validation.binary(64)}, {}),
             "country": _COUNTRY,
             "delivery_date": _DATE,  # the day that the buyer prefers
+            "discount_key": validation.binary(32),  # derived from a discount code
+            "entered_by_seller": validation.boolean,  # a phone or counter order; counts only from the seller's own node
             "for_group_buy": _SKU,  # the organizer is buying for this group buy
             "guest": validation.boolean,  # requested on behalf of a non-member
             "language": validation.text(2, 35),
@@ -336,6 +340,7 @@ EVENT_SCHEMAS: dict[
         {
             "commission": _COMMISSION,
             "delivery_dates": validation.array(_METHOD_DATES, 1, MAX_SHIPPING_METHODS),  # the days still available
+            "discount_code": _SHORT_TEXT,  # the code that the lines' allowances come from
             "export": validation.boolean,  # tax-free because the goods leave the EU
             "fee_bp": _BP,  # the co-op's fee as voted at `block`, paid by the seller
             "fee_payer": _MEMBER,  # who owes the fee instead: the supplier, for a group buy share
@@ -431,6 +436,7 @@ EVENT_SCHEMAS: dict[
     OrderEventKind.DISPUTE: ({"text": _TEXT}, {}),
     OrderEventKind.CLOSE_DISPUTE: ({}, {"text": _TEXT}),
     OrderEventKind.COMPLETE: ({}, {}),
+    OrderEventKind.CORRECT_CUSTOMER: ({}, {}),
     OrderEventKind.COMMENT: ({"text": _TEXT}, {}),
 }
 

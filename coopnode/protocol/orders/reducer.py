@@ -246,6 +246,7 @@ _HANDLERS: dict[OrderEventKind, Callable[[OrderState, Any, bytes], OrderState]] 
     OrderEventKind.REFUND: payments.apply_refund,
     OrderEventKind.REQUEST_PAYMENT_LINK: _leave_unchanged,
     OrderEventKind.PAYMENT_LINK: _leave_unchanged,
+    OrderEventKind.CORRECT_CUSTOMER: _leave_unchanged,
     OrderEventKind.PAYMENT_REMINDER: _leave_unchanged,
     OrderEventKind.UPDATE_PICKUPS: _leave_unchanged,
     OrderEventKind.COMPLETE: _leave_unchanged,

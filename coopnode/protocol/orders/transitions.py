@@ -99,6 +99,7 @@ TRANSITIONS: dict[tuple[OrderSide, OrderEventKind], OrderTransition] = {
     (BUYER, OrderEventKind.REQUEST_PAYMENT_LINK): _allow_from(ORDERED, *_CONFIRMED),
     (BUYER, OrderEventKind.UPDATE_PICKUPS): _allow_from(ORDERED, ACCEPTED, SHIPPED),
     (SELLER, OrderEventKind.PAYMENT_LINK): _allow_from(*_STARTED),
+    (SELLER, OrderEventKind.CORRECT_CUSTOMER): _allow_from(ORDERED, *_CONFIRMED),
     (SELLER, OrderEventKind.PAYMENT_REMINDER): _allow_from(ORDERED, *_CONFIRMED),
     (BUYER, OrderEventKind.DISPUTE): _allow_from(*_CONFIRMED, *_ABORTED),
     (BUYER, OrderEventKind.CLOSE_DISPUTE): _allow_from(*_CONFIRMED, *_ABORTED),

@@ -156,6 +156,8 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "purchase_order_number": SHORT_TEXT,
             "country": COUNTRY,
             "delivery_date": DATE,
+            "discount_key": binary(32),
+            "entered_by_seller": boolean,
             "for_group_buy": SKU,
             "guest": boolean,
             "language": text_field(2, 35),
@@ -197,6 +199,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "on_statement": boolean,
             "block": integer(0, 2**48),
             "payment_methods": array_of(1, 16, PAYMENT_METHOD),
+            "discount_code": SHORT_TEXT,
             "emails_payment_details": boolean,
             "payment_reference": text_field(5, 25),
             "text": TEXT,
@@ -266,6 +269,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
     "request_payment_link": ({}, {}),
     "update_pickups": ({"pickups": array_of(1, 10, PICKUP)}, {}),
     "payment_link": ({"amount_minor": MINOR, "payment_id": PAYMENT_ID, "until_ms": MS, "url": URL}, {}),
+    "correct_customer": ({}, {}),
     "payment_reminder": ({}, {"text": TEXT}),
     "dispute": ({"text": TEXT}, {}),
     "close_dispute": ({}, {"text": TEXT}),
@@ -299,6 +303,7 @@ TRANSITIONS = {
     "buyer update_pickups": ("ordered accepted shipped", ""),
     "buyer request_payment_link": (f"ordered {ACCEPTED_STATES}", ""),
     "seller payment_link": (STARTED_STATES, ""),
+    "seller correct_customer": (f"ordered {ACCEPTED_STATES}", ""),
     "seller payment_reminder": (f"ordered {ACCEPTED_STATES}", ""),
     "buyer dispute": (f"{ACCEPTED_STATES} rejected canceled", ""),
     "buyer close_dispute": (f"{ACCEPTED_STATES} rejected canceled", ""),
@@ -763,6 +768,9 @@ def do_comment(order: Order, body: dict[str, Any], _: bytes) -> None:
 
 
 do_update_pickups = do_request_payment_link = do_payment_link = do_payment_reminder = do_comment
+
+
+do_correct_customer = do_comment
 
 
 def status_from_lines(order: Order) -> str:

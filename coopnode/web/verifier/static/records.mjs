@@ -95,6 +95,7 @@ const RECORD_SCHEMAS = {
       tags: array(1, 32, text(1, 100)),
       base_quantity: integer(1, 10 ** 9),
       deposit_minor: integer(0, MAX_AMOUNT),
+      regular_price_minor: integer(0, MAX_AMOUNT),
       exemption_reason: text(1, 500),
       quantity_step: decimal(1, 10 ** 9, 3),
       tax_bp: decimal(0, 10000, 2),

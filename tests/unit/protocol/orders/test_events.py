@@ -47,6 +47,7 @@ REQUIRED_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     OrderEventKind.UPDATE_PICKUPS: {"pickups": [{"member": bytes(20), "number": "7", "status": "ready"}]},
     OrderEventKind.PAYMENT_LINK: {"amount_minor": 1, "payment_id": "cs_1", "until_ms": 1, "url": "https://pay.example"},
     OrderEventKind.PAYMENT_REMINDER: {},
+    OrderEventKind.CORRECT_CUSTOMER: {},
     OrderEventKind.COMPLETE: {},
     OrderEventKind.CANCEL: {},
     OrderEventKind.COMMENT: {"text": "Good morning"},
@@ -105,6 +106,8 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
         "country": "CH",
         "delivery_date": "2027-03-02",
         "for_group_buy": "pool-1",
+        "discount_key": bytes(32),
+        "entered_by_seller": True,
         "legal": [["terms", "de", bytes(32)]],
         "guest": True,
         "language": "de",
@@ -123,6 +126,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     },
     OrderEventKind.QUOTE: {
         "emails_payment_details": True,
+        "discount_code": "SPRING",
         "lines": [
             {
                 **LINE,
@@ -222,6 +226,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
     OrderEventKind.CREDIT_NOTE: {"includes_shipping": True, "lines": LINES, "seller": SELLER_DETAILS, "text": "Hello"},
     OrderEventKind.CLOSE_DISPUTE: {"text": "Hello"},
     OrderEventKind.PAYMENT_REMINDER: {"text": "Hello"},
+    OrderEventKind.CORRECT_CUSTOMER: {},
     OrderEventKind.REPORT_PAYMENT: {"method": "cash"},
     **{
         event: {"method": "cash", "currency": "CHF", "paid_ms": 1, "payment_id": "tx1"}
