@@ -72,6 +72,7 @@ LISTING_FIELDS = (
     "base_quantity",
     "quantity_step",
     "deposit_minor",
+    "regular_price_minor",
     "weight_tolerance_bp",
     "fulfillment",
     "price_tiers",

@@ -19,6 +19,8 @@ from coopnode.protocol.limits import MAX_KEY_BYTES, STREAM_PUBLIC
 from coopnode.storage import Transaction
 
 SHIPPING_KIND = "shipping"
+NO_PICKUP_KEY = b"no_pickup"
+"""The key of the policy with which a seller turns pickup off."""
 _PREFIX = b"shipping/"
 
 
@@ -108,6 +110,11 @@ def parse_shipping_terms(key: bytes, value: Mapping[str, Any]) -> ShippingTerms 
 def list_shipping_terms(tx: Transaction, member_id: bytes) -> tuple[ShippingTerms, ...]:
     """Return all of a member's shipping methods, sorted by key."""
     return tuple(_iter_shipping_terms(tx, StreamId(member_id, STREAM_PUBLIC)))
+
+
+def offers_pickup(tx: Transaction, member_id: bytes) -> bool:
+    """Return whether buyers may collect goods from a member."""
+    return tx.catalogs.get(StreamId(member_id, STREAM_PUBLIC), POLICY, NO_PICKUP_KEY) is None
 
 
 def _iter_shipping_terms(tx: Transaction, stream: StreamId) -> Iterator[ShippingTerms]:

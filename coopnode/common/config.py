@@ -10,6 +10,7 @@ import re
 import tomllib
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
+from datetime import UTC, tzinfo
 from difflib import get_close_matches
 from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 from pathlib import Path
@@ -18,7 +19,7 @@ from urllib.parse import urlsplit
 
 from coopnode.common.data_dir import DataDirectory, serialize_writes, write_durably
 from coopnode.common.errors import NodeError
-from coopnode.common.i18n import LANGUAGES, Message
+from coopnode.common.i18n import LANGUAGES, Message, find_zone
 from coopnode.common.logging import LOG_FORMATS, LOG_LEVELS
 from coopnode.common.replica_config import parse_region
 from coopnode.common.setting_definitions import (
@@ -69,6 +70,14 @@ class NodeConfig:
         SettingSection.GENERAL,
         Message("Currency"),
         Message("Currency for prices that do not specify one."),
+        editor=SettingEditor.TENANT,
+        is_live=True,
+    )
+    time_zone: str = define_setting(
+        "",
+        SettingSection.GENERAL,
+        Message("Time zone"),
+        Message("In which this site shows times, such as Europe/Berlin. Without one, it uses UTC."),
         editor=SettingEditor.TENANT,
         is_live=True,
     )
@@ -420,6 +429,11 @@ class NodeConfig:
     def uses_port_mapping(self) -> bool:
         """Whether the node asks the router to open `port`. With `public_url`, peers use that address instead."""
         return self.port_mapping == "on" and not self.public_url
+
+    @property
+    def zone(self) -> tzinfo:
+        """The shop's time zone."""
+        return find_zone(self.time_zone) or UTC
 
     @property
     def is_peer_only(self) -> bool:

@@ -14,7 +14,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from copy import copy
 from dataclasses import dataclass
-from datetime import UTC, date, datetime
+from datetime import UTC, date, datetime, tzinfo
 from decimal import Decimal, localcontext
 from functools import cache, lru_cache
 from pathlib import Path
@@ -34,6 +34,9 @@ _CLDR_LOCALES = {ENGLISH: "en_GB"}
 _MASK_DIGITS = str.maketrans("0123456789", "1" * 10)
 _MAX_DIGITS = 400
 """Decimal precision for formatting. Peers can send any float, which has up to 309 digits; Python defaults to 28."""
+OFFSET_PATTERN = r"[+-][0-9]{2}:[0-9]{2}"
+_DAY_MS = 86_400_000
+_current_zone: ContextVar[tzinfo] = ContextVar("zone", default=UTC)
 _current_locale: ContextVar[str] = ContextVar("locale", default=ENGLISH)
 
 
@@ -45,6 +48,33 @@ def use_locale(language: str) -> Iterator[None]:
         yield
     finally:
         _current_locale.reset(token)
+
+
+@contextmanager
+def use_zone(zone: tzinfo) -> Iterator[None]:
+    """Set the time zone in which timestamps are formatted, for the duration of the block."""
+    token = _current_zone.set(zone)
+    try:
+        yield
+    finally:
+        _current_zone.reset(token)
+
+
+def get_zone() -> tzinfo:
+    """Return the current time zone, by default UTC."""
+    return _current_zone.get()
+
+
+def find_zone(name: str | None) -> tzinfo | None:
+    """Return the zone for an IANA name or an offset such as "+01:00", or None if it is unknown."""
+    if not name:
+        return None
+    from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
+
+    try:
+        return datetime.strptime(name, "%z").tzinfo if re.fullmatch(OFFSET_PATTERN, name) else ZoneInfo(name)
+    except (ZoneInfoNotFoundError, ValueError, OSError, TypeError):  # TypeError if the name leads through a module.
+        return None
 
 
 def get_locale() -> str:
@@ -198,22 +228,25 @@ def format_local_datetime(time: datetime) -> str:
     )
 
 
-def format_date(time_ms: int) -> str:
-    """Format the UTC date of a timestamp: "14 Mar 2027"."""
-    time = to_datetime(time_ms)
+def format_date(time_ms: int, zone: tzinfo | None = None) -> str:
+    """Format the date of a timestamp, by default in the current zone: "14 Mar 2027".
+
+    The first or last millisecond of a day in UTC stands for a date that somebody has entered, which has no zone.
+    """
+    time = to_datetime(time_ms, UTC if time_ms % _DAY_MS in (0, _DAY_MS - 1) else zone or get_zone())
     return _("the far future") if time is None else format_calendar_date(time)
 
 
 def format_datetime(time_ms: int) -> str:
-    """Format a timestamp in UTC: "14 Mar 2027, 18:00 UTC"."""
-    time = to_datetime(time_ms)
-    return _("the far future") if time is None else f"{format_local_datetime(time)} UTC"
+    """Format a timestamp in the current zone: "14 Mar 2027, 18:00 CET"."""
+    time = to_datetime(time_ms, get_zone())
+    return _("the far future") if time is None else f"{format_local_datetime(time)} {time.tzname()}"
 
 
-def to_datetime(time_ms: int) -> datetime | None:
-    """Convert milliseconds since the epoch to UTC, or return None if the year would be out of range."""
+def to_datetime(time_ms: int, zone: tzinfo = UTC) -> datetime | None:
+    """Convert milliseconds since the epoch to a time in *zone*, or return None if the year would be out of range."""
     try:
-        return datetime.fromtimestamp(time_ms / 1000, UTC)
+        return datetime.fromtimestamp(time_ms / 1000, zone)
     except (OverflowError, ValueError, OSError):
         return None
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from hashlib import sha256
 from io import BytesIO
-from typing import Any
+from typing import IO, Any
 
 from coopnode.common.errors import InvalidInputError
 
@@ -71,6 +71,23 @@ def convert_heic(data: bytes) -> bytes:
     except (ValueError, EOFError, SyntaxError, RuntimeError, OSError) as error:
         raise InvalidInputError("This image cannot be read. Use a JPEG, PNG, WebP or GIF file.") from error
     raise InvalidInputError("This image is too large. Resize it first.")
+
+
+def read_photo(file: IO[bytes]) -> bytes:
+    """Return an uploaded photo in a format that `resize_image` reads. Raises InvalidInputError."""
+    data = file.read(MAX_IMAGE_BYTES + 1)
+    if len(data) > MAX_IMAGE_BYTES:
+        raise InvalidInputError("This image is too large. Resize it and try again.")
+    return convert_heic(data)
+
+
+def add_uploaded_image(listing: dict[str, Any], digest: bytes) -> dict[str, Any]:
+    """Return a listing with an image after its other uploads, unless it has that image."""
+    images, alts = listing.get("images", []), listing.get("image_alts", [])
+    if digest in images:
+        return listing
+    shifted = {"image_alts": [*alts[: len(images)], "", *alts[len(images) :]]} if len(alts) > len(images) else {}
+    return listing | {"images": [*images, digest]} | shifted
 
 
 def list_image_sources(listing: Mapping[str, Any]) -> list[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import KW_ONLY, dataclass
-from datetime import UTC, datetime
+from datetime import UTC, datetime, tzinfo
 from types import NoneType, UnionType
 from typing import Annotated, Any, Literal, Union, get_args, get_origin
 
@@ -13,6 +13,8 @@ from msgspec import NODEFAULT, Struct, structs
 
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.protocol.durations import DAY_MS
+
+FOREVER_MS = 2**53
 
 
 @dataclass(frozen=True)
@@ -107,6 +109,32 @@ def parse_date_ms(text: str, field: str = "") -> int:
 def parse_last_day_ms(text: str, field: str = "") -> int:
     """Like `parse_date_ms`, for the day's last millisecond."""
     return parse_date_ms(text, field) + DAY_MS - 1
+
+
+def parse_period_ms(first_day: str, last_day: str, zone: tzinfo, now_ms: int) -> tuple[int, int]:
+    """Return when the first day begins and the last one ends in *zone*, or 0 and `FOREVER_MS` where they are empty.
+
+    Raises InvalidInputError for the field `first_day` or `last_day`, also if the period is empty or over.
+    """
+
+    def parse(text: str, field: str, offset_ms: int) -> int:
+        time_s = min(max(parse_date_ms(text, field) + offset_ms, DAY_MS) // 1_000, 2**37)  # within datetime's range
+        return int(datetime.fromtimestamp(time_s, UTC).replace(tzinfo=zone).timestamp()) * 1_000
+
+    from_ms = parse(first_day, "first_day", 0) if first_day else 0
+    until_ms = parse(last_day, "last_day", DAY_MS) if last_day else FOREVER_MS
+    if until_ms <= max(from_ms, now_ms):
+        raise InvalidInputError("The end date must not be in the past or before the start date.").for_field("last_day")
+    return from_ms, until_ms
+
+
+def format_period(from_ms: int, until_ms: int, zone: tzinfo) -> tuple[str, str]:
+    """Return the days from which `parse_period_ms` gives this period."""
+    first_day, last_day = (
+        str(datetime.fromtimestamp(time_s, zone).date()) if 0 < time_s < 2**37 else ""
+        for time_s in (from_ms // 1_000, (until_ms - 1) // 1_000)
+    )
+    return first_day, last_day
 
 
 def parse_percentage(text: str, field: str = "") -> int:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections.abc import Callable, Iterable, Sequence
+from datetime import datetime
 from functools import cache
 from zoneinfo import available_timezones
 
@@ -35,6 +36,24 @@ def list_time_zones() -> Choices:
     """Return the IANA time zones that are named after a place."""
     names = sorted(name for name in available_timezones() if "/" in name and not name.startswith("Etc/"))
     return [(name, name.replace("_", " ")) for name in names]
+
+
+def suggest_time_zone(country: str) -> str:
+    """Return a country's time zone, or "" if its clocks differ from place to place."""
+    from babel.core import get_global
+
+    names = sorted(get_global("territory_zones").get(country, ()))
+    zones = filter(None, map(i18n.find_zone, names))
+    offsets = {tuple(datetime(2027, month, 1, tzinfo=zone).utcoffset() for month in (1, 7)) for zone in zones}
+    return names[0] if len(offsets) == 1 else ""
+
+
+def suggest_currency(country: str) -> str:
+    """Return a country's currency, or "" unless it has exactly one."""
+    from babel.numbers import get_territory_currencies
+
+    codes = get_territory_currencies(country)
+    return codes[0] if len(codes) == 1 else ""
 
 
 def list_currencies() -> Choices:

@@ -13,7 +13,7 @@ from coopnode.common.rpc import RpcRequest
 
 API_SCOPES = tuple(
     Permission(f"{area}:{access}")
-    for area in ("products", "stock", "orders", "shipments", "payments", "invoices")
+    for area in ("products", "stock", "orders", "shipments", "payments", "invoices", "customer_prices")
     for access in ("read", "write")
 )
 """The permissions that a token can have."""

@@ -6,7 +6,7 @@ from datetime import datetime
 from decimal import Decimal
 from typing import Annotated, Literal
 
-from msgspec import UNSET, Meta, UnsetType
+from msgspec import UNSET, Meta, UnsetType, field
 
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.schemas import (
@@ -23,9 +23,11 @@ from coopnode.protocol.decimals import Quantity
 from coopnode.sales.orders.rpc_schemas import CustomerDetails, InvoiceSummary, OrderLineView, TaxRateTotal
 from coopnode.sales.payments.schemas import OrderPaymentSchema
 from coopnode.sales.schemas import (
+    DisplayStatus,
     OrderDiscountSchema,
     OrderEventSchema,
     OrderId,
+    OrderItemInput,
     PostalAddress,
     ShipmentSchema,
     ShippingOptionSchema,
@@ -216,6 +218,7 @@ class AdminOrder(ApiResponse, frozen=True, kw_only=True):
     status: Literal[
         "new", "requested", "quoted", "ordered", "accepted", "shipped", "received", "completed", "rejected", "canceled"
     ]
+    display_status: DisplayStatus
     version: Annotated[int, describe_field("Increases with each change other than a comment or an erasure.")]
     created_at_ms: TimestampMs
     updated_at_ms: TimestampMs
@@ -263,6 +266,7 @@ class AdminOrderListRequest(CursorRequest, frozen=True, kw_only=True):
     q: Annotated[
         str, Meta(max_length=MAX_QUERY_CHARS, description="Part of the number, a title or the customer's name.")
     ] = ""
+    customer: Annotated[str, Meta(max_length=254, description="Only the orders of the customer with this `id`.")] = ""
 
 
 class AdminOrderPage(CursorPage, frozen=True, kw_only=True):
@@ -307,6 +311,34 @@ class CancelOrderInput(OrderActionInput, frozen=True, kw_only=True):
     reason: _Text | None = None
 
 
+class ImageInput(ApiRequest, frozen=True, kw_only=True):
+    """A photo for a product. It is resized, and its location data is removed."""
+
+    sku: str
+    content: Annotated[bytes, describe_field("A JPEG, PNG, WebP, GIF or HEIC file of up to 12 MB, in base64.")]
+
+
+class NewOrderInput(ApiRequest, frozen=True, kw_only=True):
+    """An order that a customer has given you directly. It is refused unless it can be supplied in full."""
+
+    items: Annotated[list[OrderItemInput], Meta(min_length=1, max_length=1_000)]
+    customer: CustomerDetails = field(default_factory=CustomerDetails)
+    shipping_method: Annotated[str, describe_field("Its name; empty for pickup.")] = ""
+    payment_method: Annotated[
+        str, describe_field("A name or kind. Default: in person at pickup, or else your first.")
+    ] = ""
+    delivery_date: Annotated[str, describe_field("YYYY-MM-DD, if the method has fixed days.")] = ""
+    discount_code: str = ""
+    is_paid: Annotated[bool, describe_field("Record the payment too. Needs payments:write.")] = False
+    is_handed_over: Annotated[bool, describe_field("Record the delivery too. Needs shipments:write.")] = False
+
+
+class CustomerCorrectionInput(ApiRequest, frozen=True, kw_only=True):
+    """The details to replace. Those that are left out, also within an address, stay as they are."""
+
+    customer: CustomerDetails
+
+
 class ShipmentUpdateInput(OrderActionInput, frozen=True, kw_only=True):
     """A shipment's new status and details."""
 
@@ -322,6 +354,10 @@ class ShipmentInput(ShipmentUpdateInput, frozen=True, kw_only=True):
     """A new shipment. Its status defaults to `shipped`."""
 
     lines: _Lines = None
+
+    ship_unpaid: Annotated[bool, describe_field("Required for an order that still awaits its payment in advance.")] = (
+        False
+    )
 
 
 class ShipmentList(ApiResponse, frozen=True, kw_only=True):

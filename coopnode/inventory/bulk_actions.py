@@ -104,7 +104,13 @@ def _parse_percent_change(text: str) -> Decimal:
     return 1 + percent / 100
 
 
+def _check_not_on_sale(listing: ListingRecord) -> None:
+    if "regular_price_minor" in listing:
+        raise InvalidInputError("It is on sale. Open the product to change its prices.")
+
+
 def _set_price(listing: ListingRecord, price: ListingRecord) -> ListingRecord:
+    _check_not_on_sale(listing)
     if any(tier_minor > price["price_minor"] for _, tier_minor in listing.get("price_tiers", ())):
         raise InvalidInputError("Its quantity discounts would cost more than the new price.")
     return listing | price
@@ -112,6 +118,7 @@ def _set_price(listing: ListingRecord, price: ListingRecord) -> ListingRecord:
 
 def _scale_prices(listing: ListingRecord, factor: Decimal) -> ListingRecord:
     """Multiply the price and the price tiers, rounding half up to the currency's minor unit."""
+    _check_not_on_sale(listing)
     if "price_minor" not in listing:
         raise InvalidInputError("It has no price to change.")
 

@@ -11,5 +11,6 @@ MANIFEST = Manifest(
         "bulk_actions": ["stock"],
         "stock": ["stock"],
     },
+    admin_api=["rpc_schemas"],
     jobs={"product_states": ["price_change"]},
 )

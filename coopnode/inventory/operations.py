@@ -6,7 +6,7 @@ from collections.abc import Collection
 from itertools import chain
 from typing import cast
 
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 
 from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.schemas import ListingPriceSchema
@@ -18,8 +18,11 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
+from coopnode.inventory import sale_prices
+from coopnode.inventory.price_schedules import REGULAR_PRICE, get_amount, get_price, replace_price
 from coopnode.inventory.rpc_schemas import (
     AddListing,
+    DuplicateProduct,
     GetInventoryItem,
     GetProductVariants,
     InventoryItem,
@@ -29,12 +32,16 @@ from coopnode.inventory.rpc_schemas import (
     ListInventory,
     ProductVariants,
     RemoveListing,
+    SalePrice,
     SaveProduct,
+    SetSalePrice,
+    VariantInput,
 )
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.encoding import unpack
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
@@ -45,13 +52,13 @@ def add_listing(tx: Transaction, context: NodeContext, request: AddListing) -> L
     """Create or replace a listing."""
     key = _parse_listing_key(request.sku)
     saved = None if request.can_drop_fields else _find_listing(tx, context, key)
-    if saved and (dropped := records.decode_listing(key, saved).keys() - request.listing.keys()):
+    if saved and (dropped := records.decode_listing(key, saved).keys() - request.listing.keys() - {REGULAR_PRICE}):
         raise InvalidInputError(
             "'{sku}' exists and would lose: {fields}. Change it with `coopnode stock edit`, or add --replace.",
             sku=request.sku,
             fields=", ".join(sorted(dropped)),
         )
-    rows: list[tuple[str, bytes, Json]] = [(LISTING, key, request.listing)]
+    rows: list[tuple[str, bytes, Json]] = [(LISTING, key, _end_repriced_sale(tx, context, key, request.listing))]
     if request.quantity_milli is not None:
         stock = {"updated_at_ms": context.env.now_ms(), "quantity_milli": request.quantity_milli}
         rows.append((STOCK, records.make_stock_key(request.sku), stock))
@@ -78,11 +85,65 @@ def save_product(tx: Transaction, context: NodeContext, request: SaveProduct) ->
         except InvalidInputError as error:
             error.for_field(f"sku{index}")
             raise
-        queue_listing(tx, variant.sku, cast(ListingRecord, variant.listing), is_published=variant.is_published)
+        before = variant.sale and sale_prices.load_product(tx, context, key)
+        listing = cast(ListingRecord, _end_repriced_sale(tx, context, key, variant.listing))
+        queue_listing(tx, variant.sku, listing, is_published=variant.is_published)
+        if variant.sale and (state := sale_prices.load_product(tx, context, key)):
+            value = own_records.encode_own_record(LISTING, key, listing)
+            try:
+                sale_prices.queue_sale(
+                    tx,
+                    context,
+                    key,
+                    replace(state, listing=value, periods=before.periods if before else ()),
+                    variant.sale,
+                )
+            except InvalidInputError as error:
+                raise error.for_field(f"{error.field}{index}") from None
         if variant.quantity_milli is not None:
             queue_quantity(tx, context, variant.sku, variant.quantity_milli)
     own_records.publish_records(tx, context, ())
     return ListingChanged(get_publication_status(tx, context), request.variants[0].sku)
+
+
+def _end_repriced_sale(tx: Transaction, context: NodeContext, key: bytes, listing: Json) -> Json:
+    """Return the listing without its crossed-out price if it has a new price, which becomes the regular one."""
+    if REGULAR_PRICE not in listing:
+        return listing
+    saved = _find_listing(tx, context, key)
+    return (
+        listing
+        if saved and get_amount(unpack(saved)) == get_amount(listing)
+        else replace_price(listing, get_price(listing))
+    )
+
+
+def set_sale_price(tx: Transaction, context: NodeContext, request: SetSalePrice) -> InventoryItem:
+    """Start, change or end a product's sale."""
+    key, _value = require_listing(tx, context, request.sku)
+    if state := sale_prices.load_product(tx, context, key):
+        sale_prices.queue_sale(tx, context, key, state, SalePrice(request.price, request.first_day, request.last_day))
+    own_records.publish_records(tx, context, ())
+    return _build_item(tx, context, key, records.decode_listing(*require_listing(tx, context, request.sku)))
+
+
+def duplicate_product(tx: Transaction, context: NodeContext, request: DuplicateProduct) -> InventoryItem:
+    """Copy a listing, without what identifies the original."""
+    original = _load_for_editing(tx, context, request.sku)
+    listing = {name: value for name, value in original.listing.items() if name not in ("gtin", "mpn", "variant_of")}
+    listing["title"] = request.title or original.title
+    save_product(tx, context, SaveProduct([VariantInput(request.new_sku, listing, 0, True, original.is_published)]))
+    return _build_item(tx, context, request.new_sku.encode(), cast(ListingRecord, listing))
+
+
+def _load_for_editing(tx: Transaction, context: NodeContext, sku: str) -> InventoryItemDetails:
+    item = get_inventory_item(tx, context, GetInventoryItem(sku))
+    key = sku.encode()
+    state = sale_prices.load_product(tx, context, key) if tx.imports.get_schedules([key]) else None
+    if state is None or (sale := sale_prices.describe_sale(context, state.periods)) is None:
+        return item
+    regular = records.decode_listing(key, state.listing)
+    return replace(item, listing=dict(regular), price=get_listing_price(regular), sale=sale)
 
 
 def get_inventory_item(tx: Transaction, context: NodeContext, request: GetInventoryItem) -> InventoryItemDetails:
@@ -94,9 +155,9 @@ def get_inventory_item(tx: Transaction, context: NodeContext, request: GetInvent
 
 def get_product_variants(tx: Transaction, context: NodeContext, request: GetProductVariants) -> ProductVariants:
     """Return the variants of the product that a listing belongs to, by title."""
-    item = get_inventory_item(tx, context, GetInventoryItem(request.sku))
+    item = _load_for_editing(tx, context, request.sku)
     skus = tx.inventory.list_variants(item.listing.get("variant_of", ""))
-    return ProductVariants([get_inventory_item(tx, context, GetInventoryItem(sku)) for sku in skus] or [item])
+    return ProductVariants([_load_for_editing(tx, context, sku) for sku in skus] or [item])
 
 
 def list_inventory(tx: Transaction, context: NodeContext, request: ListInventory) -> InventoryPage:
@@ -206,6 +267,8 @@ OPERATIONS = (
     mutation(AddListing, add_listing),
     mutation(RemoveListing, remove_listing),
     query(GetInventoryItem, get_inventory_item),
+    mutation(SetSalePrice, set_sale_price),
+    mutation(DuplicateProduct, duplicate_product),
     mutation(SaveProduct, save_product),
     query(GetProductVariants, get_product_variants),
     query(ListInventory, list_inventory),

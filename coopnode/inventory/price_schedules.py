@@ -10,10 +10,12 @@ from typing import Any
 
 from msgspec import Struct
 
+from coopnode.common.inputs import FOREVER_MS
 from coopnode.common.schemas import Json
 from coopnode.inventory.importers.models import PRICE_FIELDS
 
-FOREVER_MS = 2**53
+REGULAR_PRICE = "regular_price_minor"
+"""The listing field that buyers see crossed out during a sale. It is derived, and not part of any stored price."""
 PRICE_DEFAULTS: Json = {"tax_included": True, "base_quantity": 1}
 """What a listing means if it lacks these fields."""
 
@@ -26,6 +28,9 @@ class PricePeriod(Struct, frozen=True, array_like=True):
     from_ms: int
     until_ms: int
     is_sale: bool
+
+    is_announced: bool = False
+    """Whether buyers see the regular price too. Only the seller can tell whether the law allows that."""
 
     def is_running(self, now_ms: int) -> bool:
         """Return whether the period includes this time."""
@@ -62,7 +67,9 @@ def get_price(listing: Json) -> Json:
 
 def replace_price(listing: Json, price: Json) -> Json:
     """Return the listing with another price, or without one if *price* is empty."""
-    return {name: value for name, value in listing.items() if name not in PRICE_FIELDS} | price
+    return {
+        name: value for name, value in listing.items() if name not in PRICE_FIELDS and name != REGULAR_PRICE
+    } | price
 
 
 def get_amount(price: Json) -> tuple[int | None, str | None]:
@@ -81,7 +88,8 @@ def select_price(regular: Json, periods: Iterable[PricePeriod], now_ms: int) -> 
         elif period.price["price_minor"] < price["price_minor"]:
             # A sale must not make large quantities dearer.
             tiers = [tier for tier in price.get("price_tiers", ()) if tier[1] < period.price["price_minor"]]
-            price = ({"price_tiers": tiers} if tiers else {}) | period.price
+            announced = {REGULAR_PRICE: price["price_minor"]} if period.is_announced else {}
+            price = ({"price_tiers": tiers} if tiers else {}) | period.price | announced
     return price
 
 

@@ -10,6 +10,7 @@ from msgspec import Meta, Struct
 from coopnode.catalog.rpc_schemas import PublicationStatus, PublishResult
 from coopnode.catalog.schemas import ListingPriceSchema
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import Argument, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
@@ -40,11 +41,22 @@ class InventoryItem(Struct):
     """The hash in hex or the URL of the first image, or empty."""
 
 
+class SalePrice(Struct, frozen=True):
+    """A reduced price as typed, such as "3.50", and its days as YYYY-MM-DD in the shop's zone, if it has any."""
+
+    price: str = ""
+    first_day: str = ""
+    last_day: str = ""
+
+
 class InventoryItemDetails(InventoryItem):
     """An inventory item with all fields of its listing record."""
 
     listing: Json
     """Not a `ListingRecord`, which would lose the fields of later versions on its way to the command line."""
+
+    sale: SalePrice | None = None
+    """Only `GetProductVariants` sets it, and `listing` then has the regular price."""
 
     @property
     def record(self) -> ListingRecord:
@@ -190,6 +202,32 @@ class VariantInput(Struct):
     """Fail if the SKU is in use, instead of replacing that listing."""
     is_published: bool | None = None
     """None leaves an existing listing as it is, and publishes a new one."""
+
+    sale: SalePrice | None = None
+    """If set, `listing` has the regular price. A sale without a price ends the current one."""
+
+
+class SetSalePrice(RpcRequest[InventoryItem], tag="stock.sale"):
+    """Put a product on sale, or end its sale by giving no price. Buyers see the regular price crossed out."""
+
+    permission = Permission.PRODUCTS_WRITE
+    http = "POST /sale-prices"
+
+    sku: str
+    price: Annotated[str, Argument()] = ""
+    first_day: Annotated[str, Option("First day, such as 2027-03-01. Default: now.", "--from")] = ""
+    last_day: Annotated[str, Option("Last day.", "--until")] = ""
+
+
+class DuplicateProduct(RpcRequest[InventoryItem], tag="stock.duplicate"):
+    """Copy a product to a new SKU, at its regular price and without its barcode. The copy has no stock yet."""
+
+    permission = Permission.PRODUCTS_WRITE
+    http = "POST /product-copies"
+
+    sku: str
+    new_sku: str
+    title: Annotated[str, Option("The name of the copy.")] = ""
 
 
 class SaveProduct(RpcRequest[ListingChanged], tag="stock.save_product"):

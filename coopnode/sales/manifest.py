@@ -7,11 +7,13 @@ MANIFEST = Manifest(
     operations={
         "shipping.delivery_day_operations": ["delivery_days"],
         "discounts.operations": ["discount"],
+        "discounts.code_operations": ["discount_code"],
         "guests.operations": ["guest"],
         "invoices.operations": ["invoice", "order"],
         "legal.operations": ["legal"],
         "orders.operations": ["order", "outbox"],
         "amendments.operations": ["order"],
+        "orders.staff_orders": ["order"],
         "orders.pick_list": ["order"],
         "orders.csv_export": ["order"],
         "payments.operations": ["payment"],
@@ -19,6 +21,7 @@ MANIFEST = Manifest(
         "shipping.operations": ["shipping"],
         "taxes.operations": ["tax"],
     },
+    admin_api=["discounts.rpc_schemas", "orders.rpc_schemas"],
     messages={"orders.handlers": ["order"]},
     maintained_tables=[
         "messages",

@@ -53,6 +53,13 @@ WeightTolerance = Annotated[
     int | None,
     describe_field("Set for goods billed by final weight: how far it may exceed the quantity, in basis points."),
 ]
+DisplayStatus = Annotated[
+    str,
+    describe_field(
+        "What both sides are shown: `status`, or one of awaiting_approval, awaiting_payment, partly_fulfilled, ready, "
+        "delivered and expired."
+    ),
+]
 
 
 class OrderItemInput(ApiRequest, frozen=True, kw_only=True):
@@ -79,6 +86,7 @@ class CartEstimateRequest(ApiRequest, frozen=True, kw_only=True):
     country: CountryCode = ""
     region: RegionCode = ""
     postcode: Annotated[str, Meta(max_length=16)] = ""
+    discount_code: Annotated[str, Meta(max_length=100, description="A code of one of the sellers.")] = ""
     consolidate: Annotated[bool, describe_field("Whether to use the consolidated delivery that saves the most.")] = (
         False
     )
@@ -153,6 +161,11 @@ class SellerCartSchema(ApiResponse, frozen=True, kw_only=True):
         tuple[str, ...], describe_field("Which of `region` and `postcode` the seller's tax depends on in this country.")
     ] = ()
     exemption_reason: Annotated[str, describe_field("Why a business customer is charged no tax, if so.")] = ""
+
+    discount_code: Annotated[str, describe_field("The discount code that applies, if any.")] = ""
+    discount_key: Annotated[str, describe_field("Stands for that code at checkout.")] = ""
+    discount: Annotated[PriceSchema | None, describe_field("What the code takes off the total; negative.")] = None
+    discount_error: Annotated[str, describe_field("Why this seller's code does not apply.")] = ""
 
 
 class PickupStopSchema(ApiResponse, frozen=True, kw_only=True):
@@ -231,6 +244,7 @@ class SellerOrderInput(ApiRequest, frozen=True, kw_only=True):
     ] = None
     shipping_method: ShippingMethodName = ""
     payment_method: PaymentMethodName = ""
+    discount_key: Annotated[str, Meta(pattern="^([0-9a-f]{64})?$", description="As in the cart estimate.")] = ""
     delivery_date: Annotated[
         str,
         Meta(
@@ -430,6 +444,7 @@ class BuyerOrderSchema(ApiResponse, frozen=True, kw_only=True):
     status: Literal[
         "requested", "quoted", "ordered", "accepted", "shipped", "received", "completed", "rejected", "canceled"
     ]
+    display_status: DisplayStatus
     number: Annotated[str, describe_field("The seller's order number; empty until the order is accepted.")]
     next_action: Annotated[str, describe_field("The event expected next from the buyer.")]
     allowed_actions: Annotated[tuple[str, ...], describe_field("The events that the buyer can currently submit.")]

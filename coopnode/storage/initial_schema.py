@@ -473,6 +473,8 @@ CREATE TABLE orders (
     payment_due_ms INTEGER,
     payment_reference TEXT NOT NULL DEFAULT '',
     own_event_count INTEGER NOT NULL DEFAULT 0,
+    display_status TEXT NOT NULL DEFAULT '',
+    contact TEXT NOT NULL DEFAULT '',
     search_text TEXT NOT NULL DEFAULT '',
     PRIMARY KEY (thread, side)
 ) STRICT;
@@ -633,6 +635,13 @@ CREATE TABLE payment_emails (
     thread BLOB NOT NULL
 ) STRICT;
 CREATE INDEX payment_emails_by_thread ON payment_emails (thread);
+
+-- The sales that count toward a discount code's usage limit.
+CREATE TABLE discount_uses (
+    thread BLOB PRIMARY KEY,
+    code TEXT NOT NULL
+) STRICT;
+CREATE INDEX discount_uses_by_code ON discount_uses (code);
 
 -- Notifications that have not been seen on their page.
 CREATE TABLE notifications (

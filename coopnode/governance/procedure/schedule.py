@@ -4,30 +4,19 @@ from __future__ import annotations
 
 import re
 from datetime import UTC, datetime, tzinfo
-from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import OFFSET_PATTERN, find_zone
 
-_OFFSET = r"[+-][0-9]{2}:[0-9]{2}"
 _MOMENT = re.compile(
-    rf"([0-9]{{4}}-[0-9]{{2}}-[0-9]{{2}}[T ][0-9]{{2}}:[0-9]{{2}}(?::[0-9]{{2}})?)(Z|{_OFFSET})?\s*(\S*)"
+    rf"([0-9]{{4}}-[0-9]{{2}}-[0-9]{{2}}[T ][0-9]{{2}}:[0-9]{{2}}(?::[0-9]{{2}})?)(Z|{OFFSET_PATTERN})?\s*(\S*)"
 )
 
 
 def is_date(text: str) -> bool:
     """Return whether user input is meant as a date, not as a duration."""
     return re.match(r"\s*[0-9]+[-./]", text) is not None
-
-
-def find_zone(name: str | None) -> tzinfo | None:
-    """Return the zone for an IANA name or an offset such as "+01:00", or None if it is unknown."""
-    try:
-        if name and re.fullmatch(_OFFSET, name):
-            return datetime.strptime(name, "%z").tzinfo
-        return ZoneInfo(name) if name else None
-    except (ZoneInfoNotFoundError, ValueError, OSError, TypeError):  # TypeError if the name leads through a module.
-        return None
 
 
 def parse_moment(text: str, zone_name: str = "") -> tuple[int, str]:
@@ -84,9 +73,9 @@ def _localize(local: datetime, zone: tzinfo, name: str) -> datetime:
 
 
 def format_moment(time_ms: int, zone_name: str | None) -> str:
-    """Format a time in a proposal's zone, or in UTC if it has none: "14 Mar 2027, 18:00 CET (Europe/Berlin)"."""
+    """Format a time in the shop's zone, or else in the given one, or UTC: "14 Mar 2027, 18:00 CET (Europe/Berlin)"."""
     zone, moment = find_zone(zone_name), i18n.to_datetime(time_ms)
-    if zone is None or moment is None or moment >= datetime(9999, 1, 1, tzinfo=UTC):
+    if i18n.get_zone() is not UTC or zone is None or moment is None or moment >= datetime(9999, 1, 1, tzinfo=UTC):
         return i18n.format_datetime(time_ms)
     local = moment.astimezone(zone)
     suffix = f" ({zone_name})" if "/" in str(zone_name) else ""

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from datetime import UTC, date, datetime, time, tzinfo
 
+from coopnode.common.inputs import FOREVER_MS
 from coopnode.common.schemas import Json
 from coopnode.inventory.importers.models import (
     ALL_FIELDS,
 )
 from coopnode.inventory.importers.patches import ListingPatch, PatchPrice
 from coopnode.inventory.price_schedules import (
-    FOREVER_MS,
     PRICE_DEFAULTS,
     PricePeriod,
     PriceSchedule,

@@ -15,6 +15,7 @@ import msgspec
 
 from coopnode.catalog.models import SearchLocation
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.inputs import FOREVER_MS
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import load_own_records
@@ -24,7 +25,7 @@ from coopnode.inventory.importers import patches
 from coopnode.inventory.importers.diff import ImportDiff, RecordDiff, decode_stock
 from coopnode.inventory.importers.patch_merging import apply_patch
 from coopnode.inventory.importers.sku_index import CompactIndex
-from coopnode.inventory.price_schedules import FOREVER_MS, find_next_change_ms
+from coopnode.inventory.price_schedules import find_next_change_ms
 from coopnode.inventory.product_states import ProductChange, ProductState, Visibility, load_products
 from coopnode.inventory.rpc_schemas import ImportPreview
 from coopnode.protocol.catalog.head import StreamId
@@ -279,6 +280,8 @@ class ImportPlanner:
                 self._unknown_skus.add(sku)
 
     def _find_zone(self) -> tzinfo | None:
+        if self._context.config.time_zone:
+            return self._context.config.zone
         from coopnode.catalog.opening_hours import get_time_zone  # loads a large library
 
         profile = own_records.get_own_record(self._tx, self._context, PROFILE, PROFILE_KEY)

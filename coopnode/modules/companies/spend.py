@@ -66,6 +66,7 @@ class CompanyOrder(Struct, frozen=True, kw_only=True):
     total_minor: Amount
     """With shipping and tax, after cancellations and returns."""
     currency: Annotated[str, Meta(pattern="^([A-Z]{3})?$")]
+    display_status: str = ""
     is_imported: bool = False
     """Whether it was placed through an earlier home node, and is as it was when the account was exported."""
     tax_minor: Amount = 0
@@ -108,6 +109,7 @@ def list_orders(mailbox: MessageBox, catalog: CatalogReader, purchases: Sequence
                 number=row.number,
                 status=OrderStatus(row.status),
                 payment_status=row.payment_status,
+                display_status=row.display_status,
                 total_minor=row.total_minor,
                 currency=row.currency,
             )

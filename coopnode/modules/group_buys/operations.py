@@ -237,6 +237,8 @@ def _build_product(
 
 def _compute_piece_price(draft: QuoteDraft, pieces: int) -> int:
     """Return a quote's price per piece, rounded up, including shipping if the seller ships."""
+    if not draft.shipping_methods:
+        raise InvalidInputError("This shop does not deliver this order to your address, and offers no pickup.")
     quote_body = draft.to_body(0, None)
     method_index = min(
         range(len(draft.shipping_methods)),

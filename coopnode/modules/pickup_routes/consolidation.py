@@ -161,7 +161,11 @@ def _iter_stops(
 
 
 def _is_shipped(estimate: SellerEstimate) -> bool:
-    return estimate.can_be_ordered and estimate.shipping_methods[estimate.method_index]["kind"] == ShippingKind.SHIP
+    """Return whether the goods would be shipped, and could be collected instead."""
+    kinds = [method["kind"] for method in estimate.shipping_methods]
+    return (
+        estimate.can_be_ordered and kinds[estimate.method_index] == ShippingKind.SHIP and ShippingKind.PICKUP in kinds
+    )
 
 
 def _find_pickup_method(estimate: SellerEstimate) -> int:

@@ -144,8 +144,8 @@ def _list_problems(order: PurchaseOrder, estimates: Sequence[SellerEstimate]) ->
         for line in estimate.lines
         if line.unavailable_reason
     ]
-    if unavailable:
-        yield from unavailable
+    if unavailable or not all(estimate.can_be_ordered for estimate in estimates):
+        yield from unavailable or ["A seller does not deliver this order to its address."]
         return
     current: dict[tuple[str, str], PunchOutItem] = {}
     ordered: defaultdict[tuple[str, str], Decimal] = defaultdict(Decimal)

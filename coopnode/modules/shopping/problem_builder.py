@@ -91,6 +91,8 @@ class TripSeller:
     shipping_terms: tuple[ShippingTerms, ...]
     address: str = ""
 
+    offers_pickup: bool = True
+
 
 @dataclass(frozen=True, slots=True)
 class TripProblem:
@@ -300,8 +302,8 @@ def _build_travel_matrix(
     points = [GeoPointE7(place.lat_e7, place.lon_e7) for place in ends]
     places: list[int | None] = []
     for seller in sellers:
-        places.append(None if seller.place is None else len(points))
-        if seller.place is not None:
+        places.append(len(points) if seller.place is not None and seller.offers_pickup else None)
+        if seller.place is not None and seller.offers_pickup:
             points.append(GeoPointE7(seller.place.lat_e7, seller.place.lon_e7))
     matrix = distances.estimate_travel_matrix(points, speed_kmh=_SPEED_KMH[options.vehicle])
     start = None if options.start is None else 0

@@ -174,4 +174,5 @@ def _load_seller(tx: Transaction, catalog: CatalogReader, member: str) -> TripSe
         profile.get("country", ""),
         shipping_terms.list_shipping_terms(tx, member_id),
         profile.get("address", ""),
+        shipping_terms.offers_pickup(tx, member_id),
     )

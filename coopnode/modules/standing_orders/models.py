@@ -10,10 +10,9 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, find_zone
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import RESTORED_AT_KEY
-from coopnode.governance.procedure.schedule import find_zone
 from coopnode.modules.standing_orders.tables import StandingOrderRow, StandingOrderTable
 from coopnode.protocol.durations import HOUR_MS
 from coopnode.sales.cart.checkout import SellerOrderDraft

@@ -32,7 +32,7 @@ def build_notification(tx: Transaction, context: NodeContext, job: JobRow, url: 
     """Return what a job sends, or None if that no longer applies, as after an erasure or without consent."""
     from coopnode.node.notifications import orders, sign_in_links
 
-    with i18n.use_locale(context.config.language):
+    with i18n.use_locale(context.config.language), i18n.use_zone(context.config.zone):
         if job.kind == SIGN_IN_EMAIL_JOB:
             return sign_in_links.build_email(tx, context, bytes.fromhex(job.key), url)
         if job.kind != EMAIL_JOB:

@@ -27,6 +27,7 @@ from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders import views as order_views
+from coopnode.sales.orders.descriptions import get_status_label
 from coopnode.sales.orders.rpc_schemas import OrderView
 from coopnode.sales.payments import views as payment_views
 from coopnode.sales.schemas import PostalAddress
@@ -77,9 +78,16 @@ def build_confirmation(
     return OrderEmail(subject, text, tuple(dict.fromkeys(attachments)))
 
 
+def describe_status(display_status: str, payment_status: str) -> str:
+    """Return a line with the same two statuses that the order's page shows."""
+    labels = get_status_label(display_status), payment_status and payment_views.get_payment_status_label(payment_status)
+    return _format_row(_("Status"), ", ".join(filter(None, labels)))
+
+
 def _describe_seller(tx: Transaction, context: NodeContext, order: OrderView) -> Iterator[str]:
     profile = SellerTerms(tx, context, bytes.fromhex(order.member)).get_profile()
     yield order.number and _("Order {number}", number=order.number)
+    yield describe_status(order.display_status, order.payment.status)
     yield _("Your contract partner: {name}", name=order.member_name)
     yield ", ".join(profile.get("address", "").splitlines())
     yield ", ".join(profile[name] for name in ("email", "phone") if name in profile)

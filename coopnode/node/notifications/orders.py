@@ -25,6 +25,7 @@ from coopnode.sales.legal.withdrawals import LINK_EVENT, RECEIPT_EVENT_PREFIX
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.orders import loading as order_loading
 from coopnode.sales.orders import notifications as order_notifications
+from coopnode.sales.payments.status import mark_overdue
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import NotificationRow
 from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
@@ -87,7 +88,9 @@ def _build_guest_email(
             content = order_confirmation.build_confirmation(tx, context, rows, is_verified=is_verified)
         elif rows:
             summary = _summarize(notice, order_row, catalog)
-            content = order_confirmation.OrderEmail(summary, summary)
+            payment = mark_overdue(order_row.payment_status, order_row.payment_due_ms, context.env.now_ms())
+            status = order_confirmation.describe_status(order_row.display_status, payment)
+            content = order_confirmation.OrderEmail(summary, f"{summary}\n\n{status}")
         else:
             return None
         text, access_token = content.text, order_notifications.get_access_token(tx, context, checkout_id)

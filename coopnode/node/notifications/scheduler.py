@@ -234,7 +234,7 @@ async def _queue_due(node: NodeRuntime, channel: DeliveryChannel, source: Notifi
 
     def load(tx: Transaction) -> tuple[list[OutgoingNotification], set[str]]:
         failed = tx.jobs.list_latest(MAX_SET_ASIDE_PER_ORIGIN, kind=ALERT_JOB.name, origin=origin)
-        with i18n.use_locale(context.config.language):
+        with i18n.use_locale(context.config.language), i18n.use_zone(context.config.zone):
             return list(isolate("all", iter_due(tx))), {job.key for job in failed}
 
     def queue(tx: Transaction, due: OutgoingNotification) -> None:

@@ -19,6 +19,7 @@ from coopnode.common.data_dir import PREVIOUS_PREFIX, DataDirectory, fsync_tree
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
+from coopnode.common.regions import suggest_time_zone
 from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.common.setting_definitions import SettingValue
 from coopnode.core import keystore
@@ -66,6 +67,7 @@ class NodeBuilder:
         shop = self.draft.shop
         assert shop is not None
         settings = {"name": shop.name, "email": shop.email, "currency": shop.currency, "language": shop.language}
+        settings["time_zone"] = suggest_time_zone(shop.country)
         with self._prepare_new(settings) as context:
             profile = ProfileInput(name=shop.name, address=shop.address, country=shop.country, email=shop.email)
             _execute(context, SetProfile(profile))

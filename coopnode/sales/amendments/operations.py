@@ -5,6 +5,8 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import cast
 
+from msgspec.structs import replace
+
 from coopnode.catalog.unit_prices import get_quantity_step
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.money import format_money
@@ -27,6 +29,7 @@ from coopnode.sales.orders import reservations, seller_automation, sending
 from coopnode.sales.orders.offers import check_quantity
 from coopnode.sales.orders.rpc_schemas import OrderView
 from coopnode.sales.payments import recording
+from coopnode.sales.payments.status import is_entered_by_seller
 from coopnode.sales.schemas import AmendmentSchema
 from coopnode.storage import Transaction
 
@@ -36,7 +39,8 @@ def preview_amendment(tx: Transaction, context: NodeContext, request: PreviewAme
     mailbox = MessageBox(tx, context)
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     order = recording.load_sale(mailbox, thread_id)
-    return views.build_amendment_view(order, _draft_event(mailbox, thread_id, order, request.changes))
+    view = views.build_amendment_view(order, _draft_event(mailbox, thread_id, order, request.changes))
+    return replace(view, needs_consent=False) if is_entered_by_seller(order) else view
 
 
 def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> OrderView:
@@ -47,6 +51,10 @@ def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> O
     order_operations.check_version(order, request.expected_version)
     seller_automation.require_current_stock(mailbox)
     recording.send_seller_event(mailbox, thread_id, order, _draft_event(mailbox, thread_id, order, request.changes))
+    if is_entered_by_seller(order) and (pending := recording.load_sale(mailbox, thread_id).pending_amendment):
+        # The customer has agreed as they ordered: by phone or in person.
+        consent = {"amendment": pending.message_id.hex()}
+        order_operations.send_order_event(mailbox, thread_id, OrderSide.BUYER, OrderEventKind.ACCEPT_AMENDMENT, consent)
     return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 

@@ -78,6 +78,8 @@ class SellerOrderDraft:
     thread_subject: bytes = b""
     """A secret from which the order's ID is derived; see `request_quote`."""
 
+    discount_key: bytes = b""
+
     @classmethod
     def from_offer(cls, seller: bytes, offer: SellerOffer, *, is_pickup: bool = False) -> SellerOrderDraft:
         """Return the order that accepts an offer. It is placed automatically unless the quote exceeds its total."""
@@ -153,6 +155,8 @@ def check_out(
             request_fields["offer"] = draft.offer_id
         if draft.delivery_date:
             request_fields["delivery_date"] = draft.delivery_date
+        if draft.discount_key:
+            request_fields["discount_key"] = draft.discount_key
         if draft.referral is not None:
             request_fields["referrer"] = draft.referral.to_body()
         buyer_automation.request_quote(

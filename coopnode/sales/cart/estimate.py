@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
 import msgspec
@@ -16,7 +16,9 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import UnitPriceSchema
 from coopnode.catalog.search.seller_ranking_factors import MemberLocations
 from coopnode.catalog.unit_prices import get_measure_unit
+from coopnode.common.errors import InvalidInputError
 from coopnode.common.features import Providers
+from coopnode.common.i18n import Message, translate_message
 from coopnode.core.context import NodeContext
 from coopnode.p2p import remote_catalogs
 from coopnode.protocol.catalog.discounts import DiscountBuyer
@@ -37,6 +39,7 @@ from coopnode.sales import customer_accounts
 from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.customer_accounts import CustomerTerms
+from coopnode.sales.discounts import codes
 from coopnode.sales.orders import quotes, reservations, tax_exemptions
 from coopnode.sales.orders.views import build_optional_price, build_shipping_option
 from coopnode.sales.payments import methods as payment_methods
@@ -86,10 +89,15 @@ class SellerEstimate:
     exemption_reason: str = ""
     """Why this customer is charged no tax; empty if they are."""
 
+    discount_key: bytes = b""
+    """Set, like `discount_code`, only if the code applies."""
+    discount_code: str = ""
+    discount_error: Message | None = None
+
     @property
     def can_be_ordered(self) -> bool:
-        """Whether any item can be ordered."""
-        return any(line.quoted is not None for line in self.lines)
+        """Whether any item can be ordered, and can reach the buyer."""
+        return bool(self.shipping_methods) and any(line.quoted is not None for line in self.lines)
 
     def compute_total(self, method_index: int) -> OrderTotal:
         """Return the total with the given shipping method."""
@@ -142,6 +150,19 @@ def estimate_cart(
     return tuple(estimates)
 
 
+def apply_discount_code(terms: SellerTerms, estimate: SellerEstimate, key: bytes) -> SellerEstimate:
+    """Return an estimate with a code's discount, or with the reason why it does not apply."""
+    goods = [line.quoted for line in estimate.lines if line.quoted]
+    try:
+        code, discounted = codes.apply_code(terms, key, goods, estimate.currency)
+        shipped_lines = codes.apply_code(terms, key, estimate.shipped_lines, estimate.currency)[1]
+    except InvalidInputError as error:
+        return replace(estimate, discount_error=error.message)
+    by_sku = {line["sku"]: line for line in discounted}
+    lines = tuple(msgspec.structs.replace(line, quoted=by_sku.get(line.item.sku)) for line in estimate.lines)
+    return replace(estimate, lines=lines, shipped_lines=shipped_lines, discount_key=key, discount_code=code)
+
+
 def sum_by_currency(estimates: Iterable[SellerEstimate]) -> dict[str, int]:
     """Return grand totals in minor units by currency."""
     totals: Counter[str] = Counter()
@@ -176,6 +197,12 @@ def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> Selle
         tax=build_optional_price(total.tax_minor, currency) if estimate.can_be_ordered else None,
         tax_depends_on=estimate.tax_depends_on,
         exemption_reason=estimate.exemption_reason,
+        discount_key=estimate.discount_key.hex(),
+        discount_code=estimate.discount_code,
+        discount=build_optional_price(-sum(line.allowance_minor for line in total.lines), currency)
+        if estimate.discount_code
+        else None,
+        discount_error=translate_message(estimate.discount_error or ""),
     )
 
 
@@ -267,7 +294,7 @@ def _estimate_seller(
                 currency,
                 account,
                 is_guest=customer_id != context.member_id,
-                can_collect=not is_unshipped,
+                can_collect=not is_unshipped and seller_terms.offers_pickup,
             ),
             shipped_lines=quotes.apply_destination_rates(seller_terms, destination, quoted).lines,
             fixed_days=delivery_days.list_offered_days(seller_terms),

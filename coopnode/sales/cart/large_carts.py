@@ -20,6 +20,7 @@ CART_MAX_AGE_S = 30 * 86_400
 MAX_STORED_CARTS = 2_000
 """For guests and for signed-in buyers each, so that anonymous visitors cannot displace a company's cart."""
 _TOKEN_BYTES = 16
+_DESTINATION_FIELDS = ("country", "near", "consolidate", "region", "postcode")
 _TOKEN = re.compile(r"[0-9a-f]{32}(?=\.)")
 
 
@@ -32,12 +33,14 @@ def get_token(cookie: str) -> str:
 def load_large_cart(tx: Transaction, cookie: str) -> ShoppingCart:
     """Return the cart for a cookie with a token. It is empty if the items have expired."""
     stored, rest = decode_cart(tx.large_carts.get(get_token(cookie)) or ""), decode_cart(cookie.partition(".")[2])
-    return replace(rest, items=stored.items, shipping_methods=stored.shipping_methods, referrals=stored.referrals)
+    return replace(stored, **{name: getattr(rest, name) for name in _DESTINATION_FIELDS})
 
 
 def save_large_cart(tx: Transaction, context: NodeContext, cart: ShoppingCart, token: str, *, is_guest: bool) -> str:
     """Store a cart's items under *token*, or under a new one if it is "", and return the cookie's value."""
     token = token or context.env.random_bytes(_TOKEN_BYTES).hex()
-    items = encode_cart(ShoppingCart(cart.items, cart.shipping_methods, referrals=cart.referrals))
+    items = encode_cart(
+        ShoppingCart(cart.items, cart.shipping_methods, referrals=cart.referrals, discount_keys=cart.discount_keys)
+    )
     tx.large_carts.save(token, items, context.env.now_ms(), is_guest=is_guest, max_carts=MAX_STORED_CARTS)
     return f"{token}.{encode_cart(replace(cart, items=()))}"

@@ -95,6 +95,9 @@ class ShoppingCart:
     """The destination's state or province. Like `postcode`, it is asked for only if a seller's tax depends on it."""
     postcode: str = ""
 
+    discount_keys: Mapping[bytes, bytes] = field(default_factory=dict)
+    """The key of the discount code that the buyer has entered, by seller."""
+
     @property
     def destination_postcode(self) -> str:
         """The postal code, which the buyer may have entered as their location; empty if there is none."""
@@ -152,6 +155,7 @@ def encode_cart(cart: ShoppingCart) -> str:
             referrals,
             cart.region,
             cart.postcode,
+            {seller.hex(): key.hex() for seller, key in cart.discount_keys.items() if seller.hex() in items_by_seller},
         ],
         ensure_ascii=False,
         separators=(",", ":"),
@@ -163,8 +167,8 @@ def decode_cart(text: str) -> ShoppingCart:
     """Decode a cart from its cookie value. Corrupt or incompatible input gives an empty cart."""
     try:
         data = urlsafe_b64decode(text.encode("ascii") + b"=" * (-len(text) % 4))
-        items_by_seller, shipping_methods, country, near, consolidate, raw_referrals, region, postcode = parse_json(
-            zlib.decompressobj().decompress(data, _MAX_DECOMPRESSED_BYTES), max_values=20 * MAX_CART_ITEMS
+        items_by_seller, shipping_methods, country, near, consolidate, raw_referrals, region, postcode, keys = (
+            parse_json(zlib.decompressobj().decompress(data, _MAX_DECOMPRESSED_BYTES), max_values=20 * MAX_CART_ITEMS)
         )
         items = (
             CartItem(bytes.fromhex(seller), sku, Decimal(quantity) if type(quantity) is str else quantity)
@@ -189,6 +193,7 @@ def decode_cart(text: str) -> ShoppingCart:
             referrals,
             str(region)[:3],
             str(postcode)[:16],
+            {bytes.fromhex(seller): bytes.fromhex(key) for seller, key in check_item_count(keys.items())},
         ).with_items(items)
     except (ValueError, ArithmeticError, TypeError, AttributeError, zlib.error, RecursionError, InvalidInputError):
         return ShoppingCart()

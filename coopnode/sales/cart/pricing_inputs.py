@@ -45,6 +45,11 @@ class SellerTerms:
         self.now_ms = context.env.now_ms()
         self.buyer_site = context.member_id
         """The member through whose node the buyer comes. A company has contract prices only on its home node."""
+        self.is_for_staff = False
+        """Whether the seller's staff enter the order.
+
+        They judge distances themselves, and can always hand goods over.
+        """
         self._operators: dict[bytes, StorefrontOperator] = {}
         self._stock: dict[str, dict[str, Any]] = {}
         self._contracts: dict[bytes, CustomerContract] = {}
@@ -61,7 +66,7 @@ class SellerTerms:
         except ProtocolError:  # not a valid SKU
             return None
         if (remote := remote_catalogs.read_listing(self._tx, self.member_id, sku)) is None:
-            record = self._read_record(LISTING, key)
+            record = self.read_record(LISTING, key)
         else:
             record = _parse_record(LISTING, key, remote.listing.value)
         record = record and record | self.get_default_tax(record)
@@ -82,7 +87,7 @@ class SellerTerms:
     def _read_stock(self, sku: str) -> dict[str, Any]:
         key = records.make_stock_key(sku)
         if (remote := remote_catalogs.read_listing(self._tx, self.member_id, sku)) is None:
-            return self._read_record(STOCK, key) or {}
+            return self.read_record(STOCK, key) or {}
         return (_parse_record(STOCK, key, remote.stock.value)) or {}
 
     def get_profile(self) -> dict[str, Any]:
@@ -91,7 +96,7 @@ class SellerTerms:
 
     @cached_property
     def _profile(self) -> dict[str, Any]:
-        return self._read_record(PROFILE, PROFILE_KEY) or {}
+        return self.read_record(PROFILE, PROFILE_KEY) or {}
 
     def list_shipping_methods(self) -> tuple[ShippingTerms, ...]:
         """Return the seller's shipping methods."""
@@ -102,6 +107,16 @@ class SellerTerms:
             for key, value in self._policies.items()
         )
         return tuple(method for method in parsed if method is not None)
+
+    @property
+    def offers_pickup(self) -> bool:
+        """Whether the buyer may collect the goods."""
+        return self.is_for_staff or shipping_terms.NO_PICKUP_KEY not in self._policies
+
+    @property
+    def has_discount_codes(self) -> bool:
+        """Whether the seller has any discount code."""
+        return bool(self._read_collection(STREAM_PUBLIC, "discount-code"))
 
     def list_discounts(self, customer: bytes) -> list[DiscountRule]:
         """Return the discounts that a member or company may get, except those in `get_contract` for single listings."""
@@ -200,7 +215,8 @@ class SellerTerms:
             return own_records.get_own_records(self._tx, self._context, collection)
         return dict(self._tx.catalogs.list_bounded(StreamId(self.member_id, stream), collection))
 
-    def _read_record(self, collection: str, key: bytes) -> dict[str, Any] | None:
+    def read_record(self, collection: str, key: bytes) -> dict[str, Any] | None:
+        """Return one of the seller's public records, or None if it is missing or invalid."""
         if self.is_own:
             value = own_records.get_own_record(self._tx, self._context, collection, key)
         else:

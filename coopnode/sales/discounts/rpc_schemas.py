@@ -1,4 +1,4 @@
-"""Requests and results of the RPC operations on member discounts."""
+"""Requests and results of the RPC operations on member discounts and discount codes."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.catalog.schemas import PriceSchema
-from coopnode.common.inputs import Input
+from coopnode.common.inputs import Argument, Input, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
@@ -72,3 +72,60 @@ class RemoveDiscount(RpcRequest[PublishResult], tag="discount.remove"):
 
     permission = Permission.PRODUCTS_WRITE
     name: str
+
+
+class DiscountCodeView(Struct):
+    """A discount code. It has either `discount_bp` or an `amount`. Days are YYYY-MM-DD in your time zone, or empty."""
+
+    code: str
+    discount_bp: int
+    amount: PriceSchema | None
+    minimum: PriceSchema | None
+    first_day: str
+    last_day: str
+    max_uses: int | None
+    use_count: int
+
+
+class DiscountCodeList(Struct):
+    """Your discount codes."""
+
+    codes: list[DiscountCodeView]
+
+
+class ListDiscountCodes(RpcRequest[DiscountCodeList], tag="discount_code.list"):
+    """List your discount codes and how often they were used."""
+
+    permission = Permission.CUSTOMER_PRICES_READ
+    http = "GET /discount-codes"
+
+
+class SetDiscountCode(RpcRequest[DiscountCodeView], tag="discount_code.set"):
+    """Create a discount code, which buyers can enter on any member's site."""
+
+    permission = Permission.CUSTOMER_PRICES_WRITE
+    http = "POST /discount-codes"
+
+    code: Annotated[str, Argument(), Input("Discount code", max_length=40)] = ""
+    """Empty for a random one."""
+    percent: Annotated[str, Option("Percentage off, such as 10."), Input("Percentage off", "percentage")] = ""
+    amount: Annotated[str, Option("Amount off the order, instead."), Input("Or amount off", "amount")] = ""
+    """In your currency, including tax, such as "5.00"."""
+    minimum: Annotated[str, Option("Least value of the goods."), Input("Minimum order", "amount")] = ""
+    first_day: Annotated[str, Option("First valid day, such as 2027-03-01.", "--from"), Input("Start date", "date")] = (
+        ""
+    )
+    last_day: Annotated[str, Option("Last valid day.", "--until"), Input("End date", "date")] = ""
+    max_uses: Annotated[int | None, Option("How many orders can use it."), Input("Usage limit", limits=(1, None))] = (
+        None
+    )
+    replace: Annotated[bool, Option("Replace all terms of an existing code. Its uses still count.")] = False
+
+
+class RemoveDiscountCode(RpcRequest[DiscountCodeView], tag="discount_code.remove"):
+    """Withdraw a discount code. Orders that have been placed keep their discount."""
+
+    permission = Permission.CUSTOMER_PRICES_WRITE
+    http = "DELETE /discount-codes/{code}"
+
+    code: str

@@ -20,7 +20,7 @@ from coopnode.protocol.orders.payments import is_collected_in_person
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.guests import limits
 from coopnode.sales.orders import automatic_texts
-from coopnode.sales.payments.status import PREPAID_KINDS, get_payment_kind, iter_events
+from coopnode.sales.payments.status import PREPAID_KINDS, get_payment_kind, is_entered_by_seller, iter_events
 from coopnode.sales.shipping import delivery_days, schedules
 from coopnode.storage import Transaction
 
@@ -40,7 +40,7 @@ def get_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
     if order.quote is None or order.placement is None or order.paid_minor > order.refunded_minor:
         return None
     is_guest, uncollected = order.buyer[-1] != 0, limits.list_uncollected(order)
-    if group_buys.is_group_buy_share(order) or len(uncollected) < len(order.shipments):
+    if is_entered_by_seller(order) or group_buys.is_group_buy_share(order) or len(uncollected) < len(order.shipments):
         return None
     if is_guest and order.status is OrderStatus.ORDERED:
         placed = [*iter_events(order, OrderEventKind.PLACE_ORDER)][-1].message

@@ -17,7 +17,7 @@ from coopnode.sales import customer_accounts
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests.rpc_schemas import GuestLimits
 from coopnode.sales.orders.automatic_texts import NOT_RESERVED
-from coopnode.sales.payments.status import is_on_account
+from coopnode.sales.payments.status import is_entered_by_seller, is_on_account
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.orders import GUEST_SIDE
@@ -50,6 +50,8 @@ def is_unsecured(tx: Transaction, thread_id: bytes, order: OrderState) -> bool:
         item.status is ShipmentStatus.READY and (order.buyer[-1] or not item.received) for item in order.shipments
     )
     is_open = is_on_shelf or order.status in (OrderStatus.ORDERED, OrderStatus.ACCEPTED)
+    if is_entered_by_seller(order):
+        return False
     if not is_open or "offer" in (order.quote or {}) or (order.paid_minor and order.balance_due_minor <= 0):
         return False
     return not (is_on_account(order) and customer_accounts.get_accounts(tx).is_credit_granted(thread_id))

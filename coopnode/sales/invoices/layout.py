@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from datetime import UTC
 from decimal import Decimal
 
 from msgspec import Struct
@@ -271,7 +272,7 @@ def _format_rate(tax: DocumentTax) -> str:
 
 def _format_date(time_ms: int) -> str:
     """Format a date as it appears in the XML, without time zone conversion."""
-    return i18n.format_date(time_ms) if time_ms else ""
+    return i18n.format_date(time_ms, UTC) if time_ms else ""
 
 
 def _drop_empty(facts: Iterable[LabeledText]) -> list[LabeledText]:

@@ -27,6 +27,13 @@ from coopnode.storage import Transaction
 
 MAX_PAYMENT_DAYS = 365
 MAX_RETENTION_YEARS = 30
+STANDARD_RATES_BP = {
+    "AT": 2000, "BE": 2100, "BG": 2000, "CH": 810, "CY": 1900, "CZ": 2100, "DE": 1900, "DK": 2500, "EE": 2400,
+    "ES": 2100, "FI": 2550, "FR": 2000, "GB": 2000, "GR": 2400, "HR": 2500, "HU": 2700, "IE": 2300, "IT": 2200,
+    "LT": 2100, "LU": 1700, "LV": 2100, "MT": 1800, "NL": 2100, "NO": 2500, "PL": 2300, "PT": 2300, "RO": 2100,
+    "SE": 2500, "SI": 2200, "SK": 2300,
+}  # fmt: skip
+"""Standard VAT rates as of August 2025. They are shown as a hint, and never applied."""
 _SETTINGS_KEY = "invoice_settings"
 _ISSUER_FIELDS = InvoiceIssuer.__struct_fields__
 _PREFIX_PATTERN = re.compile(r"[A-Za-z0-9-]{0,12}")
@@ -68,6 +75,15 @@ def get_issuer(tx: Transaction, context: NodeContext, settings: InvoiceSettings)
     if not (settings.address or settings.city):
         defaults["address"] = profile.get("address", "")
     return InvoiceIssuer(**{name: getattr(settings, name) or defaults.get(name, "") for name in _ISSUER_FIELDS})
+
+
+def suggest_settings(tx: Transaction, context: NodeContext) -> dict[str, str]:
+    """Return settings for the seller to confirm, taken from their profile."""
+    profile = SellerTerms(tx, context, context.member_id).get_profile()
+    suggested = {name: profile.get(name, "") for name in ("name", "address", "country", "phone")}
+    if parts := re.fullmatch(r"(?s)(.+)[\n,]\s*(\d[\d -]{2,7}\d(?: ?[A-Z]{2})?) +([^\n,]+)", suggested["address"]):
+        suggested |= zip(("address", "postcode", "city"), parts.groups(), strict=True)
+    return suggested | {"email": normalize_email(profile.get("email", ""))}
 
 
 def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from coopnode.catalog.shipping_terms import normalize_postcode
 from coopnode.common.email_addresses import parse_email
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import KINDS_WITHOUT_ADDRESS
 from coopnode.protocol.orders.models import OrderState
@@ -56,6 +56,23 @@ def prepare_customer(mailbox: MessageBox, fields: Mapping[str, Any], *, is_guest
     return customer
 
 
+def correct_details(customer: CustomerDetails, changes: CustomerDetails) -> CustomerDetails:
+    """Return the details with each field, or part of an address, that *changes* fills in. Raises InvalidInputError."""
+    customer = replace(
+        customer,
+        name=changes.name or customer.name,
+        email=parse_email(changes.email) or customer.email,
+        phone=changes.phone or customer.phone,
+    )
+    for name in ("shipping_address", "billing_address"):
+        old = getattr(customer, name) or PostalAddress()
+        new = replace(old, **(msgspec.to_builtins(getattr(changes, name)) or {}))
+        if new != old and (address := _complete_address(new, customer.name)):
+            _check_deliverable(customer, address, is_guest=False)
+            setattr(customer, name, address)
+    return customer
+
+
 def check_destination(seller: SellerTerms, address: PostalAddress | None, method_name: str) -> None:
     """Raise InvalidInputError if the seller's published terms rule out shipping to *address* by the named method.
 
@@ -67,7 +84,7 @@ def check_destination(seller: SellerTerms, address: PostalAddress | None, method
         if method_name:
             raise InvalidInputError(
                 "Shipping by '{name}' needs a shipping address. Enter one, or choose the method '{pickup}'.",
-                name=method_name,
+                name=truncate_input(method_name),
                 pickup=PICKUP_METHOD_NAME,
             )
         return
@@ -102,7 +119,7 @@ def is_deliverable(mailbox: MessageBox, order: OrderState) -> bool:
     """Return whether a placed order needs no address, or has a usable address in the country that it was quoted for."""
     if order.shipping_method is None or order.shipping_method["kind"] in KINDS_WITHOUT_ADDRESS:
         return True
-    customer = loading.load_customer_details(mailbox, order)
+    customer = loading.load_customer_details(mailbox, order, is_corrected=False)
     address = customer.shipping_address
     if address is None or address.country not in ("", (order.request or {}).get("country")):
         return False

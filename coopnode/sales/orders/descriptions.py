@@ -43,7 +43,14 @@ _DELIVERY_ERRORS: dict[str, Message] = {
 
 
 def get_status_label(status: str) -> str:
+    """Return the name of an order's `status` or `display_status`."""
     labels = {
+        "awaiting_approval": _("awaiting the buyer's approval"),
+        "awaiting_payment": _("awaiting payment"),
+        "partly_fulfilled": _("partly fulfilled"),
+        "ready": _("ready for pickup"),
+        "delivered": _("delivered"),
+        "expired": _("expired"),
         OrderStatus.REQUESTED: _("checking availability"),
         OrderStatus.QUOTED: _("quoted"),
         OrderStatus.ORDERED: _("ordered"),
@@ -54,7 +61,7 @@ def get_status_label(status: str) -> str:
         OrderStatus.REJECTED: _("declined"),
         OrderStatus.CANCELED: _("canceled"),
     }
-    return labels.get(OrderStatus(status), status)
+    return labels.get(status, status)
 
 
 def get_next_action_label(kind: str) -> str:
@@ -151,6 +158,8 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
             return _("Payment link for {amount}", amount=_format_amount(order, body["amount_minor"]))
         case OrderEventKind.PAYMENT_REMINDER:
             return _("Payment reminder")
+        case OrderEventKind.CORRECT_CUSTOMER:
+            return _("Customer details corrected")
         case OrderEventKind.DISPUTE:
             return _("Problem reported")
         case OrderEventKind.CLOSE_DISPUTE:
@@ -256,6 +265,9 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
             OrderEventKind.SHIPMENT: _("{name} has a shipping update for {order}.", name=name, order=order_label),
             OrderEventKind.RECEIVE_RETURN: _("{name} received your return for {order}.", name=name, order=order_label),
             OrderEventKind.PAYMENT_REMINDER: _("{name} reminds you to pay for {order}.", name=name, order=order_label),
+            OrderEventKind.CORRECT_CUSTOMER: _(
+                "{name} corrected your details in {order}.", name=name, order=order_label
+            ),
             OrderEventKind.REFUND: _("{name} issued a refund for {order}.", name=name, order=order_label),
             OrderEventKind.INVOICE: _("{name} issued an invoice for {order}.", name=name, order=order_label),
             OrderEventKind.COMMENT: _("{name} sent you a message about {order}.", name=name, order=order_label),

@@ -41,7 +41,7 @@ from coopnode.sales.payments import status as payment_status
 from coopnode.sales.shipping import delivery_days
 from coopnode.storage import Transaction
 from coopnode.storage.tables.messages import MAX_INT64
-from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
+from coopnode.storage.tables.orders import GUEST_SIDE, STAFF_CONTACT, OrderRow
 
 log = logging.getLogger(__name__)
 MAX_TITLE_CHARS = 80
@@ -138,6 +138,27 @@ def _set_timer(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None
     mailbox.tx.messages.set_timer(thread_id, events.ORDER_MESSAGE_KIND, next_ms)
 
 
+def get_display_status(order: OrderState) -> str:
+    """Return the status that seller and buyer see everywhere, beside that of the payment. See `DisplayStatus`."""
+    if any(map(expiry.is_expiry_event, order.history)):
+        return "expired"
+    if order.pending_amendment is not None or order.status is OrderStatus.QUOTED:
+        return "awaiting_approval"
+    if order.status is OrderStatus.ACCEPTED and order.shipments:
+        return "partly_fulfilled"
+    if order.status is OrderStatus.ACCEPTED and payment_status.is_awaiting_payment(order):
+        return "awaiting_payment"
+    if order.status is OrderStatus.SHIPPED:
+        statuses = {shipment.status for shipment in order.shipments if not shipment.received}
+        if (
+            statuses == {events.ShipmentStatus.DELIVERED}
+            or (order.shipping_method or {})["kind"] == events.ShippingKind.NONE
+        ):
+            return "delivered"
+        return "ready" if events.ShipmentStatus.READY in statuses else "shipped"
+    return order.status.value
+
+
 def get_next_action(order: OrderState, side: OrderSide) -> str:
     """Return the order event that the buyer or seller (*side*) is expected to send next, or ""."""
     if side is OrderSide.SELLER:
@@ -229,6 +250,8 @@ def _index_order(
         payment_status.get_due_ms(order),
         (order.quote or {}).get("payment_reference", ""),
         own_event_count=sum(event.side is side for event in order.history),
+        display_status=get_display_status(order),
+        contact=_get_contact(order, side, customer),
         search_terms="\n".join(filter(None, _iter_search_terms(order, customer))),
     )
     tx.orders.save(row)
@@ -283,6 +306,17 @@ HANDLERS = {
 }
 
 
+def _get_contact(order: OrderState, side: OrderSide, customer: CustomerDetails) -> str:
+    if side is OrderSide.BUYER:
+        return STAFF_CONTACT if payment_status.is_entered_by_seller(order) else ""
+    if order.placement is None:
+        return ""
+    if not order.buyer[-1]:
+        return get_party_member_id(order.buyer).hex()
+    # A guest's key never has 40 hex digits, so they cannot add orders to a member's history.
+    return customer.email.lower() or ("".join(filter(str.isdigit, customer.phone)) or customer.name)[:39]
+
+
 def _iter_search_terms(order: OrderState, customer: CustomerDetails) -> Iterator[str]:
     """Yield what a buyer, a bank or a carrier may quote, besides the columns of the order list."""
     yield from (
@@ -290,6 +324,7 @@ def _iter_search_terms(order: OrderState, customer: CustomerDetails) -> Iterator
         customer.phone,
         "".join(filter(str.isdigit, customer.phone)),
         order.purchase_order_number,
+        (order.quote or {}).get("discount_code", ""),
     )
     for address in filter(None, (customer.shipping_address, customer.billing_address)):
         yield f"{address.name} {address.street} {address.postcode} {address.city}"

@@ -18,15 +18,17 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.orders import customers, events
 from coopnode.protocol.orders import reducer as order_reducer
-from coopnode.protocol.orders.bodies import PickupReport
+from coopnode.protocol.orders.bodies import PickupReport, select_fields
 from coopnode.protocol.orders.events import OrderEventKind, PickupStatus
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.orders.rpc_schemas import CustomerDetails
 from coopnode.sales.payments.status import iter_events
+from coopnode.storage.tables.orders import GUEST_SIDE
 
 MAX_CACHED_EVENTS, MAX_CACHED_BYTES = 16, 16_384
 """Only the states of orders within these limits are cached, since the other party decides an order's size."""
+CORRECTABLE_FIELDS = ("name", "email", "phone", "shipping_address", "billing_address")
 _CUSTOMER_EVENTS = (events.OrderEventKind.REQUEST_QUOTE, events.OrderEventKind.PLACE_ORDER)
 
 
@@ -71,23 +73,34 @@ def load_guest_details(mailbox: MessageBox, thread_id: bytes, order: OrderState)
     """Return the customer data that a guest of this node entered, even if it has not been sent to the seller yet."""
     price_limit = mailbox.tx.orders.get_price_limit(thread_id)
     entered: dict[str, Any] = {} if price_limit is None else json.loads(price_limit.private)
-    return entered | load_customer(mailbox, order)
+    # A seller could otherwise have this site email them the link to the guest's orders with other sellers.
+    return entered | load_customer(mailbox, order, is_corrected=find_own_checkout(mailbox, order) is not None)
 
 
-def load_customer(mailbox: MessageBox, order: OrderState) -> dict[str, Any]:
-    """Return the order's customer data; {} if there is none or it was erased."""
+def find_own_checkout(mailbox: MessageBox, order: OrderState) -> bytes | None:
+    """Return the ID of the checkout on this site that consists of just this sale of its own member, or None."""
+    row = mailbox.tx.orders.get(order.history[0].message.thread_id, GUEST_SIDE)
+    if row is None or row.cart_id is None or row.member_id != mailbox.context.member_id:
+        return None
+    return row.cart_id if len(mailbox.tx.orders.list_by_cart(row.cart_id)) == 1 else None
+
+
+def load_customer(mailbox: MessageBox, order: OrderState, *, is_corrected: bool = True) -> dict[str, Any]:
+    """Return the order's customer data, by default as corrected; {} if there is none or it was erased."""
     customer: dict[str, Any] = {}
     for event in order.history:
         if event.side is OrderSide.BUYER and event.kind in _CUSTOMER_EVENTS:
             customer |= load_private_part(mailbox, event)
+        elif is_corrected and event.kind is OrderEventKind.CORRECT_CUSTOMER and event.reason is None:
+            customer |= select_fields(load_private_part(mailbox, event), *CORRECTABLE_FIELDS)
     if email := normalize_email(str(customer.pop("email", ""))):  # the buyer's node may not have checked it
         customer["email"] = email
     return customer
 
 
-def load_customer_details(mailbox: MessageBox, order: OrderState) -> CustomerDetails:
+def load_customer_details(mailbox: MessageBox, order: OrderState, *, is_corrected: bool = True) -> CustomerDetails:
     """Return the order's customer data without unknown or malformed fields, which another node may send."""
-    return _parse_customer(load_customer(mailbox, order))
+    return _parse_customer(load_customer(mailbox, order, is_corrected=is_corrected))
 
 
 def _parse_customer(customer: dict[str, Any]) -> CustomerDetails:

@@ -15,7 +15,7 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.guests import email_consent, expiry
 from coopnode.sales.guests.email_limits import EmailTopic, limit_email
 from coopnode.sales.orders import loading
-from coopnode.sales.payments.status import iter_events
+from coopnode.sales.payments.status import is_entered_by_seller, iter_events
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.notifications import DeliveryChannel
@@ -47,6 +47,7 @@ NOTIFIABLE_EVENTS = {
         OrderEventKind.REFUND,
         OrderEventKind.PAYMENT_REMINDER,
         OrderEventKind.INVOICE,
+        OrderEventKind.CORRECT_CUSTOMER,
     },
 }
 """The counterparty's events that trigger a notification, by recipient side."""
@@ -91,6 +92,8 @@ def queue_order_notifications(
             continue  # the first list belongs to the new order
         if event.kind is OrderEventKind.INVOICE and "document" in event.body.get("collective", ()):
             continue  # a collective invoice is reported with its first order
+        if event.kind is OrderEventKind.PLACE_ORDER and is_entered_by_seller(order):
+            continue
         is_rfq = event.kind is OrderEventKind.REQUEST_QUOTE and "rfq" in event.body
         if is_rfq or event.kind in NOTIFIABLE_EVENTS[side]:
             channels = get_notification_channels(mailbox, is_guest=recipient == GUEST_SIDE, has_email=is_opted_in)

@@ -77,6 +77,7 @@ MANUAL_EVENTS = frozenset(OrderEventKind) - {
     OrderEventKind.UPDATE_PICKUPS,
     OrderEventKind.AMEND,
     OrderEventKind.WITHDRAW,
+    OrderEventKind.CORRECT_CUSTOMER,
 }
 """Events that a user can send as they are. The others are automatic or have an operation of their own."""
 
@@ -144,6 +145,7 @@ def build_order_filter(tx: Transaction, catalog: CatalogReader, request: ListOrd
         now_ms if payment == "overdue" else None,
         request.created_since_ms,
         request.created_before_ms,
+        request.customer.replace("\0", ""),
     )
 
 
@@ -210,8 +212,19 @@ def submit_order_action(tx: Transaction, context: NodeContext, request: SubmitOr
     mailbox, side, kind = MessageBox(tx, context), get_order_side(row.side), OrderEventKind(request.action)
     if request.expected_version is not None and kind is not OrderEventKind.COMMENT:
         check_version(load_order(mailbox, row.thread_id), request.expected_version)
+    if kind is OrderEventKind.SHIPMENT and side is OrderSide.SELLER and not request.ship_unpaid:
+        _require_payment(load_order(mailbox, row.thread_id), request.data.get("shipment"))
     send_order_event(mailbox, row.thread_id, side, kind, request.data, keep_price=request.keep_price)
     return load_order_view(mailbox, row.thread_id, side)
+
+
+def _require_payment(order: OrderState, shipment_number: object) -> None:
+    is_update = any(shipment.number == shipment_number for shipment in order.shipments)
+    if order.number and not is_update and payment_status.is_awaiting_payment(order):
+        raise InvalidInputError(
+            "This order is not paid yet. Record the payment, or confirm that you fulfill it before payment.",
+            code="awaiting_payment",
+        )
 
 
 def erase_customer_data(tx: Transaction, context: NodeContext, request: EraseCustomerData) -> CustomerErasure:

@@ -10,6 +10,7 @@ from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.customer_accounts import find_order_terms
 from coopnode.sales.orders import loading, offers, tax_exemptions
 from coopnode.sales.orders.quotes import AvailabilityLookup, QuoteDraft, apply_destination_rates, compute_quote
+from coopnode.sales.payments.status import is_entered_by_seller
 
 
 def price_request(
@@ -18,6 +19,7 @@ def price_request(
     """Return the quote for an order's request under the seller's current terms."""
     assert order.request is not None, "an order always starts with a request"
     terms.buyer_site = get_party_member_id(order.buyer)
+    terms.is_for_staff = is_entered_by_seller(order)
     draft = compute_quote(terms, order.request, get_available, _get_discount_buyer(mailbox, terms, order))
     if (offer := offers.find_offer(mailbox.tx, order)) is not None:
         draft = offers.apply_offer(terms, order, offer, draft, get_available)

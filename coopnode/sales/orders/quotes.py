@@ -234,14 +234,14 @@ def measure_goods(lines: list[QuoteLine]) -> tuple[int, int]:
 def list_shipping_methods(
     terms: SellerTerms, request: RequestBody, lines: list[QuoteLine], currency: str
 ) -> list[QuotedShipping]:
-    """Return the available shipping methods, cheapest first, with pickup last."""
+    """Return the available shipping methods, cheapest first, with pickup last. There may be none."""
     if not lines:
         return []
     if not any(map(is_physical, lines)):
         return [{"name": NO_SHIPPING_METHOD_NAME, "kind": ShippingKind.NONE.value, "fee_minor": 0}]
     profile = terms.get_profile()
     goods_minor, weight_g = measure_goods(lines)
-    distance = _get_distance_m(request.get("place"), profile.get("place"))
+    distance = 0 if terms.is_for_staff else _get_distance_m(request.get("place"), profile.get("place"))
     methods = [
         _build_shipping_method(shipping_terms, fee_minor)
         for shipping_terms in terms.list_shipping_methods()
@@ -252,7 +252,7 @@ def list_shipping_methods(
         )
     ]
     methods.sort(key=lambda method: (method["fee_minor"], method["name"]))
-    return [*methods[: MAX_SHIPPING_METHODS - 1], build_pickup_method(terms)]
+    return methods[: MAX_SHIPPING_METHODS - 1] + ([build_pickup_method(terms)] if terms.offers_pickup else [])
 
 
 def build_pickup_method(terms: SellerTerms) -> QuotedShipping:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Annotated, Any
 
-from msgspec import Struct, field
+from msgspec import Meta, Struct, field
 
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
@@ -24,6 +24,7 @@ from coopnode.sales.schemas import (
     AmendmentSchema,
     OrderDiscountSchema,
     OrderEventSchema,
+    OrderItemInput,
     OrderLineSchema,
     PendingMessageSchema,
     PostalAddress,
@@ -51,6 +52,7 @@ class OrderSummary(Struct, kw_only=True):
     id: str
     side: str
     status: str
+    display_status: str
     number: str
     title: str
     member: str
@@ -206,6 +208,7 @@ class OrderView(Struct, kw_only=True):
     id: str
     side: str
     status: str
+    display_status: str
     number: str
     purchase_order_number: str
     member: str
@@ -298,6 +301,75 @@ class ListOrders(RpcRequest[OrderList], tag="order.list"):
     sort: str = "priority"
     """One of priority (needing action, then recently updated), date and total. -date and -total are descending."""
 
+    customer: str = ""
+    """The `id` of one of `ListCustomers`."""
+
+
+class CustomerSummary(Struct):
+    """A customer's orders in one currency.
+
+    Guests are told apart by email address, or else phone number, or else name.
+    """
+
+    id: str
+    name: str
+    is_member: bool
+    order_count: int
+    total: PriceSchema
+    last_order_ms: int
+
+
+class CustomerPage(Struct):
+    """One page of customers, starting with the one who ordered last."""
+
+    total: int
+    customers: list[CustomerSummary]
+
+
+class ListCustomers(RpcRequest[CustomerPage], tag="order.customers"):
+    """List everyone who has ordered from you."""
+
+    permission = Permission.ORDERS_READ
+    http = "GET /customers"
+
+    q: Annotated[str, Option("Search by name, address, email or phone.", "--search")] = ""
+    limit: Annotated[int, Meta(ge=1, le=1_000), Option("Maximum number of customers.")] = 50
+    offset: Annotated[int, Meta(ge=0, le=10**9), Option("Number of customers to skip.")] = 0
+
+
+class CreateOrder(RpcRequest[OrderView], tag="order.create"):
+    """Enter and accept an order that a customer gives you by phone or at the counter."""
+
+    permission = Permission.ORDERS_WRITE
+
+    items: Annotated[list[OrderItemInput], Meta(max_length=1_000)]
+    customer: CustomerDetails = field(default_factory=CustomerDetails)
+    shipping_method: str = ""
+    """The name of one of your methods; empty for pickup."""
+    payment_method: str = ""
+    """A name or kind; empty for payment in person at pickup, and otherwise for your first method."""
+    delivery_date: str = ""
+    """YYYY-MM-DD, if the method has fixed days; empty for the earliest."""
+    discount_code: str = ""
+    is_paid: bool = False
+    is_handed_over: bool = False
+    idempotency_key: str = ""
+    """A request that repeats an earlier one's key returns that order."""
+
+    def list_permissions(self) -> list[Permission]:
+        """Recording the payment and the handover need their own permissions."""
+        further = {Permission.PAYMENTS_WRITE: self.is_paid, Permission.SHIPMENTS_WRITE: self.is_handed_over}
+        return [self.permission, *(permission for permission, is_needed in further.items() if is_needed)]
+
+
+class CorrectCustomer(RpcRequest[OrderView], tag="order.correct"):
+    """Correct a sale's name, email, phone or addresses. Empty fields stay as they are, and so do issued invoices."""
+
+    permission = Permission.ORDERS_WRITE
+
+    order: str
+    customer: CustomerDetails
+
 
 class SalesTotal(Struct):
     """The number of orders and their total, including tax and shipping, in one currency."""
@@ -381,6 +453,9 @@ class SubmitOrderAction(RpcRequest[OrderView], tag="order.submit_action"):
     """The version that the user saw. The action fails if the order has changed, which prevents double submission."""
     keep_price: bool = False
     """For a refund that is not due: have the buyer owe the amount again, instead of lowering the price by it."""
+
+    ship_unpaid: bool = False
+    """Confirms a shipment for an order that still awaits its payment in advance."""
 
     def list_permissions(self) -> list[Permission]:
         """Return the buyer's permission, the seller's for this action, or both if the side is left open."""
@@ -486,6 +561,8 @@ class ExportOrders(RpcRequest[OrderCsvBatch], tag="order.export"):
     needs_action: bool = False
     payment: str = ""
     created_since_ms: int | None = None
+
+    customer: str = ""
 
 
 class SavedReply(Struct):

@@ -25,6 +25,7 @@ from coopnode.protocol.treasury import statements
 from coopnode.sales import customer_accounts, hooks
 from coopnode.sales.amendments import repricing
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.discounts import codes
 from coopnode.sales.guests import blocklist, expiry, limits
 from coopnode.sales.hooks import LocalOrder
 from coopnode.sales.invoices import issuing
@@ -61,6 +62,9 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
     if provider := providers.find_order_provider(order):
         provider.watch_order(mailbox, thread_id, order)
     if _end_order(mailbox, thread_id, order) or hooks.take_over_sale.run_until_result(mailbox.tx, sale):
+        return
+    if not codes.update_use(mailbox, thread_id, order):
+        send_quote(mailbox, thread_id, order)
         return
     if order.status is OrderStatus.REQUESTED:
         if "rfq" not in (order.request or {}):  # a person answers those
@@ -167,11 +171,14 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
         )
         reject_order(mailbox, order, automatic_texts.RESERVED if is_reserved else automatic_texts.UNAVAILABLE)
         return
+    if not draft.shipping_methods:
+        reject_order(mailbox, order, automatic_texts.NO_DELIVERY)
+        return
     roster = context.require_membership().roster
     body = draft.to_body(
         now_ms + QUOTE_TTL_MS, reservations.reserve_for_quote(tx, terms, thread_id, order, draft.lines)
     )
-    body |= extra_fields or {}
+    body |= _apply_discount_code(terms, order, draft) | (extra_fields or {})
     body |= {"fee_bp": parameters.get_int_parameter(roster.policy, "fee_bp"), "block": roster.slot}
     if statements.is_central_billing_enabled(roster.policy):
         if not order.buyer[-1]:
@@ -188,6 +195,18 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
         reject_order(mailbox, order, f"Cannot create a quote: {error.detail}.")
         return
     sending.send_event(mailbox, order, OrderSide.SELLER, body, legal_texts.build_private_part(texts, order.request))
+
+
+def _apply_discount_code(terms: SellerTerms, order: OrderState, draft: QuoteDraft) -> QuoteBody:
+    """Return the quote's fields that the request's discount code changes. It applies only to catalog prices."""
+    key = (order.request or {}).get("discount_key")
+    if key is None or offers.is_negotiated(order) or not repricing.has_catalog_prices(order):
+        return {}
+    try:
+        code, lines = codes.apply_code(terms, key, draft.lines, draft.currency)
+    except InvalidInputError:
+        return {"text": automatic_texts.CODE_NOT_APPLIED}
+    return {"discount_code": code, "lines": list(lines)}
 
 
 def check_can_accept(

@@ -33,7 +33,7 @@ from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.sales.payments import references
 from coopnode.sales.payments.providers import list_payment_kinds
 from coopnode.sales.payments.rpc_schemas import PaymentMethodSettings
-from coopnode.sales.payments.status import ON_ACCOUNT, PREPAID_KINDS, is_through_other_site
+from coopnode.sales.payments.status import ON_ACCOUNT, PREPAID_KINDS, is_entered_by_seller, is_through_other_site
 from coopnode.storage import Transaction
 
 POLICY_KIND = "payment"
@@ -149,13 +149,20 @@ def build_account(holder: str, iban: str, bic: str) -> PayeeAccount:
     return account | {"bic": bic} if bic else account
 
 
+def list_staff_methods(tx: Transaction) -> list[PaymentMethodSettings]:
+    """Return the methods for an order that staff enter. They can always take the money in person or send an invoice."""
+    methods = [method for method in load_payment_methods(tx) if not method.members_only]
+    kinds = {method.kind for method in methods}
+    return [*methods, *(method for method in DEFAULT_METHODS if method.kind not in kinds)][:MAX_PAYMENT_METHODS]
+
+
 def build_quote_fields(mailbox: MessageBox, thread_id: bytes, order: OrderState, quote: QuoteBody) -> QuoteBody:
     """Return the payment methods and reference to add to a quote; none if it goes on the monthly statement."""
     if quote.get("on_statement") and not order.buyer[-1]:
         return {}
     tx, context, account = mailbox.tx, mailbox.context, find_order_terms(mailbox, order)
     methods = filter_methods(
-        load_payment_methods(tx) or DEFAULT_METHODS,
+        list_staff_methods(tx) if is_entered_by_seller(order) else load_payment_methods(tx) or DEFAULT_METHODS,
         quote["currency"],
         is_guest=bool(order.buyer[-1]),
         can_collect=any(method["kind"] == ShippingKind.PICKUP for method in quote["shipping_methods"]),

@@ -97,6 +97,12 @@ def is_through_other_site(order: OrderState) -> bool:
     return bool(order.buyer[-1]) and get_party_member_id(order.buyer) != get_party_member_id(order.seller)
 
 
+def is_entered_by_seller(order: OrderState) -> bool:
+    """Return whether the seller's staff entered an order. Another member's node cannot claim that."""
+    is_own_site = get_party_member_id(order.buyer) == get_party_member_id(order.seller)
+    return is_own_site and (order.request or {}).get("entered_by_seller", False)
+
+
 def is_on_account(order: OrderState) -> bool:
     """Return whether the buyer has chosen to pay under the terms of their trade account."""
     return bool((order.payment_method or {}).get("on_account"))

@@ -49,7 +49,7 @@ def set_delivery_days(tx: Transaction, context: NodeContext, request: SetDeliver
         raise InvalidInputError("Enter at least 1 order per day, or nothing for no limit.")
     if not request.hours.isprintable() or len(request.hours.encode()) > schedules.MAX_HOURS_BYTES:
         raise InvalidInputError("Keep the hours short, such as 14:00-18:00.")
-    zone = request.time_zone or get_default_zone(terms)
+    zone = request.time_zone or context.config.time_zone or get_default_zone(terms)
     if not zone:
         raise InvalidInputError("Choose a time zone, such as Europe/Berlin.")
     require_zone(zone[:64])
@@ -93,7 +93,12 @@ def list_delivery_days(tx: Transaction, context: NodeContext, request: ListDeliv
                 days=[BookedDay(str(day), counts.get(str(day), 0), schedule.is_closed(day)) for day in days],
             )
         )
-    return DeliveryDaysList(get_publication_status(tx, context), views, _list_methods(terms), get_default_zone(terms))
+    return DeliveryDaysList(
+        get_publication_status(tx, context),
+        views,
+        _list_methods(terms),
+        context.config.time_zone or get_default_zone(terms),
+    )
 
 
 def get_default_zone(terms: SellerTerms) -> str:

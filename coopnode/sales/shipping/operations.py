@@ -25,6 +25,7 @@ from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.shipping.rpc_schemas import (
     ListShippingMethods,
     RemoveShippingMethod,
+    SetPickup,
     SetShippingMethod,
     ShippingMethodList,
     ShippingTermsView,
@@ -39,6 +40,10 @@ def set_shipping_method(tx: Transaction, context: NodeContext, request: SetShipp
         raise InvalidInputError("Enter a name for the shipping method, such as parcel or cargo bike.")
     countries = list(dict.fromkeys(map(regions.parse_country, request.countries)))
     record = omit_empty({**asdict(request), "kind": SHIPPING_KIND, "name": name, "countries": countries})
+    if request.within_m and "place" not in SellerTerms(tx, context, context.member_id).get_profile():
+        raise InvalidInputError(
+            "A radius needs your shop's location. Enter its coordinates, or list postal codes instead."
+        ).for_field("place")
     if request.postcodes:
         home = countries or [SellerTerms(tx, context, context.member_id).get_profile().get("country", "")]
         record["postcodes"] = list(dict.fromkeys(_parse_postcode(text, home) for text in request.postcodes))
@@ -70,19 +75,33 @@ def remove_shipping_method(tx: Transaction, context: NodeContext, request: Remov
     if own_records.get_own_record(tx, context, POLICY, key) is None:
         raise NotFoundError("Shipping method '{name}' does not exist.", name=truncate_input(request.name))
     own_records.publish_records(tx, context, [(POLICY, key, None)])
+    return _check_can_deliver(tx, context)
+
+
+def set_pickup(tx: Transaction, context: NodeContext, request: SetPickup) -> PublishResult:
+    """Turn pickup on or off."""
+    key = shipping_terms.NO_PICKUP_KEY
+    own_records.publish_records(tx, context, [(POLICY, key, {"kind": key.decode()} if request.is_off else None)])
+    return _check_can_deliver(tx, context)
+
+
+def _check_can_deliver(tx: Transaction, context: NodeContext) -> PublishResult:
+    terms = SellerTerms(tx, context, context.member_id)
+    if not terms.offers_pickup and not terms.list_shipping_methods():
+        raise InvalidInputError("Buyers need pickup or at least one shipping method.")
     return PublishResult(get_publication_status(tx, context))
 
 
 def list_shipping_methods(tx: Transaction, context: NodeContext, request: ListShippingMethods) -> ShippingMethodList:
     """Return this member's shipping methods, including unpublished ones."""
-    methods = SellerTerms(tx, context, context.member_id).list_shipping_methods()
-    return ShippingMethodList(
-        get_publication_status(tx, context), convert(methods, list[ShippingTermsView], from_attributes=True)
-    )
+    terms = SellerTerms(tx, context, context.member_id)
+    methods = convert(terms.list_shipping_methods(), list[ShippingTermsView], from_attributes=True)
+    return ShippingMethodList(get_publication_status(tx, context), methods, terms.offers_pickup)
 
 
 OPERATIONS = (
     mutation(SetShippingMethod, set_shipping_method),
     mutation(RemoveShippingMethod, remove_shipping_method),
+    mutation(SetPickup, set_pickup),
     query(ListShippingMethods, list_shipping_methods),
 )

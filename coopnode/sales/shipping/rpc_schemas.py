@@ -7,7 +7,7 @@ from typing import Annotated
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import PublishResult
-from coopnode.common.inputs import Input
+from coopnode.common.inputs import Input, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
@@ -34,6 +34,16 @@ class ShippingMethodList(PublishResult):
     """The member's shipping methods."""
 
     shipping_methods: list[ShippingTermsView]
+
+    offers_pickup: bool
+
+
+class SetPickup(RpcRequest[PublishResult], tag="shipping.pickup"):
+    """Let buyers pick up their orders, or stop offering that."""
+
+    permission = Permission.SETTINGS_WRITE
+
+    is_off: Annotated[bool, Option("Whether to offer only delivery.", "--off/--on")] = False
 
 
 class ListShippingMethods(RpcRequest[ShippingMethodList], tag="shipping.list"):

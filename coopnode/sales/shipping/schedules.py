@@ -7,7 +7,7 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
-from coopnode.governance.procedure.schedule import find_zone
+from coopnode.common.i18n import find_zone
 
 BOOKING_HORIZON_DAYS = 42
 """How many days can be booked, counted from the first whose cut-off is today."""

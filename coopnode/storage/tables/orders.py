@@ -21,6 +21,8 @@ _THREAD_HEX_LENGTH = 32
 _THREAD_PREFIX = re.compile(r"[0-9a-fA-F]{1,32}")
 _FAR_FUTURE_MS = 2**60
 """Later than any reservation expiry."""
+STAFF_CONTACT = "staff"
+"""Marks the guest's side of an order that the seller has entered."""
 GUEST_SIDE = "guest"
 """The side of an order that this node placed on behalf of a guest."""
 SORT_ORDERS = {
@@ -67,6 +69,12 @@ class OrderRow(Struct, frozen=True):
     own_event_count: int = 0
     """Number of this side's own messages that have been checked for webhooks."""
 
+    display_status: str = ""
+    contact: str = ""
+    """What a customer's orders have in common; see `CustomerRow`. Erased with `customer`.
+
+    On the buyer's side, it is `STAFF_CONTACT` or empty.
+    """
     search_terms: str = ""
     """Further text by which to find the order. Stored case-folded in `search_text`, and erased with `customer`."""
 
@@ -76,6 +84,18 @@ _TERMS_SEPARATOR = "\x1f"
 _FOR_GUEST = _ORDER_FIELDS.index("for_guest")
 _ASSIGNMENTS = ", ".join(f"{column} = excluded.{column}" for column in (*_ORDER_FIELDS[2:], "search_text"))
 """All but the primary key."""
+
+
+class CustomerRow(Struct, frozen=True):
+    """One customer's orders in one currency. Rejected and canceled ones do not count toward the total."""
+
+    contact: str
+    """A member's ID in hex, or a guest's email address, or else their phone number, or else their name."""
+    name: str
+    currency: str
+    order_count: int
+    total_minor: int
+    last_order_ms: int
 
 
 class OrderFilter(Struct, frozen=True):
@@ -94,6 +114,8 @@ class OrderFilter(Struct, frozen=True):
     due_before_ms: int | None = None
     created_since_ms: int | None = None
     created_before_ms: int | None = None
+
+    contact: str = ""
 
 
 class ReservationRow(Struct, frozen=True):
@@ -193,6 +215,34 @@ class OrderTable(Table):
         condition, values = _build_where(order_filter)
         return self._get_int(f"SELECT count(*) FROM orders WHERE {condition}", values)
 
+    def list_customers(self, text: str, limit: int, offset: int) -> tuple[list[CustomerRow], int]:
+        """Return a page of the customers with a sale that matches *text*, latest first, and their total number."""
+        groups = (
+            "FROM orders WHERE side = 'seller' AND contact <> '' GROUP BY contact, currency"
+            f" HAVING count(*) FILTER (WHERE {SEARCH_CONDITION}) > 0"
+        )
+        sql = (
+            "SELECT contact, max(customer), currency, count(*), CAST(sum(CASE WHEN status IN ('rejected', 'canceled')"
+            f" THEN 0 ELSE total_minor END) AS BIGINT), max(created_at_ms) {groups}"
+            " ORDER BY 6 DESC, 1, 3 LIMIT ? OFFSET ?"
+        )
+        rows = self._list(CustomerRow, sql, (pattern := to_search_pattern(text), limit, offset))
+        return rows, self._get_int(f"SELECT count(*) FROM (SELECT 1 {groups}) AS customers", (pattern,))
+
+    def get_discount_use(self, thread_id: bytes) -> str:
+        """Return the discount code of which a sale holds a use, or ""."""
+        return self._get(str, "SELECT code FROM discount_uses WHERE thread = ?", (thread_id,)) or ""
+
+    def set_discount_use(self, thread_id: bytes, code: str) -> None:
+        """Record that a sale holds a use of *code*, or of none if it is ""."""
+        self._execute("DELETE FROM discount_uses WHERE thread = ?", (thread_id,))
+        if code:
+            self._execute("INSERT INTO discount_uses VALUES (?, ?)", (thread_id, code))
+
+    def count_discount_uses(self, code: str) -> int:
+        """Return how many sales hold a use of a discount code."""
+        return self._get_int("SELECT count(*) FROM discount_uses WHERE code = ?", (code,))
+
     def count_open_sales(self) -> int:
         """Return the number of this member's sales that are placed, accepted or on their way."""
         # The statuses are literals, so that the partial index applies.
@@ -214,7 +264,7 @@ class OrderTable(Table):
         """Erase the customer's name from an order, and the record of emails to them."""
         self._execute("DELETE FROM payment_emails WHERE thread = ?", (thread_id,))
         for row in self._select("thread = ?", thread_id):
-            self.save(replace(row, customer="", search_terms=""))
+            self.save(replace(row, customer="", contact="", search_terms=""))
 
     def add_payment_email(self, digest: bytes, thread_id: bytes) -> bool:
         """Record that the payment details with this hash are emailed. Returns False if they already were."""
@@ -366,10 +416,9 @@ class OrderTable(Table):
     # Guests
 
     def count_guest_checkouts(self, since_ms: int) -> int:
-        """Return the number of guest checkouts since *since_ms*."""
-        return self._get_int(
-            "SELECT count(DISTINCT cart_id) FROM orders WHERE side = 'guest' AND created_at_ms >= ?", (since_ms,)
-        )
+        """Return the number of guest checkouts since *since_ms*, without the orders that staff have entered."""
+        sql = "SELECT count(DISTINCT cart_id) FROM orders WHERE side = 'guest' AND contact = '' AND created_at_ms >= ?"
+        return self._get_int(sql, (since_ms,))
 
     def list_guest_checkout_ids(self) -> list[bytes]:
         """Return the IDs of the guest checkouts whose data has not been erased."""
@@ -424,6 +473,9 @@ def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
         )
         conditions.append(f"({SEARCH_CONDITION}{member_condition})")
         values += [to_search_pattern(order_filter.text), *order_filter.members]
+    if order_filter.contact:
+        conditions.append("contact = ?")
+        values.append(order_filter.contact)
     if order_filter.needs_action:
         conditions.append("next_action <> ''")
     if order_filter.statuses:

@@ -112,6 +112,17 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "price_list.remove": {"name": "a", "line": 1},
     "price_list.set": {"name": "a", "customers": ["bert"]},
     "price_list.show": {"name": "a", "offset": 0, "code": ""},
+    "discount_code.set": {"code": "a", "percent": "5", "minimum": "1", "first_day": "", "last_day": "", "max_uses": 1},
+    "discount_code.list": {},
+    "discount_code.remove": {"code": "a"},
+    "shipping.pickup": {"is_off": True},
+    "order.create": {
+        "items": [{"sku": "flour", "quantity": 1}],
+        "customer": {"name": "a"},
+        **dict.fromkeys(("shipping_method", "payment_method", "delivery_date", "discount_code", "idempotency_key"), ""),
+    },
+    "order.correct": {"order": "", "customer": {"name": "a", "email": "", "shipping_address": {"city": "a"}}},
+    "order.customers": {"q": "a", "limit": 5, "offset": 0},
     "outbox.list": {},
     "order.buy": {
         "member": "anna",

@@ -46,6 +46,7 @@ SHARED_SETTINGS = (
     "name",
     "public_url",
     "currency",
+    "time_zone",
     "language",
     "images",
     "requests_per_minute",

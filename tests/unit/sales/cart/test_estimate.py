@@ -123,6 +123,7 @@ def test_selected_shipping_method_is_used(post: FakeTransport) -> None:
 
 def test_quote_matches_estimate(post: FakeTransport) -> None:
     net = post.net
+    net.run_operation("anna", rpc(SetProfile), profile={"name": "Anna", "place": LOCATION})
     net.run_operation(
         "anna",
         rpc(SetShippingMethod),
@@ -131,7 +132,6 @@ def test_quote_matches_estimate(post: FakeTransport) -> None:
         currency="EUR",
         within_m=5_000,
     )
-    net.run_operation("anna", rpc(SetProfile), profile={"name": "Anna", "place": LOCATION})
     cart, where = make_cart(net, ("anna", "flour", 7), ("anna", "rolls", 5)), {"place": LOCATION}
     (part,) = estimate_cart(net, cart, where)
     share = SellerOrderDraft(net["anna"].member_id, (("flour", 7), ("rolls", 5)), None)

@@ -1,0 +1,186 @@
+"""What a seller's staff do for customers: enter their orders, correct their details and look them up.
+
+A phone or counter order is a guest's order on the seller's own site, so stock, tax, invoices and the co-op's fee work
+as for any other. It is exempt from the limits and the expiry that guard against anonymous buyers.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.core import keystore
+from coopnode.core.context import NodeContext
+from coopnode.core.rpc import mutation, query
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders import events
+from coopnode.protocol.orders.bodies import select_fields
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide, get_next_status
+from coopnode.sales.cart import checkout
+from coopnode.sales.cart.models import validate_item_quantity
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.discounts import codes
+from coopnode.sales.guests import email_consent
+from coopnode.sales.orders import (
+    buyer_automation,
+    customers,
+    descriptions,
+    loading,
+    notifications,
+    operations,
+    seller_automation,
+    sending,
+)
+from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.sales.orders.rpc_schemas import (
+    CorrectCustomer,
+    CreateOrder,
+    CustomerDetails,
+    CustomerPage,
+    CustomerSummary,
+    ListCustomers,
+    OrderView,
+)
+from coopnode.sales.payments.methods import choose_payment_method
+from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import GUEST_SIDE
+from coopnode.web.shop.search_urls import is_member_id
+
+
+def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) -> OrderView:
+    """Place and accept an order. Raises NodeError, and then orders nothing, unless it can be supplied as entered."""
+    mailbox, key = MessageBox(tx, context), request.idempotency_key or context.env.random_bytes(16).hex()
+    access_token = keystore.derive_secret(context.keys, f"staff order {key}")[:32]
+    seller_automation.require_current_stock(mailbox)
+    customer, fields = (
+        msgspec.to_builtins(request.customer),
+        {"entered_by_seller": True, "language": context.config.language},
+    )
+    is_new = checkout.check_out(tx, context, access_token, [_build_draft(tx, context, request)], customer, fields)
+    thread_id = checkout.list_checkout_orders(tx, access_token)[0].thread_id
+
+    def send(kind: OrderEventKind, **data: object) -> None:
+        operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, kind, data)
+
+    if is_new:
+        # Kept even without an email address, for the link to the order if one is added later.
+        notifications.save_access_token(tx, context, checkout.hash_access_token(access_token), access_token)
+        _place_order(mailbox, thread_id, request)
+        order = operations.load_order(mailbox, thread_id)
+        if not order.number:
+            send(OrderEventKind.ACCEPT)
+        if request.is_paid and order.total.total_minor:
+            send(OrderEventKind.CONFIRM_PAYMENT)
+        if request.is_handed_over:
+            send(OrderEventKind.SHIPMENT, status=events.ShipmentStatus.DELIVERED.value)
+        if request.is_paid and request.is_handed_over:
+            send(OrderEventKind.COMPLETE)
+    return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+
+
+def _build_draft(tx: Transaction, context: NodeContext, request: CreateOrder) -> checkout.SellerOrderDraft:
+    if not request.items:
+        raise InvalidInputError("Select at least one item.")
+    terms, code = SellerTerms(tx, context, context.member_id), codes.normalize_code(request.discount_code)
+    for item in request.items:
+        if terms.get_listing(item.sku) is None:
+            raise InvalidInputError("You have no product with the SKU '{sku}'.", sku=truncate_input(item.sku))
+    if (own := codes.load_code(tx, code)) is None and code:
+        raise InvalidInputError("There is no discount named '{name}'.", name=truncate_input(code)).for_field(
+            "discount_code"
+        )
+    return checkout.SellerOrderDraft(
+        context.member_id,
+        tuple((item.sku, validate_item_quantity(item.quantity)) for item in request.items),
+        buyer_automation.PriceLimit(-1, "", request.shipping_method or PICKUP_METHOD_NAME),
+        delivery_date=request.delivery_date,
+        discount_key=own.key if own else b"",
+    )
+
+
+def _place_order(mailbox: MessageBox, thread_id: bytes, request: CreateOrder) -> None:
+    """Order the quote that this node has just given itself. Raises InvalidInputError if it is not what was entered."""
+    order = operations.load_order(mailbox, thread_id)
+    if (quote := order.quote) is None:
+        raise InvalidInputError("{reason}", reason=descriptions.get_event_text(order.history[-1]))
+    for sku, reason in quote.get("unavailable", ()):
+        raise InvalidInputError("{name}: {reason}", name=sku, reason=descriptions.get_unavailable_label(reason))
+    if (key := (order.request or {}).get("discount_key")) and "discount_code" not in quote:
+        terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
+        codes.apply_code(terms, key, quote["lines"], order.currency)  # raises the reason
+    index = buyer_automation.find_shipping_method(
+        order, request.shipping_method, can_ship=bool(request.shipping_method)
+    )
+    if index is None:
+        raise InvalidInputError(
+            "'{name}' is not an available shipping method: {choices}.",
+            name=truncate_input(request.shipping_method),
+            choices=", ".join(method["name"] for method in quote["shipping_methods"]),
+        ).for_field("shipping_method")
+    default = (
+        events.PaymentKind.PICKUP if quote["shipping_methods"][index]["kind"] == events.ShippingKind.PICKUP else ""
+    )
+    payment = choose_payment_method(quote, {"shipping_method": index}, request.payment_method or default)
+    buyer_automation.place_order(mailbox, thread_id, order, index, payment)
+
+
+def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCustomer) -> OrderView:
+    """Replace some of a sale's customer details. Raises InvalidInputError."""
+    mailbox, thread_id = MessageBox(tx, context), operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    order = operations.load_order(mailbox, thread_id)
+    if request.customer.vat_id or request.customer.peppol:
+        raise InvalidInputError("Enter a VAT ID or Peppol ID with the billing details of the invoice.")
+    before = loading.load_customer_details(mailbox, order)
+    after = customers.correct_details(before, request.customer)
+    _check_destination(SellerTerms(tx, context, context.member_id), order, before, after)
+    if changed := [name for name in loading.CORRECTABLE_FIELDS if getattr(before, name) != getattr(after, name)]:
+        private = select_fields(msgspec.to_builtins(after), *changed)
+        with sending.checking_event():
+            events.validate_private_fields(private)
+            get_next_status(OrderSide.SELLER, OrderEventKind.CORRECT_CUSTOMER, order.status)
+            sending.send_event(
+                mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.CORRECT_CUSTOMER.value}, private
+            )
+    if "email" in changed and (checkout_id := loading.find_own_checkout(mailbox, order)):
+        tx.email_subscriptions.delete(checkout_id)  # The consent was that of the old address.
+        email_consent.request_consent(tx, context, checkout_id, after.email, thread_id, GUEST_SIDE)
+    return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+
+
+def _check_destination(terms: SellerTerms, order: OrderState, before: CustomerDetails, after: CustomerDetails) -> None:
+    """Raise InvalidInputError if the order's tax or shipping method does not suit a new shipping address."""
+    old, new = before.shipping_address, after.shipping_address
+    if old is None or new is None or old == new:
+        return
+    taxed_by = ["country", *terms.tax_table.list_required_fields(old.country)]
+    if any(getattr(old, name) not in ("", getattr(new, name)) for name in taxed_by):
+        raise InvalidInputError(
+            "The tax or the shipping rate may differ at this address. Cancel the order and enter a new one."
+        )
+    customers.check_destination(terms, new, (order.shipping_method or {}).get("name", ""))
+
+
+def list_customers(tx: Transaction, context: NodeContext, request: ListCustomers) -> CustomerPage:
+    """Return one page of this member's customers, as far as their data has not been erased."""
+    rows, total = tx.orders.list_customers(request.q.strip(), request.limit, request.offset)
+    catalog, summaries = CatalogReader(tx, context), []
+    for row in rows:
+        name = (
+            catalog.get_member_name(bytes.fromhex(row.contact))
+            if (is_member := is_member_id(row.contact))
+            else row.name
+        )
+        amount = PriceSchema.from_minor(row.total_minor, row.currency)
+        summaries.append(CustomerSummary(row.contact, name, is_member, row.order_count, amount, row.last_order_ms))
+    return CustomerPage(total, summaries)
+
+
+OPERATIONS = (
+    mutation(CreateOrder, create_order),
+    mutation(CorrectCustomer, correct_customer),
+    query(ListCustomers, list_customers),
+)
