@@ -6,7 +6,8 @@ import os
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
-from functools import wraps
+from datetime import tzinfo
+from functools import cached_property, wraps
 from inspect import cleandoc
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
@@ -31,10 +32,19 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 
-class CliContext(Struct, frozen=True):
+class CliContext(Struct, frozen=True, dict=True):
     """The data directory selected by `--home`; passed to every command."""
 
     data_dir: DataDirectory
+
+    @cached_property
+    def zone(self) -> tzinfo | None:
+        """The shop's time zone, or None if it has none or its settings cannot be read."""
+        try:
+            config = self.load_config()
+        except NodeError:
+            return None
+        return config.zone if config.time_zone else None
 
     def load_config(self) -> NodeConfig:
         """Read the node's settings."""

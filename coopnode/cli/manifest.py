@@ -35,9 +35,7 @@ MANIFEST = Manifest(
             "Selling",
             "Offer delivery or pickup on fixed days, with cut-off times and capacity.",
         ),
-        "discount": Command(
-            "commands.discount:discount", "Selling", "Manage member discounts, which guests never see."
-        ),
+        "discount": Command("commands.discount:discount", "Selling", "Manage discount codes and member discounts."),
         "invoice": Command("commands.invoice:invoice", "Selling", "Manage your invoice settings and payment details."),
         "search": Command("commands.search:search", "Buying", "Search all members' catalogs."),
         "vote": Command("commands.vote:vote", "Governance", "Propose, discuss and vote on decisions."),

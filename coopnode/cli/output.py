@@ -190,12 +190,17 @@ def format_age(seconds: int | None) -> str:
     return f"{seconds} s"
 
 
-def format_time(time_ms: int) -> str:
-    """Format a timestamp in local time. Tolerates out-of-range values from other nodes."""
+def format_time(time_ms: int, *, with_zone: bool = False) -> str:
+    """Format a timestamp in the shop's time zone, or else in local time.
+
+    Tolerates out-of-range values from other nodes.
+    """
     from datetime import UTC, datetime
 
+    zone = getattr(getattr(click.get_current_context(silent=True), "obj", None), "zone", None)
     try:
-        return datetime.fromtimestamp(time_ms / 1000, UTC).astimezone().strftime("%Y-%m-%d %H:%M:%S")
+        moment = datetime.fromtimestamp(time_ms / 1000, UTC).astimezone(zone)
+        return moment.strftime("%Y-%m-%d %H:%M:%S %Z" if with_zone else "%Y-%m-%d %H:%M:%S")
     except (OverflowError, ValueError, OSError):
         return "out of range"
 

@@ -1,4 +1,4 @@
-"""The `coopnode discount` commands: discounts for other members."""
+"""The `coopnode discount` commands: discount codes, and discounts for other members."""
 
 from __future__ import annotations
 
@@ -12,7 +12,17 @@ from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError
-from coopnode.sales.discounts.rpc_schemas import DiscountList, DiscountView, ListDiscounts, RemoveDiscount, SetDiscount
+from coopnode.sales.discounts.rpc_schemas import (
+    DiscountCodeList,
+    DiscountList,
+    DiscountView,
+    ListDiscountCodes,
+    ListDiscounts,
+    RemoveDiscount,
+    RemoveDiscountCode,
+    SetDiscount,
+    SetDiscountCode,
+)
 
 AUDIENCE_LABELS = {"members": "all members", "mutual": "members who reciprocate"}
 
@@ -20,7 +30,7 @@ AUDIENCE_LABELS = {"members": "all members", "mutual": "members who reciprocate"
 @click.group()
 @with_examples("coopnode discount set 'Among neighbors' --percent 10", "coopnode discount list")
 def discount() -> None:
-    """Manage member discounts, which guests never see."""
+    """Manage discount codes and member discounts."""
 
 
 @add_command(
@@ -88,5 +98,32 @@ def _format_scope(rule: DiscountView) -> str:
     return ", ".join(filter(None, parts)) or "everything"
 
 
+def _print_codes(result: DiscountCodeList) -> None:
+    rows = (
+        (
+            view.code,
+            view.amount.text if view.amount else f"{view.discount_bp / 100:g} %",
+            view.minimum.text if view.minimum else "",
+            view.first_day,
+            view.last_day,
+            view.use_count,
+            view.max_uses or "",
+        )
+        for view in result.codes
+    )
+    output.print_table(
+        ("code", ">off", ">minimum", "from", "until", ">used", ">limit"), rows, empty="No discount codes yet."
+    )
+
+
+add_operation(
+    discount,
+    SetDiscountCode,
+    "Saved the code {result.code}.",
+    "SPRING --percent 10 --until 2027-03-31 --max-uses 50",
+    name="add-code",
+)
+add_operation(discount, ListDiscountCodes, _print_codes, name="list-codes")
+add_operation(discount, RemoveDiscountCode, "Removed the code {result.code}.", "SPRING", name="remove-code")
 add_operation(discount, ListDiscounts, _print_discounts)
 add_operation(discount, RemoveDiscount, "Removed '{name}'.", "'Among neighbors'")

@@ -69,6 +69,7 @@ _PRODUCT_OPTIONS = (
     click.option("--gtin", help="EAN, UPC or GTIN."),
     click.option("--category", help="Category path: 'Food > Bread'."),
     click.option("--tag", "tags", multiple=True, help="Search tag. Repeatable."),
+    click.option("--image", "images", multiple=True, type=click.File("rb"), help="Add a photo. Repeatable."),
     click.option("--url", help="URL of the product page."),
 )
 
@@ -177,6 +178,10 @@ def _print_product(item: rpc_schemas.InventoryItemDetails) -> None:
         output.print_note("This product has changes that are still to be published.")
 
 
+def _print_price(item: rpc_schemas.InventoryItem) -> None:
+    output.print_line(f"Saved {item.sku}. Its price right now: {item.price.text if item.price else 'on request'}.")
+
+
 def _format_row(item: rpc_schemas.InventoryItem) -> tuple[str, str, str, str, str]:
     stock = output.format_stock(item.quantity, is_available=item.available)
     if not item.is_published:
@@ -225,6 +230,13 @@ def _build_listing(
         listing["tax_included"] = False
     if options["tags"]:
         listing["tags"] = list(options["tags"])
+    if options["images"]:
+        from coopnode.common.image_processing import add_uploaded_image, read_photo
+        from coopnode.storage.image_store import MB, ImageStore
+
+        store = ImageStore(state.data_dir.images, max_own_bytes=state.load_config().max_own_images_mb * MB)
+        for file in options["images"]:
+            listing = add_uploaded_image(listing, store.add_own_image(read_photo(file)))
     return listing
 
 
@@ -248,3 +260,10 @@ inventory.add_command(inventory_export.export)
 
 add_operation(inventory, rpc_schemas.RemoveListing, "Removed {sku}.", "RYE-1KG")
 add_operation(inventory, rpc_schemas.GetInventoryItem, _print_product, "RYE-1KG")
+add_operation(inventory, rpc_schemas.SetSalePrice, _print_price, "RYE-1KG 3.50 --until 2027-03-31", "RYE-1KG")
+add_operation(
+    inventory,
+    rpc_schemas.DuplicateProduct,
+    "Saved {new_sku}. Set its stock to sell it.",
+    "RYE-1KG SPELT-1KG --title 'Spelt bread'",
+)

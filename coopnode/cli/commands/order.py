@@ -5,6 +5,7 @@ Commands that add events to an existing order are in `order_actions`.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping
 from datetime import datetime
 from pathlib import Path
 
@@ -31,7 +32,7 @@ from coopnode.sales.invoices.rpc_schemas import (
     ExportOrderDocument,
 )
 from coopnode.sales.orders import rpc_schemas
-from coopnode.sales.schemas import PostalAddress
+from coopnode.sales.schemas import OrderItemInput, PostalAddress
 
 ORDER_FILTERS = ("all", "placed", "open", "closed", "quotes", "unpaid", "partly_paid", "overdue", "paid", "refund_due")
 
@@ -49,11 +50,14 @@ for command in order_amendments.COMMANDS:
     "--status", type=click.Choice(ORDER_FILTERS), default="placed", show_default=True, help="Filter by status."
 )
 @click.option("--search", "query", default="", help="Search by order number, name or product.")
+@click.option("--customer", default="", help="Only the orders of this ID from `coopnode order customers`.")
 @click.option("--limit", type=click.IntRange(1, 1_000), default=50, show_default=True, help="Maximum number of orders.")
-def list_orders(state: CliContext, *, purchases: bool, needs_action: bool, status: str, query: str, limit: int) -> None:
+def list_orders(
+    state: CliContext, *, purchases: bool, needs_action: bool, status: str, query: str, customer: str, limit: int
+) -> None:
     """List orders, starting with those that need your action."""
     side = "buyer" if purchases else "seller"
-    response = state.execute(rpc_schemas.ListOrders(side, needs_action, status, query, limit))
+    response = state.execute(rpc_schemas.ListOrders(side, needs_action, status, query, limit, customer=customer))
     output.exit_if_json(response)
     if not response.orders:
         output.print_line("No orders need your action." if needs_action else "No orders found.")
@@ -63,7 +67,7 @@ def list_orders(state: CliContext, *, purchases: bool, needs_action: bool, statu
     rows = [
         (
             entry.number or entry.id[:SHORT_ID_LENGTH],
-            order_descriptions.get_status_label(entry.status),
+            order_descriptions.get_status_label(entry.display_status),
             entry.payment_status.replace("_", " "),
             order_descriptions.get_next_action_label(entry.next_action),
             entry.customer_name
@@ -171,6 +175,66 @@ def show_outbox(state: CliContext) -> None:
         output.print_note("If this node goes offline, no other member is available to hold its incoming messages.")
 
 
+# For customers
+
+
+def _customer_options(command: Callable[..., None]) -> Callable[..., None]:
+    command = click.option("--phone", default="", help="Contact phone number.")(command)
+    command = click.option("--email", default="", help="Contact email address.")(command)
+    return address_options("", "Shipping address")(address_options("billing-", "Billing address")(command))
+
+
+def _parse_customer(details: Mapping[str, str]) -> rpc_schemas.CustomerDetails:
+    shipping_address = parse_address_options(details, "")
+    return rpc_schemas.CustomerDetails(
+        details["name"],
+        details["email"],
+        details["phone"],
+        billing_address=parse_address_options(details, "billing_"),
+        shipping_address=shipping_address if shipping_address != PostalAddress(name=details["name"]) else None,
+    )
+
+
+@add_command(order, "create", "rye=2 --paid --handed-over", "rye=2 salt --name 'Corner Cafe' --phone '0761 12345'")
+@click.argument("items", nargs=-1, required=True)
+@_customer_options
+@click.option("--shipping", default="", help="Shipping method. Default: pickup.")
+@click.option("--payment", default="", help="Payment method. Default: in person at pickup, or else your first.")
+@click.option("--date", default="", help="Delivery or pickup day as YYYY-MM-DD. Default: the earliest.")
+@click.option("--code", default="", help="Discount code.")
+@click.option("--paid", is_flag=True, help="The customer has paid.")
+@click.option("--handed-over", is_flag=True, help="The customer has the goods.")
+def create_order(
+    state: CliContext, /, items: tuple[str, ...], *, paid: bool, handed_over: bool, **details: str
+) -> None:
+    """Enter a phone or counter order for ITEMS (SKU or SKU=QUANTITY)."""
+    lines = [
+        OrderItemInput(sku=sku, quantity=1 if count is None else count) for sku, count in map(parse_sku_quantity, items)
+    ]
+    choices = details["shipping"], details["payment"], details["date"], details["code"]
+    view = state.execute(rpc_schemas.CreateOrder(lines, _parse_customer(details), *choices, paid, handed_over))
+    output.exit_if_json(view)
+    print_order(view)
+
+
+@add_command(order, "correct", "2027-00012 --address 'Lake Street 11'", "2027-00012 --email cafe@example.org")
+@click.argument("reference", metavar="ORDER")
+@_customer_options
+def correct_customer(state: CliContext, /, reference: str, **details: str) -> None:
+    """Correct some of a customer's details on an order, and keep the others."""
+    view = state.execute_and_broadcast(rpc_schemas.CorrectCustomer(reference, _parse_customer(details)))
+    output.exit_if_json(view)
+    print_order(view)
+
+
+def _print_customers(page: rpc_schemas.CustomerPage) -> None:
+    rows = (
+        (row.name, row.id, row.order_count, row.total.text, output.format_time(row.last_order_ms)[:10])
+        for row in page.customers
+    )
+    output.print_table(("customer", "id", ">orders", ">total", "last order"), rows, empty="No customers found.")
+
+
 # Buying
 
 
@@ -187,11 +251,8 @@ def show_outbox(state: CliContext) -> None:
 @click.option("--currency", type=CURRENCY, help="Currency of --max-total. Default: the configured currency.")
 @click.option("--shipping", "shipping_method", default="", help="Shipping method. Default: the cheapest.")
 @click.option("--date", default="", help="Delivery or pickup day as YYYY-MM-DD. Default: the earliest.")
-@address_options("", "Shipping address")
-@address_options("billing-", "Billing address")
+@_customer_options
 @click.option("--payment", "payment_method", default="", help="Payment method. Default: the seller's first.")
-@click.option("--email", default="", help="Contact email address.")
-@click.option("--phone", default="", help="Contact phone number.")
 def buy_items(
     state: CliContext,
     /,
@@ -209,15 +270,7 @@ def buy_items(
     MEMBER is a name or ID prefix. Without --max-total you get a quote first, which you accept with
     `coopnode order place`. Both addresses default to the one in your invoice settings.
     """
-    shipping_address = parse_address_options(details, "")
-    customer = rpc_schemas.CustomerDetails(
-        details["name"],
-        details["email"],
-        details["phone"],
-        billing_address=parse_address_options(details, "billing_"),
-        shipping_address=shipping_address if shipping_address != PostalAddress(name=details["name"]) else None,
-    )
-    price_limit = None
+    customer, price_limit = _parse_customer(details), None
     if max_total is not None:
         currency = currency or state.load_config().currency
         price_limit = rpc_schemas.OrderPriceLimit(
@@ -280,3 +333,4 @@ def place_order(
 
 
 add_operation(order, rpc_schemas.GetOrder, print_order, "2027-00012")
+add_operation(order, rpc_schemas.ListCustomers, _print_customers, "--search cafe")

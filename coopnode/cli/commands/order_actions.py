@@ -92,6 +92,9 @@ def _lines_option(function: F) -> F:
     return click.option("--line", "lines", multiple=True, metavar="SKU[=QUANTITY]", help=text)(function)
 
 
+_unpaid_option = click.option("--unpaid", is_flag=True, help="Do not ask if its payment in advance has not arrived.")
+
+
 _text_option = click.option("--text", help="Message to the other party.")
 
 
@@ -156,6 +159,7 @@ def reject_order(state: CliContext, name: str, *, reason: str) -> None:
 @click.option("--carrier", help="Name of the carrier.")
 @click.option("--tracking-number", help="Tracking number or link, or the link to a digital product.")
 @click.option("--shipment", type=click.IntRange(1), help="Number of an already packed shipment. Default: a new one.")
+@_unpaid_option
 @_text_option
 def ship_order(state: CliContext, name: str, *, lines: tuple[str, ...], **fields: object) -> None:
     """Mark all or part of an order as shipped."""
@@ -167,6 +171,7 @@ def ship_order(state: CliContext, name: str, *, lines: tuple[str, ...], **fields
 @_order_argument
 @_lines_option
 @click.option("--location", help="Pickup location, if not your shop.")
+@_unpaid_option
 @_text_option
 def mark_ready(state: CliContext, name: str, *, lines: tuple[str, ...], **fields: object) -> None:
     """Mark items as ready for pickup."""
@@ -403,12 +408,18 @@ def _submit_action(
 ) -> None:
     """Submit an action, such as shipping, on an order and print the result. *options* become the action's fields."""
     data = {field: value for field, value in options.items() if value is not None}
+    ship_unpaid = bool(data.pop("unpaid", False))
+    is_new_shipment = action == "shipment" and "shipment" not in data
+    if is_new_shipment and not ship_unpaid and state.execute(GetOrder(name, side)).is_awaiting_payment:
+        ship_unpaid = click.confirm("This order is not paid yet. Fulfill it anyway (--unpaid)?", abort=True, err=True)
     if lines or action == "request_return":  # which must list its lines even if it covers all of them
         data["lines"] = list(_select_lines(state.execute(GetOrder(name, side)), action, lines))
     if amount is not None:
         currency = str(data.get("currency") or state.execute(GetOrder(name, side)).currency)
         data["amount_minor"] = parse_price_input(amount, currency, is_signed=True)
-    view = state.execute_and_broadcast(SubmitOrderAction(name, action, data, side, keep_price=keep_price))
+    view = state.execute_and_broadcast(
+        SubmitOrderAction(name, action, data, side, keep_price=keep_price, ship_unpaid=ship_unpaid)
+    )
     print_action_result(view, action)
 
 
@@ -431,7 +442,7 @@ def print_action_result(view: OrderView, action: str) -> None:
     if own_events and action in _EVENTS_WITH_AMOUNTS:
         output.print_line(f"{own_events[-1].description}.")
     next_action = descriptions.get_next_action_label(view.next_action)
-    status = f"{_format_order_label(view)}: {descriptions.get_status_label(view.status)}."
+    status = f"{_format_order_label(view)}: {descriptions.get_status_label(view.display_status)}."
     output.print_line(f"{status} Next: {next_action.lower()}." if next_action else status)
 
 
@@ -440,7 +451,7 @@ def print_order(view: OrderView) -> None:
     from coopnode.protocol.orders.models import EXPORT
     from coopnode.sales.orders import descriptions
 
-    output.print_line(f"{_format_order_label(view)}, {view.side}: {descriptions.get_status_label(view.status)}")
+    output.print_line(f"{_format_order_label(view)}, {view.side}: {descriptions.get_status_label(view.display_status)}")
     counterparty, customer = "Buyer" if view.side == SELLER else "Seller", view.customer
     output.print_line(f"{counterparty}: {view.member_name} ({view.member[:12]})")
     for text in filter(None, (customer.name, customer.phone, customer.email)):

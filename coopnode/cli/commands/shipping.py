@@ -88,6 +88,7 @@ def _print_shipping_methods(result: rpc_schemas.ShippingMethodList) -> None:
         map(_format_row, result.shipping_methods),
         empty="No shipping methods yet. Add one with `coopnode shipping set`.",
     )
+    output.print_line(f"Pickup is {'on' if result.offers_pickup else 'off'}.")
     output.print_publication_status(result.publication)
 
 
@@ -125,3 +126,4 @@ def _parse_days(text: str) -> tuple[int, int]:
 
 add_operation(shipping, rpc_schemas.ListShippingMethods, _print_shipping_methods)
 add_operation(shipping, rpc_schemas.RemoveShippingMethod, "Removed '{name}'.", "parcel")
+add_operation(shipping, rpc_schemas.SetPickup, "Saved.", "--off", "--on")

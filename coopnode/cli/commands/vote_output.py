@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import time
-
 from coopnode.cli import output
 from coopnode.cli.context import CliContext
 from coopnode.governance.rpc_schemas import ProposalView
@@ -24,7 +22,7 @@ def format_deadline(proposal: ProposalSchema, time_ms: int | None) -> str:
 
     if proposal.time_zone:
         return schedule.format_moment(time_ms or 0, proposal.time_zone)
-    return f"{output.format_time(time_ms or 0)} {time.localtime((time_ms or 0) // 1_000).tm_zone}"
+    return output.format_time(time_ms or 0, with_zone=True)
 
 
 def print_procedure(proposal: ProposalView) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import csv
 from collections.abc import Iterator
 from pathlib import Path
@@ -11,6 +12,7 @@ import pytest
 from coopnode.p2p.cut_off import CUT_OFF_SINCE_KEY
 from coopnode.sales.amendments.rpc_schemas import AmendOrder
 from coopnode.sales.orders import seller_automation
+from tests.support.photos import RED_HEIC
 from tests.support.rpc import rpc
 from tests.unit.cli.runner import NodeCli
 from tests.unit.modules.group_buys.group_buy_environment import GroupBuyEnvironment
@@ -208,3 +210,21 @@ def test_seller_amends_an_order_and_buyer_answers(market: OrderEnvironment) -> N
     assert anna.invoke("order", "confirm-payment", order).exit_code == 0
     assert anna.run_json("order", "refund", order, "--amount", "3.00")["total"]["minor"] == 600
     assert anna.run_json("order", "refund", order, "--amount", "1", "--keep-price")["balance_due"]["minor"] == 100
+
+
+def test_daily_work_in_the_terminal(tmp_path: Path) -> None:
+    shop, photo = NodeCli(tmp_path).init_node(), tmp_path / "loaf.heic"
+    photo.write_bytes(base64.b64decode(RED_HEIC))
+    shop.run_json("stock", "add", "rye", "Rye", "--price", "5", "--image", str(photo))
+    shop.run_json("stock", "sale", "rye", "4")
+    shop.run_json("stock", "duplicate", "rye", "spelt")
+    assert len(shop.run_json("stock", "show", "spelt")["listing"]["images"]) == 1
+    code = shop.run_json("discount", "add-code", "--percent", "25")["code"]
+    shop.run_json("payment", "add", "transfer", "--iban", "DE89370400440532013000")
+    order = shop.run_json("order", "create", "rye=2", "--code", code, "--name", "Cafe", "--payment", "transfer")
+    assert order["total"]["minor"] == 600
+    assert code in shop.invoke("discount", "list-codes").output
+    shop.run_json("order", "correct", order["number"], "--email", "cafe@example.org")
+    assert "cafe@example.org" in shop.invoke("order", "customers").output
+    assert "not paid yet" in shop.invoke("order", "ship", order["number"], stdin="n\n").output
+    assert len(shop.run_json("order", "ship", order["number"], "--unpaid")["shipments"]) == 1

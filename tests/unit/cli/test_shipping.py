@@ -15,6 +15,8 @@ def member(tmp_path: Path) -> NodeCli:
 
 
 def test_shipping_methods_are_added_updated_and_removed(member: NodeCli) -> None:
+    assert "needs your shop's location" in member.run_failing("shipping", "set", "bike", "--fee", "1", "--within", "8")
+    member.run_json("profile", "set", "--location", "48,7.85")
     assert "No shipping methods yet" in member.invoke("shipping", "list").stdout
     terms = (
         "--fee",
