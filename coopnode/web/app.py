@@ -32,7 +32,7 @@ from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
 from coopnode.web import route_groups, tunnel_server
 from coopnode.web.control_socket import ControlServer
 from coopnode.web.listener import PublicListener
-from coopnode.web.middleware import fair_queue, response_cache, responses
+from coopnode.web.middleware import fair_queue, response_cache, responses, resubmission
 from coopnode.web.middleware.connection_limits import create_limited_runner
 from coopnode.web.middleware.peer_only import peer_only_middleware
 from coopnode.web.middleware.plain_http import MONITORING_PATHS, create_plain_http_middleware
@@ -87,7 +87,14 @@ def create_app(node: NodeRuntime) -> web.Application:
     tunnel_app = _create_base_app(
         [middleware for middleware in middlewares if middleware is not before_cache], readiness
     )
-    app = _create_base_app([*middlewares, _create_module_middleware(node, is_after_cache=True)], readiness)
+    app = _create_base_app(
+        [
+            *middlewares,
+            _create_module_middleware(node, is_after_cache=True),
+            resubmission.create_middleware(node.context.env),
+        ],
+        readiness,
+    )
     app.cleanup_ctx.append(partial(request_metrics.lag_monitor_context, node.context.tasks))
     app[METRICS_KEY], app[TUNNEL_APP_KEY] = metrics, tunnel_app
     app.router.add_get(CHANNEL_PATH, _create_channel_handler(node))

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import warnings
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from tempfile import SpooledTemporaryFile
 from typing import cast
@@ -56,6 +56,8 @@ class PostedForm:
         return {name: values[-1] for name, values in self.texts.items()}
 
 
+FORM_CHECK_KEY: web.RequestKey[Callable[[PostedForm], Awaitable[None]]] = web.RequestKey("form_check")
+"""Lets middleware see a form before the handler does."""
 _FORM_KEY, _UPLOADS_KEY = web.RequestKey("form", PostedForm), web.RequestKey("uploads", ExitStack)
 
 
@@ -159,6 +161,8 @@ async def read_posted_form(
                     else parse_form(data, charset)
                 )
         request[_FORM_KEY] = form
+        if check := request.get(FORM_CHECK_KEY):
+            await check(form)
     return request[_FORM_KEY]
 
 

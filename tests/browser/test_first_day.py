@@ -5,7 +5,9 @@ from __future__ import annotations
 import base64
 import re
 from collections.abc import Iterator
+from itertools import groupby
 from pathlib import Path
+from urllib.parse import quote, urlsplit
 
 import pytest
 from playwright.async_api import Browser, expect
@@ -14,17 +16,10 @@ from tests.browser.page_checks import check_page
 from tests.browser.test_tutorial import Person, enter_details, finish_setup
 from tests.e2e import test_https
 from tests.e2e.test_setup import launch_new_node
+from tests.support.photos import RED_HEIC
 
 pytestmark = [pytest.mark.timeout(600)]
 mail = test_https.mail
-
-RED_HEIC = base64.b64decode(
-    "AAAAHGZ0eXBoZWljAAAAAG1pZjFoZWljbWlhZgAAAVZtZXRhAAAAAAAAACFoZGxyAAAAAAAAAABwaWN0AAAAAAAAAAAAAAAAAAAAACJpbG9jAA"
-    "AAAERAAAEAAQAAAAABegABAAAAAAAAABwAAAAjaWluZgAAAAAAAQAAABVpbmZlAgAAAAABAABodmMxAAAAAA5waXRtAAAAAAABAAAA1mlwcnAA"
-    "AAC3aXBjbwAAAHhodmNDAQNwAAAAkAAAAAAAHvAA/P34+AAADwNgAAEAGEABDAH//wNwAAADAJAAAAMAAAMAHroCQGEAAQArQgEBA3AAAAMAkA"
-    "AAAwAAAwAeoDCBBZbqSSmubgIaDAgAAAMAyAAAAwAIQGIAAQAHRAHBcrAiQAAAABNjb2xybmNseAABAA0ABoAAAAAUaXNwZQAAAAAAAABgAAAA"
-    "QAAAABBwaXhpAAAAAAMICAgAAAAXaXBtYQAAAAAAAAABAAEEgQIDBAAAACRtZGF0AAAAGCgBrxmA93yFN//4oYf+a1r/r8FeK0KzwA=="
-)
 
 
 @pytest.fixture
@@ -34,7 +29,12 @@ def link(tmp_path: Path) -> Iterator[str]:
     shop.kill()
 
 
-async def set_up(baker: Person, site: str, photo: Path, mail_port: int) -> None:
+async def open_task(baker: Person, name: str) -> None:
+    await baker.click("Mill Street Bakery", within=".topbar")
+    await baker.click(name, within="#setup-checklist")
+
+
+async def set_up(baker: Person, photo: Path, mail_port: int) -> None:
     await baker.click("Add product", within="main")
     await baker.fill({"Product name": "Rye loaf", "Price": "4.28", "Add images": photo})
     async with baker.page.expect_event("dialog") as leaving:
@@ -42,27 +42,30 @@ async def set_up(baker: Person, site: str, photo: Path, mail_port: int) -> None:
     await (await leaving.value).dismiss()
     await baker.click("Save")
     await expect(baker.page.get_by_text("Main image")).to_be_visible()
-    await baker.open(f"{site}/admin/shipping")
+    await open_task(baker, "Set up shipping")
     await baker.fill({"Shipping method": "Bike", "Shipping rate": "2", "Delivery radius": "10"})
     await baker.click("Save")
-    await expect(baker.page.locator("#within_km-error")).to_contain_text("needs your shop's location")
+    await expect(baker.page.locator("#place-error")).to_contain_text("needs your shop's location")
     await check_page(baker.page, "first-day-shipping")
-    await baker.fill({"Delivery radius": "", "Only to these postal codes": "79098, 791*"})
+    await baker.fill(
+        {"Coordinates": "47.995, 7.85", "Delivery radius": "", "Only to these postal codes": "79098, 791*"}
+    )
     await baker.click("Save")
-    await baker.open(f"{site}/admin/invoice-settings")
-    await baker.fill({"Legal business name": "Bakery GmbH", "Street address": "Mill Street 4", "City": "Freiburg"})
+    await open_task(baker, "Enter tax and invoice details")
+    await expect(baker.page.get_by_label("Street address")).to_have_value("Mill Street 4")
+    await baker.fill({"Legal business name": "Bakery GmbH", "City": "Freiburg"})
     await baker.fill({"Postal code": "79098", "VAT ID": "DE136695976", "Default tax rate": "7"})
     await baker.fill({"IBAN": "DE89 3704 0044 0532 0130 00"})
     await baker.click("Save")
-    await baker.open(f"{site}/admin/payments")
+    await open_task(baker, "Choose how you get paid")
     await baker.click(re.compile("^Bank transfer"))
     await baker.click("Save")
-    await baker.open(f"{site}/admin/settings/email")
+    await open_task(baker, "Set up email")
     await baker.fill({"Email address": "owner@example.org", "SMTP server": f"127.0.0.1:{mail_port}"})
     await baker.click("Save")
     await baker.click("Send a test message")
-    await baker.open(f"{site}/admin")
-    await expect(baker.page.get_by_text("5 of 8 done")).to_be_visible()
+    await baker.click("Mill Street Bakery", within=".topbar")
+    await expect(baker.page.get_by_text("7 of 10 done")).to_be_visible()
     await check_page(baker.page, "first-day-dashboard")
 
 
@@ -80,20 +83,70 @@ async def buy_loaf(buyer: Person, site: str) -> None:
     await buyer.click("Order with obligation to pay")
 
 
+async def check_languages(person: Person, name: str) -> None:
+    url = urlsplit(person.page.url)
+    for language in ("de", "fr", "en"):
+        await person.open(f"http://{url.netloc}/language/{language}?to={quote(f'{url.path}?{url.query}')}")
+        await check_page(person.page, f"first-day-{name}-{language}")
+
+
+async def do_daily_work(baker: Person, buyer: Person, site: str) -> None:
+    await baker.open(f"{site}/admin/stock/product?sku=rye-loaf")
+    await baker.page.locator("summary", has_text="Put on sale").click()
+    await baker.fill({"Sale price": "4"})
+    await baker.click("Save")
+    await check_languages(baker, "sale")
+    await baker.open(f"{site}/admin/discounts/codes")
+    await baker.fill({"Discount code": "rye10", "Percentage off": "10", "Usage limit": "5"})
+    await baker.click("Save")
+    await check_languages(baker, "codes")
+    await buyer.open(f"{site}/?q=rye")
+    await expect(buyer.page.locator("main s")).to_have_text("€4.28")
+    await buyer.page.get_by_role("button", name="Add to cart").click()
+    await expect(buyer.page.locator("button.added")).to_be_visible()
+    await buyer.open(f"{site}/cart")
+    await buyer.fill({"Discount code": "Rye10"})
+    await buyer.click("Apply")
+    await expect(buyer.page.locator(".sum")).to_contain_text("5.60")
+    await check_languages(buyer, "cart")
+
+    await baker.open(f"{site}/admin/orders")
+    await baker.click("Create order")
+    await check_languages(baker, "new-order")
+    await baker.fill(
+        {"Product": "rye-loaf", "Name": "Gil Guest", "Email": "gil@exmaple.org", "The customer has paid": True}
+    )
+    await baker.click("Create order")
+    await expect(baker.page.locator("main time").first).to_contain_text(re.compile("CES?T"))
+    await baker.click("Correct details")
+    await check_languages(baker, "correction")
+    await baker.fill({"Email": "gil@example.org"})
+    await baker.click("Save")
+    await baker.open(f"{site}/admin/orders/customers")
+    await expect(baker.page.locator("tbody")).to_contain_text("10.28")
+    await check_languages(baker, "customers")
+    for name in ("shipping", "invoice-settings"):
+        await baker.open(f"{site}/admin/{name}")
+        await check_languages(baker, name)
+
+
 async def test_baker_sells_a_loaf_for_local_delivery(
     browser: Browser, link: str, mail: test_https.MailServer, tmp_path: Path
 ) -> None:
     baker, buyer = [Person(await browser.new_page(viewport={"width": 390, "height": 844})) for _ in range(2)]
     site, photo = link.partition("/setup")[0], tmp_path / "loaf.heic"
-    photo.write_bytes(RED_HEIC)
+    photo.write_bytes(base64.b64decode(RED_HEIC))
+    paths: list[str] = []
+    baker.page.on("framenavigated", lambda frame: paths.append(urlsplit(frame.url).path))
     await enter_details(baker, link, "Mill Street Bakery")
     await baker.fill({"Name of the co-op": "Valley Traders"})
     await baker.click("Create the co-op")
     await finish_setup(baker)
-    await set_up(baker, site, photo, mail.port)
+    await set_up(baker, photo, mail.port)
     assert any("this is a test" in text for text in mail.texts)
     await buy_loaf(buyer, site)
 
+    await expect(buyer.page.locator("main")).to_contain_text("unpaid")
     [reference, *_] = re.findall(r"RF\d\d(?: ?\w{4}){3}", await buyer.page.inner_text("main"))
     await baker.open(f"{site}/admin/orders?q=SEPA {reference.lower()} thanks")
     await baker.click(re.compile(r"\d{4}-00001"), within="main")
@@ -105,6 +158,8 @@ async def test_baker_sells_a_loaf_for_local_delivery(
     await baker.page.locator("main a[href*='/invoice/']").first.click()
     await expect(baker.page.locator("body")).to_contain_text("0.41")  # 7 % in 6.28
 
+    assert len([*groupby(paths)]) <= 20, paths
+    await do_daily_work(baker, buyer, site)
     without_script = Person(await browser.new_page(java_script_enabled=False))
     await without_script.open(f"{site}/?q=rye")
     await without_script.click("Add to cart: Rye loaf")

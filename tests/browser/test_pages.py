@@ -6,6 +6,7 @@ import asyncio
 import re
 import time
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -316,19 +317,15 @@ async def test_every_page_is_small_accessible_and_self_contained(
     assert not failures, "\n".join(f"{name}: {text}" for name, text in failures.items())
 
 
-@pytest.mark.parametrize(("scripted", "says"), [(True, r"\d\d:\d\d$"), (False, " UTC$")])
-async def test_timestamps_use_the_browser_time_zone(
-    browser: Browser, shop: RunningNode, scripted: bool, says: str
-) -> None:
+@pytest.mark.parametrize("scripted", [True, False])
+async def test_timestamps_use_the_shops_time_zone(browser: Browser, shop: RunningNode, scripted: bool) -> None:
+    shop.node.context.config = replace(shop.node.context.config, time_zone="Asia/Tokyo")
     context = await browser.new_context(java_script_enabled=scripted, timezone_id="Pacific/Kiritimati")
     page = await context.new_page()
     await page.goto(f"{shop.url}/minutes/0")
     moment = page.locator("time").first
-    await expect(moment).to_have_text(re.compile(says))
-    if scripted:
-        local_time = datetime.fromisoformat(str(await moment.get_attribute("datetime"))) + timedelta(hours=14)
-        await expect(moment).to_have_text(re.compile(rf"^{local_time.day} \w+ {local_time:%Y, %H:%M}$"))
-        assert str(await moment.get_attribute("title")).endswith(" UTC")
+    local_time = datetime.fromisoformat(str(await moment.get_attribute("datetime"))) + timedelta(hours=9)
+    await expect(moment).to_have_text(re.compile(rf"^{local_time.day} \w+ {local_time:%Y, %H:%M} JST$"))
     await context.close()
 
 

@@ -1,4 +1,4 @@
-"""Admin pages for member discounts, both offered and received."""
+"""Admin pages for discount codes, and for member discounts both offered and received."""
 
 from __future__ import annotations
 
@@ -11,7 +11,16 @@ from msgspec.structs import asdict
 from coopnode.common.money import format_amount
 from coopnode.protocol.catalog.discounts import CRITERION, MEMBERS
 from coopnode.protocol.governance import parameters
-from coopnode.sales.discounts.rpc_schemas import DiscountView, ListDiscounts, RemoveDiscount, SetDiscount
+from coopnode.sales.discounts.rpc_schemas import (
+    DiscountCodeView,
+    DiscountView,
+    ListDiscountCodes,
+    ListDiscounts,
+    RemoveDiscount,
+    RemoveDiscountCode,
+    SetDiscount,
+    SetDiscountCode,
+)
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues
@@ -33,6 +42,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         criteria = parameters.get_criteria(node.context.membership.roster.policy) if node.context.membership else {}
         return {**asdict(result), "form": values, "criteria": criteria}
 
+    async def load_codes(request: web.Request, form: Form) -> PageValues:
+        """List the discount codes, with a form to add one or to edit the one given as `code`."""
+        codes = (await admin.execute(request, ListDiscountCodes())).codes
+        selected = (_to_code_form(view) for view in codes if view.code == request.query.get("code"))
+        return {"codes": codes, "form": form or next(selected, {})}
+
+    code_page = AdminPage(admin, f"{PATH}/codes", "admin/discount_codes.html", load_codes, inputs=SetDiscountCode)
+    yield code_page.route(ListDiscountCodes)
+    yield code_page.action("", SetDiscountCode, flash("code_saved", "Saved."))
+    yield code_page.button("/remove", RemoveDiscountCode, REMOVED)
     page = AdminPage(admin, PATH, "admin/discounts.html", load, inputs=SetDiscount)
     yield page.route(ListDiscounts)
     yield page.action("", SetDiscount, _DISCOUNT_SAVED, _parse_form)
@@ -62,4 +81,14 @@ def _to_form_values(discount: DiscountView | None, currency: str) -> Form:
         "min_quantity": str(discount.min_quantity or ""),
         "applies_to_tiers": "1" if discount.applies_to_tiers else "",
         "until": "" if until_ms is None else datetime.fromtimestamp(until_ms / 1_000, UTC).strftime("%Y-%m-%d"),
+    }
+
+
+def _to_code_form(view: DiscountCodeView) -> Form:
+    prices = {"amount": view.amount, "minimum": view.minimum}
+    return {
+        **{name: str(getattr(view, name) or "") for name in ("code", "first_day", "last_day", "max_uses")},
+        **{name: format_amount(price.minor, price.currency) for name, price in prices.items() if price},
+        "percent": f"{view.discount_bp / 100:g}" if view.discount_bp else "",
+        "replace": "1",
     }

@@ -94,7 +94,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load(request: web.Request, form: Form) -> PageValues:
         """Show the form for one `kind` of proposal, with links to the others."""
-        form = form or {name: request.query.get(name, "") for name in ("kind", "application")}
+        form = form or {name: request.query.get(name, "") for name in ("kind", "application")} | {
+            "time_zone": admin.node.context.config.time_zone
+        }
         applications = (await admin.execute(request, ListApplications())).applications
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:

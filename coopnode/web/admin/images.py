@@ -11,8 +11,7 @@ from typing import IO
 
 from aiohttp import web
 
-from coopnode.common.errors import InvalidInputError
-from coopnode.common.image_processing import MAX_IMAGE_BYTES, convert_heic
+from coopnode.common.image_processing import MAX_IMAGE_BYTES, read_photo
 from coopnode.core import own_records
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage.image_store import MB, ImageStore
@@ -50,8 +49,5 @@ class ImageUploader:
         return ImageStore(context.data_dir.images, max_own_bytes=context.config.max_own_images_mb * MB)
 
     def _store(self, file: IO[bytes]) -> bytes:
-        data = file.read(MAX_IMAGE_BYTES + 1)
-        if len(data) > MAX_IMAGE_BYTES:
-            raise InvalidInputError("This image is too large. Resize it and try again.")
         own_records.check_disk_quota(self._node.context)
-        return self._image_store.add_own_image(convert_heic(data))
+        return self._image_store.add_own_image(read_photo(file))

@@ -21,7 +21,9 @@ from coopnode.sales.invoices.rpc_schemas import (
     SetInvoiceSettings,
     VoidInvoice,
 )
+from coopnode.sales.invoices.settings import STANDARD_RATES_BP, suggest_settings
 from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.payments.methods import load_payment_methods
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
 from coopnode.web.admin import order_forms
@@ -44,7 +46,20 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def load(request: web.Request, form: Form) -> PageValues:
         """Show the invoice settings."""
         settings = await admin.execute(request, GetInvoiceSettings())
-        return {"settings": FormValues(form or asdict(settings)), "missing_fields": settings.missing_fields}
+        values = asdict(settings)
+        if not settings.name:  # The first visit: offer what the seller has entered elsewhere.
+            suggested = await admin.node.read(suggest_settings, admin.node.context)
+            methods = (
+                await admin.node.read(load_payment_methods) if admin.can(request, Permission.BANK_DETAILS_WRITE) else ()
+            )
+            if account := next((method for method in methods if method.iban), None):
+                suggested |= {name: getattr(account, name) for name in BANK_FIELDS}
+            values |= {name: text for name, text in suggested.items() if not values[name]}
+        return {
+            "settings": FormValues(form or values),
+            "missing_fields": settings.missing_fields,
+            "standard_rate_bp": STANDARD_RATES_BP.get(values["country"]),
+        }
 
     async def save_settings(request: web.Request, form: Form) -> web.StreamResponse:
         """Save the invoice settings."""

@@ -11,6 +11,7 @@ from coopnode.catalog import opening_hours
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import find_zone
 from coopnode.node.runtime import NodeRuntime
 from coopnode.web.admin.auth import Form
 from coopnode.web.api import catalog
@@ -45,13 +46,15 @@ def return_to_list(path: str, form: Form, done: str) -> web.Response:
 
 
 async def get_period_starts(node: NodeRuntime) -> dict[str, int]:
-    """Return when each period starts: at midnight where the shop is, or in UTC if its profile has no coordinates."""
+    """Return when each period starts: at midnight in the shop's zone, or else at its coordinates, or else in UTC."""
 
     def get_time_zone(reader: CatalogReader) -> tzinfo:
         place = reader.get_member(node.context.member_id, include_hidden=True)["profile"].get("place")
         return (place and opening_hours.get_time_zone(SearchLocation(place["lat_e7"], place["lon_e7"]))) or UTC
 
-    zone = await node.read(lambda tx: get_time_zone(CatalogReader(tx, node.context)))
+    zone = find_zone(node.context.config.time_zone) or await node.read(
+        lambda tx: get_time_zone(CatalogReader(tx, node.context))
+    )
     now = datetime.fromtimestamp(node.context.env.now_ms() // 1_000, zone)
     midnight = now.replace(hour=0, minute=0, second=0)
     return {days: int((midnight - timedelta(days=int(days) - 1)).timestamp()) * 1_000 for days in PERIOD_DAYS}

@@ -10,7 +10,7 @@ from msgspec import Struct
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.config import SETTINGS
 from coopnode.common.errors import NodeError
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, find_zone
 from coopnode.common.permissions import Permission
 from coopnode.node.backups.status import build_backup_report
 from coopnode.node.connectivity.address_test import is_publicly_reachable
@@ -58,10 +58,19 @@ def get_checklist(
     if tx.meta.get(HIDDEN_KEY):
         return {}
     context, settings = node.context, load_invoice_settings(tx)
+    shop = catalog.get_member(context.member_id, include_hidden=True)
+    has_place, methods = (
+        "place" in shop["profile"],
+        list_shipping_methods(tx, context, ListShippingMethods()).shipping_methods,
+    )
     return {
-        "products": catalog.get_member(context.member_id, include_hidden=True)["listings"] > 0,
-        "shipping": bool(list_shipping_methods(tx, context, ListShippingMethods()).shipping_methods),
-        "payment": bool(load_payment_methods(tx)),
+        "products": shop["listings"] > 0,
+        "location": has_place,
+        "time_zone": find_zone(context.config.time_zone) is not None,
+        "shipping": any(has_place or not method.within_m for method in methods),
+        "payment": any(
+            not method.members_only and not (methods and method.kind == "pickup") for method in load_payment_methods(tx)
+        ),
         "invoices": not list_missing_settings(get_issuer(tx, context, settings))
         and bool(settings.default_tax_rate or settings.exemption_reason),
         "email": is_email_tested(tx, context),

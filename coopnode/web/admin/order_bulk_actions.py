@@ -22,7 +22,6 @@ from coopnode.sales.orders.rpc_schemas import GetOrder, OrderView, SubmitOrderAc
 from coopnode.storage import Transaction
 from coopnode.web.admin import lists
 from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.order_forms import require_payment
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import flash
 
@@ -98,7 +97,8 @@ def _name_order(number: str, customer: str) -> str:
 def _check_can_accept(order: OrderView) -> None:
     if order.status != OrderStatus.ORDERED:
         raise InvalidInputError(
-            "It is not waiting to be accepted. Status: {label}.", label=descriptions.get_status_label(order.status)
+            "It is not waiting to be accepted. Status: {label}.",
+            label=descriptions.get_status_label(order.display_status),
         )
     if order.tax_exemption:
         raise InvalidInputError("No tax is charged on it. Open the order to check the exemption first.")
@@ -109,9 +109,8 @@ def _check_can_ship(order: OrderView) -> None:
         raise InvalidInputError("Accept it first.")
     if OrderEventKind.SHIPMENT not in order.allowed_actions or not any(line.unfulfilled for line in order.lines):
         raise InvalidInputError(
-            "It has nothing to ship. Status: {label}.", label=descriptions.get_status_label(order.status)
+            "It has nothing to ship. Status: {label}.", label=descriptions.get_status_label(order.display_status)
         )
-    require_payment(order)
     if order.collector or (order.shipping_method and order.shipping_method.kind == ShippingKind.PICKUP.value):
         raise InvalidInputError("It will be picked up. Open the order to mark it as ready for pickup.")
     if any(line.unfulfilled and line.fulfillment for line in order.lines):

@@ -15,7 +15,6 @@ from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.orders.rpc_schemas import OrderView
 from coopnode.web.admin.auth import AdminAuth, Form
 
 QUANTITY_PREFIX = "quantity"
@@ -38,12 +37,6 @@ def require_read_access(admin: AdminAuth, request: web.Request, side: str) -> No
     """End the request with 403 if the orders on *side* are purchases and the user may read only sales."""
     if side == OrderSide.BUYER:
         admin.require(request, Permission.PURCHASING_READ)
-
-
-def require_payment(order: OrderView) -> None:
-    """Raise InvalidInputError if shipping an order needs the seller's confirmation, because it is unpaid."""
-    if order.is_awaiting_payment:
-        raise InvalidInputError("This order is not paid yet. Record the payment, or choose “Fulfill before payment”.")
 
 
 def parse_event_data(form: Form) -> Json:

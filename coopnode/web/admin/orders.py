@@ -18,7 +18,7 @@ from coopnode.sales.invoices.rpc_schemas import INCOMPLETE_INVOICE
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.orders import rpc_schemas, saved_replies
 from coopnode.sales.payments.rpc_schemas import RefundCardPayment
-from coopnode.web.admin import lists, order_forms
+from coopnode.web.admin import lists, order_forms, staff_orders
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors, read_integer
 from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
@@ -39,7 +39,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def list_orders(request: web.Request) -> web.StreamResponse:
         """List orders. Query parameters: `side`, `status`, `payment`, `days`, `q`, `sort`, `page`."""
         filters, page = await _parse_filters(admin, request), lists.parse_page(request)
-        query = {name: request.query.get(name, "") for name in ("side", "status", "payment", "days", "sort")}
+        query = {
+            name: request.query.get(name, "") for name in ("side", "status", "payment", "days", "sort", "customer")
+        }
         values = {
             "order_list": await admin.execute(
                 request, replace(filters, limit=lists.PAGE_SIZE, offset=(page - 1) * lists.PAGE_SIZE)
@@ -85,14 +87,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         order = request.match_info["order"]
         view = await admin.execute(request, rpc_schemas.GetOrder(order, form.get("side", "")))
         try:
-            if form.get("action") == OrderEventKind.SHIPMENT and not form.keys() & {"shipment", "ship_unpaid"}:
-                order_forms.require_payment(view)
             version = read_integer(form, "version")
             data = order_forms.parse_event_data(form)
             await admin.execute(
                 request,
                 rpc_schemas.SubmitOrderAction(
-                    order, form.get("action", ""), data, view.side, version, "keep_price" in form
+                    order, form.get("action", ""), data, view.side, version, "keep_price" in form, "ship_unpaid" in form
                 ),
             )
         except NodeError as error:
@@ -125,6 +125,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             needs_action=filters.needs_action,
             payment=filters.payment,
             created_since_ms=filters.created_since_ms,
+            customer=filters.customer,
         )
         batch = await admin.execute(request, export)  # invalid filters must fail before streaming starts
         response = web.StreamResponse(headers=headers)
@@ -150,6 +151,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.page_route(PATH, list_orders, rpc_schemas.ListOrders)
     yield admin.page_route(f"{PATH}/pick-list", show_pick_list, rpc_schemas.GetPickList)
     yield admin.page_route(f"{PATH}/export", export_orders, rpc_schemas.ExportOrders)
+    yield from staff_orders.create_routes(admin)
     replies = AdminPage(admin, f"{PATH}/replies", "admin/saved_replies.html", load_replies)
     yield replies.route(rpc_schemas.ListSavedReplies)
     yield replies.action("", rpc_schemas.SetSavedReply, flash("reply_saved", "Reply saved."))
@@ -187,4 +189,5 @@ async def _parse_filters(admin: AdminAuth, request: web.Request) -> rpc_schemas.
         payment=request.query.get("payment", ""),
         created_since_ms=(await lists.get_period_starts(admin.node)).get(days) if days else None,
         sort=request.query.get("sort") or "-date",
+        customer=request.query.get("customer", ""),
     )

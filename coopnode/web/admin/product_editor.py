@@ -5,6 +5,7 @@ A rejected form is shown again with everything that was entered, including uploa
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from aiohttp import web
@@ -83,8 +84,9 @@ class ProductEditor:
             await self._admin.execute(request, save)
         except NodeError as error:
             # The request leaves out removed rows, so its indexes differ from the form's.
-            kept = [f"sku{index}" for index, row in enumerate(product.rows) if not row.is_removed]
-            errors[{f"sku{index}": name for index, name in enumerate(kept)}.get(error.field, "")] = error.message
+            kept = [index for index, row in enumerate(product.rows) if not row.is_removed]
+            field = re.fullmatch(r"(\D+)(\d+)", error.field)
+            errors[f"{field[1]}{kept[int(field[2])]}" if field else ""] = error.message
         return not errors
 
     async def _load(self, request: web.Request, sku: str) -> tuple[ProductForm, dict[str, Json]]:

@@ -23,7 +23,7 @@ from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.detail_fields import DETAIL_FIELDS
-from coopnode.inventory.rpc_schemas import InventoryItemDetails, SaveProduct, VariantInput
+from coopnode.inventory.rpc_schemas import InventoryItemDetails, SalePrice, SaveProduct, VariantInput
 from coopnode.protocol.catalog import records
 from coopnode.protocol.errors import ProtocolError
 from coopnode.web.admin.forms import FormErrors
@@ -32,7 +32,17 @@ from coopnode.web.admin.inventory import parse_stock_quantity
 MAX_VARIANTS = 100
 """Limit on the variants that the editor generates."""
 MAX_IMAGES = 16
-_VARIANT_FIELDS = ("sku", "price", "quantity", "gtin", "saved_sku", "saved_quantity")
+_VARIANT_FIELDS = (
+    "sku",
+    "price",
+    "quantity",
+    "gtin",
+    "saved_sku",
+    "saved_quantity",
+    "sale_price",
+    "first_day",
+    "last_day",
+)
 
 
 def _parse_attributes(text: str) -> dict[str, str]:
@@ -76,6 +86,10 @@ class VariantRow:
     saved_quantity: str = ""
     """The stock when the form was opened. Unless it is edited, sales in the meantime are not overwritten."""
     is_removed: bool = False
+
+    sale_price: str = ""
+    first_day: str = ""
+    last_day: str = ""
 
 
 class ProductImage(Struct, frozen=True):
@@ -127,8 +141,12 @@ class ProductForm:
                 gtin=variant.listing.get("gtin", ""),
                 saved_sku=variant.sku,
                 saved_quantity=variant.quantity or "",
+                sale_price=sale.price,
+                first_day=sale.first_day,
+                last_day=sale.last_day,
             )
             for variant in variants
+            for sale in [variant.sale or SalePrice()]
         ]
         rows.sort(key=lambda row: [get_value_sort_key(value) for value in row.values])
         return cls(values, options, rows, _list_images(item.listing))
@@ -301,7 +319,9 @@ class ProductForm:
         status = self.values["status"]
         keeps_status = before is not None and row.saved_sku and status == before.values["status"]
         is_published = None if keeps_status else status != "unpublished"
-        return VariantInput(sku, _omit_none(listing), quantity_milli, not row.saved_sku, is_published)
+        had_sale = before is not None and any(old.sale_price for old in before.rows if old.sku == row.saved_sku)
+        sale = SalePrice(row.sale_price, row.first_day, row.last_day) if row.sale_price or had_sale else None
+        return VariantInput(sku, _omit_none(listing), quantity_milli, not row.saved_sku, is_published, sale)
 
 
 def format_listing(listing: Json) -> dict[str, str]:

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from decimal import Decimal, InvalidOperation
 
 import msgspec
 from aiohttp import web
 
 from coopnode.catalog import opening_hours
-from coopnode.catalog.places.geocoding import DEGREE_E7
+from coopnode.catalog.places.geocoding import DEGREE_E7, parse_coordinates
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import CoordinatesSchema
 from coopnode.common.errors import InvalidInputError
@@ -57,14 +56,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.form("", save_profile, SetProfile, max_bytes=MAX_UPLOAD_BYTES)
 
 
-async def update_profile_name(admin: AdminAuth, request: web.Request, name: str) -> None:
-    """Copy a new shop name to the published profile, which orders and proofs quote. Raises NodeError."""
+async def update_profile(admin: AdminAuth, request: web.Request, **changes: object) -> None:
+    """Change some fields of the published profile. Raises NodeError."""
     profile = msgspec.to_builtins(await admin.execute(request, GetProfile()))
     fields = {field: value for field, value in profile.items() if value}
-    if fields.get("name") != name:
+    changes = {"name": fields.get("name", admin.node.context.config.name)} | msgspec.to_builtins(changes)
+    if fields | changes != fields:
         if fields.get("opening_hours"):
             fields["opening_hours"] = opening_hours.format_opening_hours(fields["opening_hours"])
-        await admin.execute(request, SetProfile(msgspec.convert(fields | {"name": name}, ProfileInput)))
+        await admin.execute(request, SetProfile(msgspec.convert(fields | changes, ProfileInput)))
 
 
 def _to_form_values(profile: Json) -> Json:
@@ -81,11 +81,13 @@ def _parse_form(form: Form, shop_name: str) -> ProfileInput:
     """Parse the profile form. Raises InvalidInputError."""
     texts = {name: text for name in TEXT_FIELDS if (text := form.get(name, "").strip().replace("\r\n", "\n"))}
     languages = form.get("languages", "").replace(",", " ").split()
-    place = None
-    if coordinates := form.get("place", "").strip():
-        try:
-            latitude, longitude = (int(Decimal(part.strip()) * DEGREE_E7) for part in coordinates.split(","))
-        except (ValueError, InvalidOperation, OverflowError):
-            raise InvalidInputError("Enter the location as coordinates, such as 47.05123, 8.30590.") from None
-        place = CoordinatesSchema(lat_e7=latitude, lon_e7=longitude)
-    return ProfileInput(name=shop_name, languages=languages or None, place=place, **texts)
+    return ProfileInput(name=shop_name, languages=languages or None, place=parse_place(form), **texts)
+
+
+def parse_place(form: Form) -> CoordinatesSchema | None:
+    """Parse the field `place`, which may be empty. Raises InvalidInputError."""
+    if not (text := form.get("place", "").strip()):
+        return None
+    if (point := parse_coordinates(text)) is None:
+        raise InvalidInputError("Enter the location as coordinates, such as 47.05123, 8.30590.").for_field("place")
+    return CoordinatesSchema(lat_e7=point[0], lon_e7=point[1])

@@ -26,7 +26,7 @@ from coopnode.node.settings import TRIAL_MINUTES
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.admin.onboarding import get_node_notices
-from coopnode.web.admin.profile import update_profile_name
+from coopnode.web.admin.profile import update_profile
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import flash
 from coopnode.web.shutdown import SHUTDOWN_KEY
@@ -73,7 +73,7 @@ class SettingsPage(Struct, frozen=True):
                 old_name = settings.load_saved().name
                 settings.save(values)
                 if (new_name := settings.load_saved().name) != old_name:
-                    await update_profile_name(self.admin, request, new_name)
+                    await update_profile(self.admin, request, name=new_name)
                     await self.admin.record_action(request, "settings.save", self.path)  # beside the profile's entry
         if errors:
             return await self.render(request, form, errors, terms_url=terms_url)

@@ -17,6 +17,7 @@ from coopnode.sales.shipping import rpc_schemas
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import format_form, parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues
+from coopnode.web.admin.profile import parse_place, update_profile
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import REMOVED, SAVED
 
@@ -32,24 +33,30 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load(request: web.Request, form: Form) -> PageValues:
         """List the shipping methods, with a form to add one or to edit the one given as `name`."""
-        methods = (await admin.execute(request, rpc_schemas.ListShippingMethods())).shipping_methods
+        listed = await admin.execute(request, rpc_schemas.ListShippingMethods())
+        methods, profile = listed.shipping_methods, await admin.execute(request, GetProfile())
         selected = next((method for method in methods if method.name == request.query.get("name")), None)
         values = form or (_to_form_values(selected) if selected else {"currency": admin.node.context.config.currency})
-        return {"shipping_methods": methods, "form": values, "rate_count": max(_list_rate_rows(values), default=-1) + 3}
+        return {
+            "shipping_methods": methods,
+            "offers_pickup": listed.offers_pickup,
+            "has_place": profile.place is not None,
+            "form": values,
+            "rate_count": max(_list_rate_rows(values), default=-1) + 3,
+        }
 
     async def save(request: web.Request, form: Form) -> web.StreamResponse:
         """Create or replace a shipping method."""
         method = _parse_form(form)
-        if method.within_m and not (await admin.execute(request, GetProfile())).place:
-            raise InvalidInputError(
-                "A radius needs your shop's location. Enter it in your shop profile, or list postal codes instead."
-            ).for_field("within_km")
+        if place := parse_place(form):
+            await update_profile(admin, request, place=place)
         await admin.execute(request, method)
         return see_other(PATH, done=SAVED)
 
     page = AdminPage(admin, PATH, "admin/shipping.html", load, inputs=rpc_schemas.SetShippingMethod)
     yield page.route(rpc_schemas.ListShippingMethods)
     yield page.form("", save, rpc_schemas.SetShippingMethod)
+    yield page.action("/pickup", rpc_schemas.SetPickup, SAVED, refill=False)
     yield page.button("/remove", rpc_schemas.RemoveShippingMethod, REMOVED)
 
 

@@ -59,6 +59,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         ).add_items(items, shipping_methods)
         location = parse_location(body.near)
 
+        if body.discount_code:
+            cart = await checkout.add_discount_code(request, cart, body.discount_code)
+
         def build(tx: Transaction) -> CartEstimateResponse:
             return checkout.estimate_cart(tx, CatalogReader(tx, node.context, cache), cart, location)
 
@@ -82,9 +85,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         access_token = body.access_token or cart_checkout.generate_access_token(node.context.env)
         addresses = {"billing_address": body.billing_address, "shipping_address": body.shipping_address}
         customer = msgspec.to_builtins(body.customer) | msgspec.to_builtins(addresses)
-        location = parse_location(body.near) and await locate_delivery(
-            node, (), body.near, body.shipping_address, get_client_key(request)
-        )
+        parse_location(body.near)  # The API takes only coordinates.
+        sellers = (bytes.fromhex(order.member) for order in body.orders)
+        location = await locate_delivery(node, sellers, body.near, body.shipping_address, get_client_key(request))
         destination = build_destination(body.country, location)
         destination["return_url"] = catalog.get_site_url(node) + RETURN_PATH
         await checkout.place_orders(

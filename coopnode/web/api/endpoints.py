@@ -90,6 +90,7 @@ PATH_PARAMS: dict[str, Any] = {
     "order": Annotated[str, Meta(min_length=1, description="Order ID or order number.")],
     "shipment": Annotated[str, Meta(pattern="^[0-9]+$", description="Shipment number.")],
     "number": Annotated[str, Meta(min_length=1, description="Invoice or credit note number.")],
+    "code": Annotated[str, describe_field("A discount code.")],
     "access_token": Annotated[str, describe_field("Access token from the private link.")],
     "kind": Annotated[
         Literal["member", "policy", "charter", "office", "outcome"], describe_field("Kind of state entry to prove.")

@@ -18,7 +18,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import ApiRequest, Json, get_query_schemas, to_json
 from coopnode.web.api.endpoints import JSON, ApiEndpoint
-from coopnode.web.request_bodies import read_body
+from coopnode.web.request_bodies import MAX_BODY_BYTES, read_body
 
 RequestT = TypeVar("RequestT", bound=ApiRequest)
 GET_PREFLIGHT_HEADERS = {
@@ -71,12 +71,14 @@ def parse_query(request: web.Request, request_type: type[RequestT]) -> RequestT:
         raise InvalidInputError(_describe_constraint(invalid, fields[invalid])) from None
 
 
-async def parse_json_body(request: web.Request, request_type: type[RequestT]) -> RequestT:
+async def parse_json_body(
+    request: web.Request, request_type: type[RequestT], max_bytes: int = MAX_BODY_BYTES
+) -> RequestT:
     """Parse a JSON body. Raises InvalidInputError, or NodeError for another content type."""
     if request.content_type != JSON:
         raise NodeError("The request body must be {json}.", json=JSON, status=415, code="unsupported_type")
     try:
-        return msgspec.json.decode(await read_body(request), type=request_type)
+        return msgspec.json.decode(await read_body(request, max_bytes), type=request_type)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise InvalidInputError("Invalid request body: {reason}.", reason=error) from None
 

@@ -121,6 +121,14 @@ def format_price(price: PriceSchema | UnitPriceSchema | PriceView) -> str:
     return format_base_price(price["minor"], price["currency"], price.get("base_quantity", 1))
 
 
+def get_crossed_out_price(listing: ListingView) -> PriceView | None:
+    """Return the price without the customer's own discount or before a sale, or None if there is no such price."""
+    if "list_price" in listing:
+        return listing["list_price"]
+    price, regular_minor = listing["price"], listing.get("regular_price_minor", 0)
+    return price | {"minor": regular_minor} if price and regular_minor > price["minor"] else None
+
+
 def get_gross_price_minor(listing: ListingView, quantity: int = 1) -> int:
     """Return the price of *quantity* units of sale, adding tax if the listed price excludes it."""
     line = cast("QuoteLine", listing) | {"unit_price_minor": require_price(listing)["minor"]}  # same tax fields
@@ -205,20 +213,19 @@ def format_percent(share_bp: ExactNumber | str) -> str:
 
 def format_datetime(time_ms: int) -> Markup:
     """Render a timestamp as a `<time>` element."""
-    return _render_time(time_ms, i18n.format_datetime(time_ms), "")
+    return _render_time(time_ms, i18n.format_datetime(time_ms))
 
 
 def format_date(time_ms: int) -> Markup:
     """Render the date of a timestamp as a `<time>` element."""
-    return _render_time(time_ms, i18n.format_date(time_ms), " data-day")
+    return _render_time(time_ms, i18n.format_date(time_ms))
 
 
-def _render_time(time_ms: int, label: str, attributes: str) -> Markup:
-    """Render a UTC time that a script can convert to the viewer's time zone."""
+def _render_time(time_ms: int, label: str) -> Markup:
     timestamp = i18n.to_datetime(time_ms)
     if timestamp is None:
         return Markup("{}").format(_("in the distant future"))
-    return Markup('<time datetime="{}"{}>{}</time>').format(f"{timestamp:%Y-%m-%dT%H:%MZ}", Markup(attributes), label)  # noqa: S704
+    return Markup('<time datetime="{}">{}</time>').format(f"{timestamp:%Y-%m-%dT%H:%MZ}", label)
 
 
 def render_message(message: i18n.Message) -> Markup:
@@ -391,6 +398,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "date": format_date,
     "datetime": format_datetime,
     "day": format_day,
+    "crossed_out_price": get_crossed_out_price,
     "zoned_datetime": format_moment,
     "inline_code": render_inline_code,
     "decimal": i18n.format_decimal,

@@ -18,6 +18,7 @@ from coopnode.protocol.decimals import Quantity
 from coopnode.sales.cart.checkout import CheckoutOrderView
 from coopnode.sales.invoices import bank_details
 from coopnode.sales.orders import quotes
+from coopnode.sales.orders.descriptions import get_status_label
 from coopnode.sales.orders.rpc_schemas import OrderView
 from coopnode.sales.payments import views as payment_views
 from coopnode.sales.payments.schemas import OrderPaymentSchema, PaymentOptionSchema
@@ -25,16 +26,6 @@ from coopnode.sales.schemas import ShipmentSchema
 
 _ = i18n._
 ngettext = i18n.ngettext
-STYLE_ACTION, STYLE_SUCCESS, STYLE_NEUTRAL, STYLE_WARNING = "open", "good", "", "wait"
-"""CSS classes of the status badge."""
-
-
-class BuyerOrderStatus(Struct, frozen=True):
-    """An order's status as shown to the buyer."""
-
-    name: str
-    style: str
-    text: str
 
 
 class OrderMilestone(Struct, frozen=True):
@@ -60,65 +51,39 @@ def format_unavailable_reason(reason: str, available: Quantity) -> str:
     return labels.get(reason, reason)
 
 
-def get_buyer_status(order: CheckoutOrderView) -> BuyerOrderStatus:
-    """Return the order's status for display to the buyer."""
-    seller_name = order.member_name
-    is_unanswered = order.status in ("requested", "ordered")
-    if is_unanswered and any(message.is_cut_off for message in order.pending_messages):
-        return BuyerOrderStatus(
-            _("queued"),
-            STYLE_WARNING,
-            _(
-                "This site is cut off from the other shops. Your order is queued and will be delivered automatically "
-                "when the connection is back."
-            ),
+def explain_status(order: CheckoutOrderView) -> str:
+    """Tell the buyer what their order's status means for them."""
+    undelivered = order.pending_messages if order.status in ("requested", "ordered") else ()
+    if any(message.is_cut_off for message in undelivered):
+        return _(
+            "This site is cut off from the other shops. Your order is queued and will be delivered automatically "
+            "when the connection is back."
         )
-    if is_unanswered and any(message.attempts for message in order.pending_messages):
-        return BuyerOrderStatus(
-            _("waiting for the seller"),
-            STYLE_WARNING,
-            _(
-                "The seller is currently offline. Your order will be delivered to them automatically when they "
-                "are back."
-            ),
+    if any(message.attempts for message in undelivered):
+        return _(
+            "The seller is currently offline. Your order will be delivered to them automatically when they are back."
         )
-    if order.is_expired:
-        return BuyerOrderStatus(_("expired"), STYLE_WARNING, _("Nothing will be shipped and there is nothing to pay."))
     if order.pending_amendment is not None:
-        return BuyerOrderStatus(
-            _("action needed"), STYLE_ACTION, _("The seller has proposed a change. Please review it.")
-        )
+        return _("The seller has proposed a change. Please review it.")
     if order.is_waiting_for_stops:
-        return BuyerOrderStatus(
-            _("pending"),
-            STYLE_NEUTRAL,
-            _("This order will be placed automatically once all other sellers have confirmed."),
-        )
+        return _("This order will be placed automatically once all other sellers have confirmed.")
     is_pickup = order.shipping_method is not None and order.shipping_method.kind == "pickup"
-    statuses = {
-        "requested": BuyerOrderStatus(
-            _("checking availability"),
-            STYLE_NEUTRAL,
-            _("The shop is confirming price and availability. This takes a moment."),
+    texts = {
+        "requested": _("The shop is confirming price and availability. This takes a moment."),
+        "awaiting_approval": _("The order has changed since you saw it. Review and confirm it."),
+        "ordered": _("The seller has received your order and will confirm or decline it."),
+        "awaiting_payment": _(
+            "The seller has confirmed your order, and will fulfill it once your payment has arrived."
         ),
-        "quoted": BuyerOrderStatus(
-            _("action needed"), STYLE_ACTION, _("The order has changed since you saw it. Review and confirm it.")
-        ),
-        "ordered": BuyerOrderStatus(
-            _("ordered"), STYLE_NEUTRAL, _("The seller has received your order and will confirm or decline it.")
-        ),
-        "accepted": BuyerOrderStatus(_("accepted"), STYLE_SUCCESS, _describe_next_step(order, is_pickup=is_pickup)),
-        "shipped": _get_shipped_status(order),
-        "received": BuyerOrderStatus(_("received"), STYLE_SUCCESS, _("You have received all items.")),
-        "completed": BuyerOrderStatus(_("completed"), STYLE_SUCCESS, _("This order is complete.")),
-        "rejected": BuyerOrderStatus(
-            _("declined"), STYLE_WARNING, _("{name} cannot fulfill this order.", name=seller_name)
-        ),
-        "canceled": BuyerOrderStatus(
-            _("canceled"), STYLE_WARNING, _("Nothing will be shipped and there is nothing to pay.")
-        ),
+        "ready": "" if order.collector else _("Your order is ready for pickup."),
+        "shipped": _("All items are on their way to you."),
+        "delivered": _("The seller has fulfilled your order."),
+        "received": _("You have received all items."),
+        "completed": _("This order is complete."),
+        "rejected": _("{name} cannot fulfill this order.", name=order.member_name),
+        **dict.fromkeys(("canceled", "expired"), _("Nothing will be shipped and there is nothing to pay.")),
     }
-    return statuses[order.status]
+    return texts.get(order.display_status) or _describe_next_step(order, is_pickup=is_pickup)
 
 
 def is_unshipped(order: CheckoutOrderView, shipment: ShipmentSchema | None = None) -> bool:
@@ -126,17 +91,6 @@ def is_unshipped(order: CheckoutOrderView, shipment: ShipmentSchema | None = Non
     if shipment is None:
         return order.shipping_method is not None and order.shipping_method.kind == "none"
     return all(order.lines[number].fulfillment for number, _quantity in shipment.lines)
-
-
-def _get_shipped_status(order: CheckoutOrderView) -> BuyerOrderStatus:
-    """Return the status of an order that has shipped or is ready for pickup."""
-    if is_unshipped(order):
-        return BuyerOrderStatus(_("delivered"), STYLE_SUCCESS, _("The seller has fulfilled your order."))
-    if not any(shipment.status == "ready" and not shipment.received for shipment in order.shipments):
-        return BuyerOrderStatus(_("shipped"), STYLE_SUCCESS, _("All items are on their way to you."))
-    if order.collector:
-        return BuyerOrderStatus(_("ready"), STYLE_SUCCESS, _describe_next_step(order, is_pickup=False))
-    return BuyerOrderStatus(_("ready"), STYLE_ACTION, _("Your order is ready for pickup."))
 
 
 def _describe_next_step(order: CheckoutOrderView, *, is_pickup: bool) -> str:
@@ -180,7 +134,7 @@ def list_milestones(order: CheckoutOrderView) -> list[OrderMilestone]:
         reached.insert(sum((step.at_ms or 0) <= paid_ms for step in reached), OrderMilestone(_("Paid"), paid_ms))
     if order.status in ("rejected", "canceled"):
         ended_ms = max(times_ms.get(action, 0) for action in ("request_quote", "reject", "cancel", "withdraw"))
-        return [*reached, OrderMilestone(get_buyer_status(order).name.capitalize(), ended_ms)]
+        return [*reached, OrderMilestone(get_status_label(order.display_status).capitalize(), ended_ms)]
     return reached + [step for step in steps if step.at_ms is None and not is_finished]
 
 
@@ -230,7 +184,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "is_unshipped": is_unshipped,
     "milestones": list_milestones,
     "availability_note": format_unavailable_reason,
-    "buyer_status": get_buyer_status,
+    "status_explanation": explain_status,
     "iban": bank_details.format_iban,
     "payment_kind": payment_views.get_kind_label,
     "payment_method": format_payment_method,

@@ -150,8 +150,8 @@ def _render_price(item: ProductCard) -> str:
         lowest = _("from {price}", price=format_money(lowest_minor, price["currency"]))
         return f'<span class="price">{_escape(lowest)}</span>'
     text = f'<span class="price">{_escape(filters.format_price(price))}</span>'
-    if "list_price" in item:
-        label, regular = _escape(_("Regular price")), _escape(filters.format_price(item["list_price"]))
+    if crossed_out := filters.get_crossed_out_price(item):
+        label, regular = _escape(_("Regular price")), _escape(filters.format_price(crossed_out))
         text += f' <span class="small muted"><span class="visually-hidden">{label} </span><s>{regular}</s></span>'
     if unit_price := filters.format_unit_price(item):
         text += f' <span class="unit-price">{_escape(unit_price)}</span>'

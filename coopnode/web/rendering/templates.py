@@ -41,6 +41,7 @@ from coopnode.treasury import sponsors
 from coopnode.web.hooks import page_frame
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.middleware.resubmission import mark_forms
 from coopnode.web.rendering import colors, filters, governance_filters, order_filters, result_lists, treasury_filters
 from coopnode.web.rendering.flash import get_flash_message
 from coopnode.web.rendering.frames import get_referral
@@ -181,6 +182,7 @@ def _create_jinja_environment() -> jinja2.Environment:
         describe_action=audit_descriptions.describe_action,
         list_countries=regions.list_countries,
         list_weekdays=get_weekday_names,
+        list_time_zones=regions.list_time_zones,
         list_currencies=regions.list_currencies,
         list_languages=regions.list_languages,
     )
@@ -286,11 +288,14 @@ async def render_page(
         if frame and not template.startswith("admin/"):
             common |= {"frame": frame, "site_name": frame.name}
         page = _render_html(visitor, status, template, **{"site_name": common["coop"], **common, **values})
+        if is_logged_in or not cacheable:
+            mark_forms(page, node.context.env.random_bytes(16).hex())
         if is_logged_in or catalog.customer_id:  # any page can then show confidential data
             mark_private(page)
         return page
 
-    response = await node.read(render)
+    with i18n.use_zone(node.context.config.zone):
+        response = await node.read(render)
     if cacheable:
         response[CACHEABLE_KEY] = True
     return response

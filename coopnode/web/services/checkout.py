@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from aiohttp import web
@@ -15,6 +16,7 @@ from aiohttp import web
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -22,6 +24,8 @@ from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart import checkout, estimate
 from coopnode.sales.cart.checkout import SellerOrderDraft, list_checkout_orders
 from coopnode.sales.cart.models import ShoppingCart, StorefrontReferral, validate_item_quantity
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.discounts import codes
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.payments import pain, transfers
@@ -31,11 +35,13 @@ from coopnode.sales.schemas import (
     TransferFileRequest,
 )
 from coopnode.storage import Transaction
+from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_key
 from coopnode.web.rendering.headers import download_response
 from coopnode.web.services.guest_quota import GuestQuota
 
 SELLER_WAIT_MS, POLL_INTERVAL_S = 4_000, 0.1
 """How long checkout waits for sellers to respond. Most do within a second."""
+MAX_CODES_PER_MINUTE = 10
 AWAITING_SELLER = (OrderStatus.REQUESTED, OrderStatus.ORDERED)
 """Statuses in which the seller's node must respond."""
 
@@ -45,6 +51,7 @@ class CheckoutService:
 
     def __init__(self, node: NodeRuntime) -> None:
         self._node = node
+        self._code_limiter, self._code_lock = ClientRateLimiter(MAX_CODES_PER_MINUTE), asyncio.Lock()
         self._checkout_quota = GuestQuota(
             node,
             lambda tx, since_ms: tx.orders.count_guest_checkouts(since_ms),
@@ -66,6 +73,12 @@ class CheckoutService:
             "postcode": cart.destination_postcode,
         }
         parts = estimate.estimate_cart(tx, self._node.context, cart, destination, customer_id=catalog.customer_id)
+        parts = tuple(
+            estimate.apply_discount_code(SellerTerms(tx, self._node.context, part.seller), part, key)
+            if (key := cart.discount_keys.get(part.seller)) and part.currency
+            else part
+            for part in parts
+        )
         route = None
         if location is not None and len(parts) > 1 and (consolidators := estimate.CONSOLIDATORS.load_all()):
             locations = dict(self._node.indexer.locations)
@@ -80,6 +93,28 @@ class CheckoutService:
             consolidated_delivery=None if route is None else route.delivery,
             totals=tuple(PriceSchema.from_minor(minor, currency) for currency, minor in totals.items()),
         )
+
+    async def add_discount_code(self, request: web.Request, cart: ShoppingCart, code: str) -> ShoppingCart:
+        """Return the cart with a code for each seller that has it. Raises NodeError for the field `discount_code`."""
+        node, client = self._node, get_client_key(request)
+        if client and self._code_limiter.acquire(client, node.context.env.monotonic_ms()).wait_ms:
+            error = NodeError("Too many requests. Wait a moment and try again.", status=429, code="too_many_requests")
+            raise error.for_field("discount_code")
+        sellers, keys = list(dict.fromkeys(item.seller for item in cart.items))[: checkout.MAX_SELLERS_PER_CHECKOUT], {}
+
+        def has_code(tx: Transaction, seller: bytes, key: bytes | None) -> bool:
+            terms = SellerTerms(tx, node.context, seller)
+            return terms.has_discount_codes if key is None else codes.find_terms(terms, key) is not None
+
+        for seller in sellers:
+            if await node.read(has_code, seller, None):
+                async with self._code_lock:  # One at a time bounds the memory, and leaves the other cores to the shop.
+                    key = await asyncio.to_thread(codes.derive_key, code, seller)
+                if await node.read(has_code, seller, key):
+                    keys[seller] = key
+        if not keys:
+            raise InvalidInputError(codes.UNKNOWN_CODE).for_field("discount_code")
+        return replace(cart, discount_keys={**cart.discount_keys, **keys})
 
     async def place_orders(
         self,
@@ -183,6 +218,7 @@ def to_seller_order(order: SellerOrderInput) -> SellerOrderDraft:
         referrer,
         order.payment_method,
         delivery_date=order.delivery_date,
+        discount_key=bytes.fromhex(order.discount_key),
     )
 
 

@@ -119,7 +119,7 @@ class SetupWizard:
         step, draft = request.match_info.get("step", ""), self._draft
         if step not in OPEN_STEPS[draft.next_step]:
             return see_other(f"{PATH}/{draft.next_step}")
-        form = {"currency": self._config.currency}
+        form: dict[str, str] = {}
         if draft.owner is not None:
             form |= {
                 "username": draft.owner.username,
@@ -190,7 +190,7 @@ class SetupWizard:
         with errors.catch():
             name = joining.parse_name(form, "name")
         with errors.catch():
-            currency = str(parse_setting("currency", form.get("currency", "")))
+            currency = str(parse_setting("currency", form.get("currency") or regions.suggest_currency(country)))
         if not email or len(email.encode()) > MAX_EMAIL_BYTES:
             errors["email"] = i18n.Message("Enter an email address such as shop@example.org.")
         if not (address and address.replace("\n", "").isprintable()) or len(address.encode()) > MAX_ADDRESS_BYTES:

@@ -9,8 +9,8 @@ from aiohttp import web
 
 from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.errors import InvalidInputError
-from coopnode.common.i18n import translate_message
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import Message
 from coopnode.common.money import parse_quantity_input
 from coopnode.common.regions import list_countries, parse_country
 from coopnode.common.schemas import Json
@@ -21,6 +21,7 @@ from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart import large_carts
 from coopnode.sales.cart import models as cart_models
 from coopnode.sales.cart.models import CartItem, ShoppingCart
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.payments.providers import RETURN_PATH
 from coopnode.sales.schemas import (
     SellerCartSchema,
@@ -69,7 +70,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Show the cart with its estimated cost."""
         return await render_cart(request, await load_cart(node, request))
 
-    async def render_cart(request: web.Request, cart: ShoppingCart, error_message: str = "") -> web.Response:
+    async def render_cart(
+        request: web.Request, cart: ShoppingCart, error: NodeError | None = None, code: str = ""
+    ) -> web.Response:
         location = await locate(request, cart)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
@@ -80,7 +83,13 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 for line in part.lines
                 if line.quantity < line.requested_quantity
             ]
+            errors = FormErrors.of(error)
+            if problem := " ".join(filter(None, (part.discount_error for part in estimate.seller_carts))):
+                errors.setdefault("discount_code", Message("{reason}", reason=problem))
+            sellers = (SellerTerms(tx, node.context, seller) for seller in {item.seller for item in cart.items})
             return {
+                "form": {"discount_code": code},
+                "accepts_codes": "discount_code" in errors or any(seller.has_discount_codes for seller in sellers),
                 "seller_carts": estimate.seller_carts,
                 **_load_images(catalog, estimate.seller_carts),
                 "delivery": estimate.consolidated_delivery,
@@ -92,11 +101,11 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "countries": list_countries(_get_seller_countries(catalog, estimate.seller_carts)),
                 "accepts_guests": checkout.accepts_guests,
                 "added": request.query.get("done") == "added",
-                "errors": FormErrors.of(error_message),
+                "errors": errors,
             }
 
         return mark_no_store(
-            await render_page(node, request, "shop/cart.html", build, status=400 if error_message else 200)
+            await render_page(node, request, "shop/cart.html", build, status=error.status if error else 200)
         )
 
     async def add_to_cart(request: web.Request) -> web.Response:
@@ -132,7 +141,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Save the cart form's quantities and shipping choices, then redirect to the cart or to checkout."""
         csrf.check_origin(request, node.context.config.public_url)
         form, before = await read_posted_form(request), await load_cart(node, request)
-        removed = form.get_text("remove")
+        removed, code = form.get_text("remove"), form.get_text("discount_code").strip()[:100]
         try:
             rows = cart_models.check_item_count(
                 zip(form.texts.get("item", ()), form.texts.get("quantity", ()), strict=False)
@@ -153,12 +162,20 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 before.referrals,
                 fields["region"][:3],
                 fields["postcode"][:16],
+                {
+                    seller: key
+                    for seller, key in before.discount_keys.items()
+                    if seller.hex() != form.get_text("remove_code")
+                },
             ).with_items(items)
-            return await save_cart(
-                node, request, after, see_other(CHECKOUT_PATH if form.get_text("next") == "checkout" else CART_PATH)
-            )
         except InvalidInputError as error:
-            return await render_cart(request, before, translate_message(error))
+            return await render_cart(request, before, error, code)
+        response = see_other(CHECKOUT_PATH if form.get_text("next") == "checkout" else CART_PATH)
+        try:
+            after = await checkout.add_discount_code(request, after, code) if code else after
+        except NodeError as error:
+            response = await render_cart(request, after, error, code)
+        return await save_cart(node, request, after, response)
 
     yield web.get(CART_PATH, show_cart)
     yield web.post(CART_PATH, add_to_cart)

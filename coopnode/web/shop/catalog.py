@@ -198,6 +198,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             "seller": catalog.get_member(member_id),
             "sellers": _get_seller_details(tx, catalog, offers, distances),
             "shipping_methods": shipping_terms.list_shipping_terms(tx, member_id),
+            "offers_pickup": shipping_terms.offers_pickup(tx, member_id),
             "brand_holder": "" if holder_id is None else catalog.get_member_name(holder_id),
         }
 

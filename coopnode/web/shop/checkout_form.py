@@ -198,15 +198,16 @@ def parse_customer(
             if name in customer:
                 parse(form[name])
     if needs_address or form.get("shipping_street"):
-        customer["shipping_address"] = _parse_address(form, "shipping", errors)
+        customer["shipping_address"] = parse_address(form, "shipping", errors)
         if is_guest and "email" not in customer and sum(map(str.isdigit, form.get("phone", ""))) < MIN_PHONE_DIGITS:
             errors["email"] = Message("Enter an email address or a phone number, so that the shop can reach you.")
     if any(form.get(f"billing_{name}") for name in ("name", "street", "postcode", "city")):
-        customer["billing_address"] = _parse_address(form, "billing", errors)
+        customer["billing_address"] = parse_address(form, "billing", errors)
     return customer
 
 
-def _parse_address(form: Mapping[str, str], kind: str, errors: FormErrors) -> dict[str, str]:
+def parse_address(form: Mapping[str, str], kind: str, errors: FormErrors) -> dict[str, str]:
+    """Return the fields of the shipping or billing address, and add what is wrong with them to *errors*."""
     fields = {
         name: form.get(f"{kind}_{name}", "").replace("\r\n", "\n") for name in schemas.PostalAddress.__struct_fields__
     }
@@ -225,6 +226,10 @@ def _parse_address(form: Mapping[str, str], kind: str, errors: FormErrors) -> di
 def _describe_item_changes(review: CheckoutReview, seen: Sequence[schemas.SellerOrderInput]) -> Iterator[Message]:
     quantities = {(order.member, item.sku): item.quantity for order in seen for item in order.items}
     for part in review.seller_carts:
+        if not (part.shipping_methods or part.needs_quote) and any(
+            line.quantity and (part.member, line.sku) in quantities for line in part.lines
+        ):
+            yield Message("{name} no longer offers your delivery method for this order.", name=part.member_name)
         for line in () if part.needs_quote else part.lines:
             if line.quantity >= quantities.get((part.member, line.sku), 0) or not line.unavailable_reason:
                 continue
@@ -252,6 +257,7 @@ def _build_order(part: schemas.SellerCartSchema, referral: StorefrontReferral | 
         max_total=None if total is None else schemas.MoneyInput(minor=total.minor, currency=total.currency),
         shipping_method=part.shipping_methods[part.selected_method].name if part.shipping_methods else "",
         collector=part.collector or "",
+        discount_key=part.discount_key,
         referrer=None
         if referral is None
         else schemas.StorefrontRefInput(member=referral.member_id.hex(), storefront=referral.storefront),

@@ -38,7 +38,7 @@ function showContents(contents) {
 }
 
 if (cartForm) {
-  cartForm.addEventListener("change", updateCart);
+  cartForm.addEventListener("change", ({ target }) => target.name === "discount_code" || updateCart());
   // An answer to older input must not overwrite newer input.
   for (const type of ["input", "submit"]) cartForm.addEventListener(type, () => pendingUpdate.abort());
   cartForm.addEventListener("pointerdown", () => {

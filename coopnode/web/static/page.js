@@ -1,21 +1,5 @@
-// Progressive enhancements for all pages, such as local times and "use my location". Without JavaScript, times are
-// shown in UTC and the location is typed in.
+// Progressive enhancements for all pages, such as search suggestions and "use my location".
 "use strict";
-const locale = { en: "en-GB" }[document.documentElement.lang] ?? document.documentElement.lang;
-const DATE_PARTS = { day: "numeric", month: "short", year: "numeric" };
-const TIME_PARTS = { ...DATE_PARTS, hour: "2-digit", minute: "2-digit" };
-const ZONED_PARTS = { ...TIME_PARTS, timeZoneName: "short" };
-// Creating a format loads locale data, which takes a phone long enough to delay input. Most pages need none.
-const formats = new Map();
-const getFormat = (parts) => formats.get(parts) ?? formats.set(parts, new Intl.DateTimeFormat(locale, parts)).get(parts);
-for (const time of document.querySelectorAll("time")) {
-  const isDay = time.hasAttribute("data-day");
-  if (!isDay) time.title = time.textContent;
-  // The time of an outage gets compared with logs and passed on to others, so it names its zone.
-  const timeParts = time.closest("[role=status], [role=alert], .findings") ? ZONED_PARTS : TIME_PARTS;
-  time.textContent = getFormat(isDay ? DATE_PARTS : timeParts).format(new Date(time.dateTime));
-}
-
 // Tabs scroll horizontally on phones; bring the current item into view.
 for (const currentItem of document.querySelectorAll(".tabs [aria-current]")) {
   currentItem.scrollIntoView({ block: "nearest", inline: "center" });
@@ -72,9 +56,10 @@ function enableLocateButton(button) {
     navigator.geolocation.getCurrentPosition(
       ({ coords }) => {
         // Three decimals is about 100 m: enough for search without revealing the exact address.
-        button.form.elements.near.value = `${coords.latitude.toFixed(3)}, ${coords.longitude.toFixed(3)}`;
+        const { near, place } = button.form.elements;
+        (near ?? place).value = `${coords.latitude.toFixed(3)}, ${coords.longitude.toFixed(3)}`;
         button.disabled = false;
-        button.form.requestSubmit();
+        if (near) button.form.requestSubmit();
       },
       () => {
         button.disabled = false;

@@ -13,6 +13,7 @@ from coopnode.common.logging import redact_text
 from coopnode.common.permissions import Role
 from coopnode.integrations.rpc_schemas import ListApiTokens, RevokeApiToken
 from coopnode.web.api.admin.endpoints import ADMIN_ENDPOINTS
+from tests.support.photos import RED_HEIC
 from tests.unit.integrations.shop import read_database, serve_shop
 from tests.unit.sales.order_environment import OrderEnvironment
 from tests.unit.web.harness import wait_until
@@ -29,6 +30,16 @@ SCRIPT: list[tuple[str, Any, str]] = [
     ("GET /stock/{sku}", None, STAFF),
     ("POST /imports", {"content": "sku,quantity\noats,9\n"}, "catalog"),
     ("POST /imports/undo", None, "catalog"),
+    ("POST /sale-prices", {"sku": "salt", "price": "0.80"}, "catalog"),
+    ("POST /product-copies", {"sku": "oats", "new_sku": "rye"}, "catalog"),
+    ("DELETE /products/{copy}", None, "catalog"),
+    ("POST /product-images", {"sku": "oats", "content": RED_HEIC}, "catalog"),
+    ("POST /discount-codes", {"code": "SPRING", "percent": "10"}, ""),
+    ("GET /discount-codes", None, "accountant"),
+    ("DELETE /discount-codes/{code}", None, ""),
+    ("POST /orders", {"items": [{"sku": "salt", "quantity": 1}]}, "fulfillment"),
+    ("PATCH /orders/{order}/customer", {"customer": {"phone": "041 111"}}, "fulfillment"),
+    ("GET /customers", None, "fulfillment accountant"),
     ("DELETE /products/{sku}", None, "catalog"),
     ("GET /orders", None, "fulfillment accountant"),
     ("GET /orders/{order}", None, "fulfillment accountant"),
@@ -51,7 +62,9 @@ SCRIPT: list[tuple[str, Any, str]] = [
 
 
 def test_script_covers_every_operation() -> None:
-    routes = {route.replace("{other}", "{order}").partition("?")[0] for route, _, _ in SCRIPT}
+    routes = {
+        route.replace("{other}", "{order}").replace("{copy}", "{sku}").partition("?")[0] for route, _, _ in SCRIPT
+    }
     assert routes == {f"{item.method} {item.openapi_path.removeprefix('/api/v1/admin')}" for item in ADMIN_ENDPOINTS}
 
 
@@ -65,7 +78,15 @@ async def test_every_operation_as_every_role_and_as_a_stranger(market: OrderEnvi
         for count, (role, (order, other)) in enumerate(zip(Role, orders, strict=True), 1):
             token = await shop.add_token(role, role=role)
             for template, body, roles in SCRIPT:
-                route = template.format(sku="oats", order=order, other=other, shipment=1, number=f"2027-{count:05}")
+                route = template.format(
+                    sku="oats",
+                    code="SPRING",
+                    copy="rye",
+                    order=order,
+                    other=other,
+                    shipment=1,
+                    number=f"2027-{count:05}",
+                )
                 for stranger in strangers if role is Role.OWNER else ():
                     denied = await shop.call(route, body, token=stranger)
                     assert (denied.status, denied.headers["WWW-Authenticate"]) == (401, "Bearer"), route

@@ -25,8 +25,8 @@ async def get_quantities(shop: ApiShop) -> dict[str, Any]:
 
 
 def test_api_knows_every_listing_field() -> None:
-    managed_in_admin = {"images", "image_alts"}
-    assert {*schemas.ListingFields.__struct_fields__, *managed_in_admin} == {"title", *records._LISTING_OPTIONAL}
+    set_otherwise = {"images", "image_alts", "regular_price_minor"}
+    assert {*schemas.ListingFields.__struct_fields__, *set_otherwise} == {"title", *records._LISTING_OPTIONAL}
 
 
 async def test_put_replaces_and_patch_merges_but_both_keep_images(market: OrderEnvironment) -> None:

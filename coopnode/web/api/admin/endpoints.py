@@ -120,6 +120,10 @@ DELETE_PRODUCT = _declare(
     "delete_product", "DELETE /products/{sku:.+}", "products:write",
     "Delete a product and its stock.", schemas.DeletedProduct,
 )
+ADD_IMAGE = _declare(
+    "add_image", "POST /product-images", "products:write",
+    "Add a photo to a product.", AdminProduct, schemas.ImageInput,
+)
 LIST_STOCK = _declare(
     "list_stock", "GET /stock", "stock:read",
     "List stock levels.", schemas.StockLevelPage, schemas.AdminProductListRequest,
@@ -151,6 +155,14 @@ LIST_ORDERS = _declare(
 GET_ORDER = _declare(
     "get_order", "GET /orders/{order}", "orders:read",
     "Get an order.", AdminOrder,
+)
+CREATE_ORDER = _declare(
+    "create_order", "POST /orders", "orders:write",
+    "Enter and accept a phone or counter order.", AdminOrder, schemas.NewOrderInput,
+)
+CORRECT_CUSTOMER = _declare(
+    "correct_customer", "PATCH /orders/{order}/customer", "orders:write",
+    "Correct the customer's name, email, phone or addresses.", AdminOrder, schemas.CustomerCorrectionInput,
 )
 ACCEPT_ORDER = _declare(
     "accept_order", "POST /orders/{order}/accept", "orders:write",

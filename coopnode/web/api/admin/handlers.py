@@ -16,6 +16,7 @@ from coopnode.accounts.actors import Actor, PermissionDeniedError
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
+from coopnode.common.image_processing import add_uploaded_image
 from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
@@ -46,7 +47,7 @@ from coopnode.sales.invoices.models import DocumentKind
 from coopnode.sales.invoices.rpc_schemas import BillingDetails, ExportOrderDocument, IssueInvoice, OrderDocumentFile
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders import seller_automation
-from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
+from coopnode.sales.orders.rpc_schemas import CorrectCustomer, CreateOrder, ListOrders, SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import RefundCardPayment
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
@@ -126,6 +127,14 @@ def _save_product(call: ApiCall, body: schemas.ListingFields, *, replace: bool) 
         listing["image_alts"] = listing.get("image_alts", [])[: len(listing.get("images", ()))]
     call.execute(AddListing(sku, {name: value for name, value in listing.items() if value not in (None, [], {})}))
     return _load_product(call, sku)
+
+
+def _add_image(call: ApiCall, body: schemas.ImageInput) -> AdminProduct:
+    """The server has already stored the image, and replaced its content with its hash."""
+    call.execute(
+        AddListing(body.sku, add_uploaded_image(call.execute(GetInventoryItem(body.sku)).listing, body.content))
+    )
+    return _load_product(call, body.sku)
 
 
 def _list_stock(call: ApiCall, query: schemas.AdminProductListRequest) -> schemas.StockLevelPage:
@@ -218,7 +227,10 @@ def _check_quantity(quantity: Quantity) -> Decimal:
 def _list_orders(call: ApiCall, query: schemas.AdminOrderListRequest) -> schemas.AdminOrderPage:
     tx, context = call.tx, call.context
     order_filter = order_operations.build_order_filter(
-        tx, CatalogReader(tx, context), ListOrders(status=query.status, query=query.q), context.env.now_ms()
+        tx,
+        CatalogReader(tx, context),
+        ListOrders(status=query.status, query=query.q, customer=query.customer),
+        context.env.now_ms(),
     )
     start = query.updated_since_ms, b""
     position = max(start, _decode_cursor(query.cursor, tuple[schemas.Natural, bytes], start))
@@ -235,11 +247,21 @@ def get_order(call: ApiCall, _: object = None) -> AdminOrder:
     return load_admin_order(call.tx, call.context, find_sale(call.tx, call.path["order"]))
 
 
+def _create_order(call: ApiCall, body: schemas.NewOrderInput) -> AdminOrder:
+    order = call.execute(CreateOrder(**msgspec.structs.asdict(body)))
+    return load_admin_order(call.tx, call.context, find_sale(call.tx, order.id))
+
+
+def _correct_customer(call: ApiCall, body: schemas.CustomerCorrectionInput) -> AdminOrder:
+    call.execute(CorrectCustomer(call.order_id, body.customer))
+    return get_order(call)
+
+
 def _submit_event(kind: OrderEventKind, call: ApiCall, body: schemas.OrderActionInput, **defaults: Any) -> AdminOrder:
     """Send the order event whose fields are those of *body*."""
     data = defaults | _to_event_fields(body)
-    keep_price = data.pop("keep_price", False)
-    call.execute(SubmitOrderAction(call.order_id, kind, data, OrderSide.SELLER, body.expected_version, keep_price))
+    flags = data.pop("keep_price", False), data.pop("ship_unpaid", False)
+    call.execute(SubmitOrderAction(call.order_id, kind, data, OrderSide.SELLER, body.expected_version, *flags))
     return get_order(call)
 
 
@@ -333,6 +355,7 @@ HANDLERS: Mapping[AdminEndpoint[Any], Callable[[ApiCall, Any], msgspec.Struct]] 
     endpoints.DELETE_PRODUCT: lambda call, _: schemas.DeletedProduct(
         sku=call.execute(RemoveListing(call.path["sku"])).sku
     ),
+    endpoints.ADD_IMAGE: _add_image,
     endpoints.LIST_STOCK: _list_stock,
     endpoints.GET_STOCK: lambda call, _: _load_stock(call, call.path["sku"]),
     endpoints.SET_STOCK: _set_stock,
@@ -341,6 +364,8 @@ HANDLERS: Mapping[AdminEndpoint[Any], Callable[[ApiCall, Any], msgspec.Struct]] 
     endpoints.UNDO_IMPORT: _undo_import,
     endpoints.LIST_ORDERS: _list_orders,
     endpoints.GET_ORDER: get_order,
+    endpoints.CREATE_ORDER: _create_order,
+    endpoints.CORRECT_CUSTOMER: _correct_customer,
     endpoints.ACCEPT_ORDER: partial(_submit_event, OrderEventKind.ACCEPT),
     endpoints.REJECT_ORDER: partial(_submit_event, OrderEventKind.REJECT),
     endpoints.CANCEL_ORDER: partial(_submit_event, OrderEventKind.CANCEL),

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from functools import cache
+from io import BytesIO
 from typing import Any
 
 import msgspec
@@ -20,15 +21,17 @@ from coopnode.accounts.actors import Actor
 from coopnode.accounts.rpc_schemas import AuditChannel
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
+from coopnode.common.image_processing import MAX_IMAGE_BYTES
 from coopnode.common.rpc import parse_request
 from coopnode.common.schemas import ApiRequest
 from coopnode.core.context import NodeContext
 from coopnode.integrations import idempotency, tokens
-from coopnode.integrations.schemas import AdminOrder
+from coopnode.integrations.schemas import AdminOrder, ImageInput
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.invoices.rpc_schemas import OrderDocumentFile
 from coopnode.storage import StorageError, Transaction
 from coopnode.storage.tables.api_tokens import IdempotencyRecord
+from coopnode.web.admin.images import ImageUploader
 from coopnode.web.api.admin import handlers
 from coopnode.web.api.admin.endpoints import ADMIN_ENDPOINTS, AdminEndpoint
 from coopnode.web.api.admin.handlers import HANDLERS, ApiCall
@@ -63,6 +66,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 def _create_handler(
     node: NodeRuntime, endpoint: AdminEndpoint[Any], get_limiter: Callable[[int], ClientRateLimiter]
 ) -> Handler:
+    uploader = ImageUploader(node)
+
     async def handle(request: web.Request) -> web.Response:
         context, now_ms = node.context, node.context.env.now_ms()
         scheme, _, secret = request.headers.get(hdrs.AUTHORIZATION, "").partition(" ")
@@ -81,7 +86,7 @@ def _create_handler(
             with suppress(StorageError):  # reading works on a full disk
                 await node.write_without_sync(lambda tx: tx.api_tokens.touch(token.token_hash, now_ms))
         context.require_membership()
-        parsed = await _parse_request(request, endpoint, secret)
+        parsed = await _parse_request(request, endpoint, secret, uploader)
         if endpoint.is_mutating:
             response = await node.run_action(lambda tx: _write(tx, context, parsed))
         else:
@@ -93,7 +98,9 @@ def _create_handler(
     return handle
 
 
-async def _parse_request(request: web.Request, endpoint: AdminEndpoint[Any], secret: str) -> _ParsedRequest:
+async def _parse_request(
+    request: web.Request, endpoint: AdminEndpoint[Any], secret: str, uploader: ImageUploader
+) -> _ParsedRequest:
     if endpoint.is_mutating:  # the middleware would reject the response only after the change
         responses.require_acceptable(request, JSON)
     if "%00" in request.raw_path:  # PostgreSQL cannot compare such a text
@@ -101,6 +108,9 @@ async def _parse_request(request: web.Request, endpoint: AdminEndpoint[Any], sec
     path, fingerprint = dict(request.match_info), None
     if endpoint.body_type is None:
         params = parse_query(request, endpoint.query_type)
+    elif endpoint.body_type is ImageInput:  # Decoding a photo must not hold the write lock.
+        image = await parse_json_body(request, ImageInput, MAX_IMAGE_BYTES * 3 // 2)
+        params = ImageInput(sku=image.sku, content=await uploader.store(BytesIO(image.content)))
     else:
         params = await parse_json_body(request, endpoint.body_type)
     if endpoint.is_mutating and (key := request.headers.get("Idempotency-Key")) is not None:
@@ -131,12 +141,15 @@ def _read(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> web
 def _write(tx: Transaction, context: NodeContext, request: _ParsedRequest) -> web.Response:
     now_ms, call, fingerprint = context.env.now_ms(), _authorize(tx, context, request), request.fingerprint
     if fingerprint and (previous := idempotency.find_previous(tx, fingerprint, now_ms)):
-        body = previous.response or msgspec.json.encode(handlers.get_order(call))
+        body = previous.response or b""
+        if request.endpoint.response_type is AdminOrder:
+            body = msgspec.json.encode(handlers.get_order(msgspec.structs.replace(call, path={"order": body.decode()})))
         return web.Response(body=body, content_type=JSON, headers={"Idempotent-Replayed": "true"})
     result = _handle(call, request)
     body = msgspec.json.encode(result)
     if fingerprint:
-        stored = None if isinstance(result, AdminOrder) else body  # a copy would outlive the customer's erasure
+        # A copy of an order would outlive the customer's erasure.
+        stored = result.id.encode() if isinstance(result, AdminOrder) else body
         tx.api_tokens.save_request(IdempotencyRecord(fingerprint.key_hash, fingerprint.request_hash, now_ms, stored))
     for event in call.actor.events:
         audit.record_event(tx, now_ms, event)

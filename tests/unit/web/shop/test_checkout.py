@@ -9,10 +9,11 @@ import pytest
 
 from coopnode.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.sales.cart.checkout import SellerOrderDraft, check_out
+from coopnode.sales.discounts.rpc_schemas import SetDiscountCode
 from coopnode.sales.legal.rpc_schemas import SetLegalText
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import GetPickList, ListOrders
-from coopnode.sales.shipping.rpc_schemas import ListDeliveryDays, SetDeliveryDays, SetShippingMethod
+from coopnode.sales.shipping.rpc_schemas import ListDeliveryDays, SetDeliveryDays, SetPickup, SetShippingMethod
 from tests.support.rpc import rpc
 from tests.unit.web.guest_browser import CUSTOMER, GuestBrowser, hidden_fields, input_elements, member_ids
 from tests.unit.web.harness import RunningNode
@@ -169,3 +170,45 @@ async def test_order_for_an_unavailable_day_is_placed_for_another_on_its_page(sh
     form = hidden_fields(page) | {"action": "place_order", "shipping_method": str(method), "delivery_date": day}
     assert (await guest.post(f"/order/{token}", form)).status == 303
     assert (await shop.perform(rpc(GetPickList)))["dates"] == [day]
+
+
+async def test_discount_code_in_the_cart_and_after_it_is_used_up(shop: RunningNode) -> None:
+    await shop.perform(rpc(SetDiscountCode), code="SPRING", amount="1", max_uses=1)
+    mill, guests, forms = (await member_ids(shop))[MILL], [GuestBrowser(shop), GuestBrowser(shop)], []
+    for guest in guests:
+        cart = {"item": f"{mill}:1:w1", "quantity": "2"}
+        refused = await guest.post("/cart/update", cart | {"discount_code": "winter"})
+        assert 'id="discount_code-error">This discount code is not valid' in refused.text
+        assert 'value="winter"' in refused.text
+        assert guest.cart.items[0].quantity == 2
+        assert (await guest.post("/cart/update", cart | {"discount_code": "spring"})).status == 303
+        forms.append(hidden_fields(await guest.page(PATH)) | CUSTOMER)
+    assert (await guests[0].post(PATH, forms[0])).status == 303
+    assert "SPRING has been used up" in parse_page(await guests[1].post(PATH, forms[1]), 409).text
+    assert 'id="discount_code-error">The code SPRING has been used up' in (await guests[1].get("/cart")).text
+    assert await list_totals(shop) == [220]
+
+
+async def test_shop_without_pickup_says_where_it_does_not_deliver(shop: RunningNode) -> None:
+    await shop.perform(
+        rpc(SetShippingMethod), name="bike", fee_minor=100, currency="EUR", countries=["CH"], postcodes=["6003"]
+    )
+    await shop.perform(rpc(SetPickup), is_off=True)
+    guest, form = await open_checkout(shop, ("w1", 2))
+    assert "cannot ship this order" in (await expect_review(guest, form)).text
+    form |= {"shipping_postcode": "6003"}
+    form |= hidden_fields(parse_page(await guest.post(PATH, form | {"update": "1"})))
+    assert (await guest.post(PATH, form)).status == 303
+    assert await list_totals(shop) == [420]
+
+
+async def test_form_submitted_twice_acts_once(shop: RunningNode) -> None:
+    guest = GuestBrowser(shop)
+    path = await guest.buy(((await member_ids(shop))[MILL], "w1", 1))
+    form = hidden_fields(await guest.page(path)) | {"action": "comment", "text": "Ring twice"}
+    responses = [*await asyncio.gather(guest.post(path, form), guest.post(path, form)), await guest.post(path, form)]
+    assert [response.status for response in responses] == [303] * 3
+    page = await guest.page(path)
+    assert page.text.count("Ring twice") == 1
+    await guest.post(path, form | {"page_id": hidden_fields(page)["page_id"]})
+    assert (await guest.page(path)).text.count("Ring twice") == 2, "a form from a new page is meant"

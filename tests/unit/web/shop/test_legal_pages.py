@@ -110,7 +110,8 @@ async def test_number_and_email_only_send_the_buyer_a_link(shop: RunningNode) ->
     assert await take_emails(shop) == []
     right = await stranger.post(path, lookup)
     assert "Check your email" in parse_page(right).text
-    assert right.text.replace("GIL@", "eve@") == wrong.text
+    page_ids = (hidden_fields(parse_page(response))["page_id"] for response in (right, wrong))
+    assert right.text.replace("GIL@", "eve@").replace(next(page_ids), next(page_ids)) == wrong.text
     assert (await shop.perform(rpc(ListOrders)))["orders"][0]["status"] == "accepted"
     (email,) = await take_emails(shop)
     link = find_path(email, "/order/")

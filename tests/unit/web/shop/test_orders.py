@@ -111,7 +111,7 @@ async def test_offline_shop_is_shown_as_waiting(shop: RunningNode) -> None:
         lambda: any(message.attempts for message in store.read(lambda tx: tx.messages.list_unacknowledged()))
     )
     text = (await guest.page(order_path)).text
-    assert "waiting for the seller" in text
+    assert "The seller is currently offline" in text
     assert "Not yet delivered to Corner Shop (since" in text
 
     shop.node.cut_off_monitor.grace_period_ms = 0
