@@ -15,7 +15,7 @@ from msgspec import Meta
 from msgspec.structs import replace
 
 from coopnode.catalog.models import ListingHits, OfferHit, ProductCode, SearchLocation, SearchQuery, SearchResults
-from coopnode.catalog.search.facets import MAX_FACET_VALUES
+from coopnode.catalog.search.facets import MAX_FACET_ATTRIBUTES, MAX_FACET_VALUES
 from coopnode.common.schemas import MAX_OFFSET
 from coopnode.p2p import remote_catalogs
 from coopnode.protocol.catalog.moderation import ModerationTarget
@@ -28,10 +28,11 @@ LOCATION_GRID_E7 = 100_000
 MAX_HIDDEN_TARGETS = 500
 MAX_SEARCH_BYTES = 8_192
 MAX_SEARCH_CODES = 80
-_FACET_VALUES = dict.fromkeys(("category", "brand", "seller", "stock", "criterion"), ".{1,900}") | {
+_FACET_VALUES = dict.fromkeys(("category", "brand", "seller", "stock", "criterion", "attributes"), ".{1,900}") | {
     "price": "[0-9]{1,15}-[0-9]{0,15}"
 }
 """A pattern for the values of each facet."""
+_MAX_COUNTS = {"attributes": MAX_FACET_ATTRIBUTES * MAX_FACET_VALUES}
 _Limit = Annotated[int, Meta(ge=0, le=1_000)]
 _ProductId = Annotated[int, Meta(ge=0)]
 
@@ -131,7 +132,10 @@ def _decode_answer(search: ForwardedSearch[T], data: bytes) -> T:
         re.fullmatch("([A-Za-z]{3})?", answer.currency)
         and (answer.currency or not any(facet.name == "price" and facet.counts for facet in answer.facets))
         and len(answer.facets) <= len(_FACET_VALUES)
-        and all(facet.name in _FACET_VALUES and len(facet.counts) <= MAX_FACET_VALUES for facet in answer.facets)
+        and all(
+            facet.name in _FACET_VALUES and len(facet.counts) <= _MAX_COUNTS.get(facet.name, MAX_FACET_VALUES)
+            for facet in answer.facets
+        )
         and all(
             re.fullmatch(_FACET_VALUES[facet.name], entry.value) for facet in answer.facets for entry in facet.counts
         )

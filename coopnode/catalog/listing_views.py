@@ -57,7 +57,7 @@ class ProductCard(ListingView, total=False):
 
     badges: list[Json]
     distance_m: int | None
-    has_variant_in_stock: bool
+    has_available_choice: bool
     lowest_price_minor: int | None
     offer_count: int
     path: str

@@ -96,6 +96,13 @@ class SearchQuery(Struct, frozen=True):
     """Whether to compute facet counts."""
     explain: bool = False
     """Whether to explain each product's score."""
+    is_lookup: bool = False
+    """Whether the caller compares the best matches itself. Stock then does not count, and the total is of offers."""
+
+
+def parse_attributes(text: str) -> tuple[tuple[str, str], ...]:
+    """Parse attribute filters as they are written in URLs: "Size:M|Color:Red"."""
+    return tuple(part.partition(":")[::2] for part in text.split("|") if part)
 
 
 class ProductCode(NamedTuple):
@@ -132,7 +139,8 @@ class ProductHit(Struct, frozen=True):
     """The components of `offer.score`, if requested. Seller components come last."""
     variant_count: int = 1
     """With `group_variants`, the number of the offer's variants that pass the filters, including itself."""
-    has_variant_in_stock: bool = False
+    has_available_choice: bool = False
+    """Whether there are several offers or variants, and not all are sold out."""
 
 
 class OfferComparison(Struct, frozen=True):
@@ -146,7 +154,7 @@ class OfferComparison(Struct, frozen=True):
 
 
 class FacetCount(Struct, frozen=True):
-    """The number of offers that would remain if a facet value were selected."""
+    """The number of results that would remain if a facet value were selected."""
 
     value: str
     """The filter value. A category is a path joined by "/", and a seller is a hex member ID."""
@@ -154,15 +162,16 @@ class FacetCount(Struct, frozen=True):
 
 
 class SearchFacet(Struct, frozen=True):
-    """Counts for one of the facets `category`, `brand`, `seller`, `price`, `stock` and `criterion`.
+    """Counts for one of the facets `category`, `brand`, `seller`, `price`, `stock`, `criterion` and `attributes`.
 
-    Selecting a value does not remove the facet's other values. Price values are "from-to" in minor units.
+    Selecting a value does not remove the facet's other values. Price values are "from-to" in minor units, and
+    attributes are "name:value".
     """
 
     name: str
     counts: tuple[FacetCount, ...]
     is_exact: bool = True
-    """False if the counts are extrapolated from a sample."""
+    """False if there are too many matches to count, so that the counts are estimates."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -170,7 +179,7 @@ class SearchResults:
     """One page of search results."""
 
     total: int
-    """Number of matching offers. With the stock filter it is an estimate unless `is_exact`."""
+    """Number of results on all pages. It is an estimate unless `is_exact`."""
     is_exact: bool
     products: tuple[ProductHit, ...]
     facets: tuple[SearchFacet, ...]

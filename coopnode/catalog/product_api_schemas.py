@@ -61,6 +61,7 @@ class ProductSearchRequest(OfferFilterRequest, frozen=True, kw_only=True):
         str, Meta(max_length=300, description="ID of a category from /api/v1/categories: hardware/handtools.")
     ] = ""
     brand: FilterText = ""
+    attributes: Annotated[str, Meta(max_length=160, description="Options that must match: `Size:M|Color:Red`.")] = ""
     seller: Annotated[str, Meta(pattern="^([0-9a-f]{40})?$", description="Member ID.")] = ""
     language: Annotated[str, Meta(max_length=35, description="Listing language (BCP 47).")] = ""
     currency: Annotated[
@@ -124,18 +125,18 @@ class ProductSchema(OfferSchema, frozen=True, kw_only=True):
 
 
 class FacetCountSchema(ApiResponse, frozen=True, kw_only=True):
-    """The number of offers that match a facet value."""
+    """The number of results that match a facet value."""
 
     value: Annotated[str, describe_field("Value for the corresponding filter; a price range is from-to.")]
     count: Count
 
 
 class FacetSchema(ApiResponse, frozen=True, kw_only=True):
-    """The number of matching offers for each value of one search filter, such as brand or category."""
+    """The number of results for each value of one search filter, such as brand or category."""
 
-    name: Literal["category", "brand", "seller", "price", "stock", "criterion"]
+    name: Literal["category", "brand", "seller", "price", "stock", "criterion", "attributes"]
     counts: tuple[FacetCountSchema, ...]
-    exact: Annotated[bool, describe_field("False if the counts are extrapolated from a sample.")]
+    exact: Annotated[bool, describe_field("False if the counts are estimates.")]
 
 
 class SuggestionRequest(ApiRequest, frozen=True, kw_only=True):
@@ -152,9 +153,9 @@ class SuggestionResponse(ApiResponse, frozen=True, kw_only=True):
 
 
 class ProductSearchResponse(ApiResponse, frozen=True, kw_only=True):
-    """Matching products, best match first, each with its top offer."""
+    """Matching products, best match first and sold-out ones last, each with its top offer."""
 
-    total: Annotated[int, describe_field("Number of matching offers.")]
+    total: Annotated[int, describe_field("Number of products on all pages.")]
     exact: Annotated[bool, describe_field("False if `total` is an estimate.")]
     products: tuple[ProductSchema, ...]
     facets: tuple[FacetSchema, ...]
@@ -217,7 +218,7 @@ class CategorySchema(ApiResponse, frozen=True, kw_only=True):
 
     id: Annotated[str, describe_field("The parent's ID, a slash and a name: food/baking.")]
     labels: Annotated[dict[str, str], describe_field("The name by language: en, de and fr.")]
-    count: Annotated[int, describe_field("Number of offers on this node, including those in subcategories.")]
+    count: Annotated[int, describe_field("Number of products on this node, including those in subcategories.")]
 
 
 class CategoryListResponse(ApiResponse, frozen=True, kw_only=True):

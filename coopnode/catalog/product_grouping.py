@@ -47,7 +47,8 @@ def merge_products(
             groups[product.product_id, product.offer].append(product)
         else:
             groups[targets.get(product.product_id, product.product_id), None].append(product)
-    return replace(results, products=tuple(_merge_group(key[0], group) for key, group in groups.items()))
+    total = len(groups) if results.total == len(results.products) else results.total
+    return replace(results, total=total, products=tuple(_merge_group(key[0], group) for key, group in groups.items()))
 
 
 def find_merge_targets(

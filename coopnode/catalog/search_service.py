@@ -178,13 +178,13 @@ class SearchService:
         return results
 
     def count_by_category(self, tx: Transaction, tree: CategoryTree) -> dict[str, int]:
-        """Return the number of offers by category ID, including subcategories. Empty categories are left out."""
+        """Return the number of products by category ID, with subcategories. Empty categories are left out."""
         if (remote := self._forward(tx, forwarded_searches.CategoryCount())) is not None:
             return {category.id: remote[category.id] for category in tree if category.id in remote}
         counts: dict[str, int] = {}
         for category in tree:
             if len(category.path) == 1 or "/".join(category.path[:-1]) in counts:
-                query = SearchQuery(category=category.path, grouping=ProductGrouping.NONE, facets=False, limit=0)
+                query = SearchQuery(category=category.path, group_variants=True, facets=False, limit=0)
                 if total := self.search(tx, query).total:
                     counts[category.id] = total
         return counts
@@ -259,7 +259,9 @@ class SearchService:
         """Search for products that may equal or resemble a listing, and return one offer of each by product ID."""
         candidates = {}
         for text in product_matching.list_search_texts(listing):
-            query = SearchQuery(text, grouping=ProductGrouping.NONE, facets=False, limit=_MAX_CANDIDATES)
+            query = SearchQuery(
+                text, grouping=ProductGrouping.NONE, facets=False, limit=_MAX_CANDIDATES, is_lookup=True
+            )
             for hit in self.search(tx, query).products:
                 if hit.product_id not in candidates and (other := _get_identity(tx, hit.offer)) is not None:
                     candidates[hit.product_id] = (hit, other)
@@ -285,7 +287,7 @@ class SearchService:
             hidden=exclusions.hidden.union(excluded),
             hidden_listings=exclusions.hidden_listings,
             own_seller=self._context.member_id.hex(),
-            is_in_stock=self._indexer.stock.is_in_stock,
+            stock=exclusions.stock,
             get_listing=partial(_get_listing, tx),
         )
 
@@ -294,7 +296,9 @@ class SearchService:
         if self._also_hidden:
             roster = self._context.require_membership().roster
             visibility = CatalogVisibility(roster, visibility.targets | self._also_hidden)
-        return RankingContext(hidden=visibility.hidden_sellers, hidden_listings=visibility.hidden_listings)
+        return RankingContext(
+            hidden=visibility.hidden_sellers, hidden_listings=visibility.hidden_listings, stock=self._indexer.stock
+        )
 
 
 def get_seniority(context: NodeContext, member_id: bytes) -> int:

@@ -38,6 +38,8 @@ QUICK_TERM = "q"
 TERMS = "terms"
 KEY, SELLER, BRAND, CATEGORY, BREVITY = "key", "seller", "brand", "category", "brevity"
 """KEY is the member ID followed by the SKU, and the only stored field of a listing."""
+ATTRIBUTES = "attributes"
+"""A column of "name:value" labels, for the facet."""
 INTEGER_COLUMNS = LISTING_HASH, PRODUCT, FAMILY, PRICE, PRICE_BAND, UNIT_PRICE = (
     *("listing_hash", "product", "family", "price", "price_band", "unit_price"),
 )
@@ -58,6 +60,8 @@ BREVITY_DIVISOR = 64
 """The BREVITY column makes Tantivy multiply a score by 1 + brevity / BREVITY_DIVISOR."""
 _QUICK_WORD_CHARS = 5
 """Estimates a title's words on the high side, so that a seller gains nothing from quick documents."""
+_MAX_FACET_ATTRIBUTES, _MAX_ATTRIBUTE_CHARS = 32, 80
+_NUMBER_SEPARATOR = re.compile(r"(?<=[0-9])([./])(?=[0-9])")
 _CODE_PART = re.compile(r"(?<![a-z0-9])(?=[a-z]*[0-9])[a-z0-9]{3,}")
 
 
@@ -103,6 +107,7 @@ class IndexDocument(msgspec.Struct, omit_defaults=True, gc=False):
     suffixes: str = ""
     brand: str = ""
     category: str = ""
+    attributes: tuple[str, ...] | None = None
     price: int | None = None
     price_band: int | None = None
     unit_price: int | None = None
@@ -242,9 +247,12 @@ def _add_descriptions(document: IndexDocument, listing: SearchableListing) -> No
     if listing.mpn or not key.isalnum():
         text = " ".join((text, *_CODE_PART.findall(f"{key.decode()} {listing.mpn}".lower())))
     if listing.attributes:
+        choices: tuple[str, ...] = ()
         for name, value in listing.attributes.items():
-            sizes, term = _analyze_attribute(name, value)
+            sizes, term, choice = _analyze_attribute(name, value)
+            choices += choice
             label, text, terms = label + sizes, f"{text} {name} {value}", terms + term
+        document.attributes = choices[:_MAX_FACET_ATTRIBUTES]
     if listing.brand:
         words, term = _analyze_brand(listing.brand)
         label, terms, document.brand = label + words, terms + term, listing.brand
@@ -323,8 +331,10 @@ def brand_term(brand: str) -> str:
 
 
 def attribute_term(name: str, value: str) -> str:
-    """Return the filter term for an attribute value."""
-    return f"a{tokenizer.normalize_code(name)}={tokenizer.normalize_code(value)}"
+    """Return the filter term for an attribute value. It ignores punctuation, but tells 1.5 from 15."""
+    parts = _NUMBER_SEPARATOR.split(value.replace(",", "."))
+    parts[::2] = map(tokenizer.normalize_code, parts[::2])
+    return f"a{tokenizer.normalize_code(name)}={''.join(parts)}"
 
 
 def category_term(path: tuple[str, ...]) -> str:
@@ -362,11 +372,11 @@ def _analyze_pack(unit: str, pack_milli: int) -> str:
 
 
 @lru_cache(maxsize=4_096)
-def _analyze_attribute(name: str, value: str) -> tuple[str, str]:
-    """Return the measures in an attribute's value, and its filter term."""
-    return "".join(" " + token for token in tokenizer.tokenize(value) if parse_measure(token)), " " + attribute_term(
-        name, value
-    )
+def _analyze_attribute(name: str, value: str) -> tuple[str, str, tuple[str, ...]]:
+    """Return the measures in an attribute's value, its filter term, and its facet label unless it is empty or long."""
+    sizes = "".join(" " + token for token in tokenizer.tokenize(value) if parse_measure(token))
+    term, label = attribute_term(name, value), " ".join(f"{name.replace(':', ' ')}:{value}".replace("|", " ").split())
+    return sizes, " " + term, (label,) if len(label) <= _MAX_ATTRIBUTE_CHARS and term[-1] != "=" else ()
 
 
 @lru_cache(maxsize=4_096)

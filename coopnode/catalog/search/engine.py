@@ -25,7 +25,7 @@ def _build_schema() -> tantivy.Schema:
     for name in (documents.TEXT, *documents.QUICK_FIELDS.values()):
         builder.add_text_field(name, tokenizer_name="default", index_option="basic")
     builder.add_bytes_field(documents.KEY, stored=True, indexed=True)
-    for name in (documents.SELLER, documents.BRAND, documents.CATEGORY):
+    for name in (documents.SELLER, documents.BRAND, documents.CATEGORY, documents.ATTRIBUTES):
         builder.add_text_field(name, tokenizer_name="raw", index_option="basic", fast=True)
     for name in (*documents.INTEGER_COLUMNS, documents.POSITION, documents.DIGEST):
         builder.add_unsigned_field(name, fast=True)

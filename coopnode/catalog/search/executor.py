@@ -2,8 +2,7 @@
 
 A typical search makes three passes over the index: one for the ranked matches, one for the facets, and one for the
 other offers of the page's products. It does not read the database; seller and stock data come from the
-`RankingContext`. Each product is ranked by its best offer, even if that offer is out of stock. The stock filter is
-applied after ranking, so stock changes never reorder pages.
+`RankingContext`. Each product is ranked by its best available offer; sold-out products come last.
 """
 
 from __future__ import annotations
@@ -12,7 +11,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property, partial
 from hashlib import blake2b
-from itertools import chain, islice, takewhile
+from itertools import chain, groupby, islice, takewhile
 from typing import Any
 
 from msgspec.structs import replace
@@ -23,18 +22,19 @@ from coopnode.catalog.models import (
     MAX_PAGE_SIZE,
     FacetCount,
     OfferHit,
-    ProductGrouping,
     ProductHit,
     SearchFacet,
     SearchQuery,
     SearchResults,
     SearchSort,
 )
-from coopnode.catalog.product_identity import ProductMatchKind
 from coopnode.catalog.search import documents, engine, facets, filters, query_parser, ranking
 from coopnode.catalog.search.cursor import SearchCursor
 from coopnode.catalog.search.documents import (
+    ATTRIBUTES,
+    BRAND,
     BREVITY,
+    CATEGORY,
     FAMILY,
     KEY,
     LISTING_HASH,
@@ -47,8 +47,9 @@ from coopnode.catalog.search.documents import (
 from coopnode.catalog.search.engine import with_score
 from coopnode.catalog.search.ranking import SCORE_SCALE, ScoreComponent
 from coopnode.catalog.search.ranking_context import RankingContext, SellerSignals
+from coopnode.catalog.search.result_counts import ResultCounter, get_group_id, select_attributes
 from coopnode.catalog.search.text_query import TextQuery
-from coopnode.catalog.search.top_k import MAX_HITS, ROUND_SIZE, HitOrder, RankedHit, RankedHits
+from coopnode.catalog.search.top_k import MAX_HITS, ROUND_SIZE, SOLD_OUT_OFFSET, HitOrder, RankedHit, RankedHits
 from coopnode.catalog.search.vocabulary import Vocabulary
 from coopnode.catalog.seller_share import get_seller_share
 from coopnode.common.inline_work import check_deadline, require_thread
@@ -58,8 +59,8 @@ from coopnode.protocol.durations import HOUR_MS
 
 MIN_RESULTS = 10
 """With fewer matches of all words, listings that have at least two of the words are shown too."""
-_MIN_WINDOW, _STOCK_FILTER_WINDOW = 100, 1_000
-"""Hits fetched at first. They are also the sample from which the number of offers in stock is estimated."""
+_MIN_WINDOW, _OFFER_WINDOW = 40, 1_000
+"""Hits fetched at first."""
 _MAX_PAGE_OFFERS = 4_096  # Across all products of one page.
 MAX_SELLER_OFFERS = 10
 """A seller's further offers of the same product are neither listed nor counted."""
@@ -84,8 +85,10 @@ class SearchExecutor:
         self._keys: dict[tuple[int, int], bytes] = {}
         self._is_relaxed_for_rivals = False
         """Whether other sellers have only looser matches. Together they then get one share of the first page."""
+        self._get_group_id = partial(get_group_id, search.grouping)
         self._limit = min(max(search.limit, 0), MAX_PAGE_SIZE)
         self._currency = search.currency or vocabulary.get_default_currency(context.own_seller)
+        self._has_many_currencies = vocabulary.has_many_currencies and not search.currency
         parsed = query_parser.parse_query(search.text, partial(filters.is_filter_name, vocabulary))
         idfs = self._cursor.idfs if self._cursor else ()
         self._text = TextQuery(vocabulary, parsed, context.weights, idfs, is_one_seller=search.seller is not None)
@@ -98,13 +101,12 @@ class SearchExecutor:
         """Return one page of results."""
         search = self._search
         seed = self._cursor.seed if self._cursor else ranking.derive_query_seed(self._context.seed, search.text)
-        window = _STOCK_FILTER_WINDOW if search.in_stock else max(_MIN_WINDOW, 3 * self._limit)
-        level, is_partial_match, hits = self._find_matches(seed, window)
+        level, is_partial_match, hits = self._find_matches(seed, max(_MIN_WINDOW, 2 * self._limit))
         if hits.total > MAX_HITS:
             require_thread()
+        total, is_exact, counts = (hits.total, False, ()) if search.is_lookup else self._count_results(hits, level)
         page, last = self._collect_products(hits)
         shown = self._cursor.shown if self._cursor else frozenset()
-        counts = self._count_facets(level) if search.facets and hits.total else []
         has_rivals = search.seller is None and not any(
             facet.name == SELLER and len(facet.counts) == 1 for facet in counts
         )
@@ -118,20 +120,13 @@ class SearchExecutor:
         cursor = (
             "" if last is None else SearchCursor(seed, hits.first_page_total, level, last.key, self._text.idfs, shown)
         )
-        total, in_stock, is_exact = hits.total, 0, True
-        if search.in_stock or search.facets:
-            sample = hits.sample_listing_hashes()
-            in_stock = sum(map(self._context.is_in_stock, sample)) * total // max(len(sample), 1)
-            is_exact = len(sample) == total
-        if counts:
-            counts.append(SearchFacet("stock", (FacetCount("yes", in_stock),) if in_stock else (), is_exact))
         return SearchResults(
-            in_stock if search.in_stock else total,
-            is_exact or not search.in_stock,
+            max(total, len(products)),
+            is_exact,
             self._explain(products, level) if search.explain and search.sort is SearchSort.RELEVANCE else products,
-            tuple(counts),
+            counts,
             str(cursor),
-            is_partial_match and total > 0,
+            is_partial_match and hits.total > 0,
             self._currency,
         )
 
@@ -141,7 +136,8 @@ class SearchExecutor:
         _, _, hits = self._find_matches(seed, max(_MIN_WINDOW, 2 * stop))
         share = get_seller_share(_LISTING_PAGE_SIZE)
         fair = islice(self._limit_per_seller(hits, share), 2 * share if self._is_relaxed_for_rivals else None)
-        first = {hit.listing_hash: hit for hit in islice(fair, min(stop, _LISTING_PAGE_SIZE))}
+        _, leading = next(groupby(fair, lambda hit: hit.is_sold_out), (False, fair))
+        first = {hit.listing_hash: hit for hit in islice(leading, min(stop, _LISTING_PAGE_SIZE))}
         ordered = chain(first.values(), (hit for hit in hits if hit.listing_hash not in first))
         return hits.total, [self._build_offer(hit) for hit in islice(ordered, min(start, stop), stop)]
 
@@ -151,12 +147,12 @@ class SearchExecutor:
         query = engine.match_term(TERMS, documents.product_term(product_id))
         if not engine.count_matches(self._searcher, query):  # An ungrouped listing: its product ID is its listing hash.
             query = engine.match_range(LISTING_HASH, product_id, product_id)
-        hits = self._rank(with_score(query, 0), seed, _STOCK_FILTER_WINDOW, is_text=False)
+        hits = self._rank(with_score(query, 0), seed, _OFFER_WINDOW, is_text=False)
 
         def is_offer(hit: RankedHit) -> bool:
             # A link that was made from a quick document has the listing hash.
             return product_id in (hit.product_id, hit.listing_hash) and (
-                not self._search.in_stock or self._context.is_in_stock(hit.listing_hash)
+                not self._search.in_stock or self._context.stock.is_in_stock(hit.listing_hash)
             )
 
         return tuple(map(self._build_offer, self._limit_per_seller(hits, MAX_SELLER_OFFERS, is_offer)))
@@ -183,38 +179,70 @@ class SearchExecutor:
                 return level, is_partial_match, hits
             # Only an order by relevance keeps looser matches behind the better ones.
             is_next_close = self._search.sort is SearchSort.RELEVANCE and levels[level + 1] > 1
-            if hits.total >= (MIN_RESULTS if is_next_close else 1):
-                self._is_relaxed_for_rivals = is_next_close and self._shuts_out_rivals(hits, level + 1)
+            unfiltered = hits  # A filter must not bring in matches that its facet has not counted.
+            if is_next_close and self._filters and hits.total:
+                query = self._match_text(text.build_filter(level))
+                unfiltered = self._rank(query, seed, _MIN_WINDOW, *self._filters, is_text=False)
+            if unfiltered.total >= (MIN_RESULTS if is_next_close else 1):
+                self._is_relaxed_for_rivals = is_next_close and self._shuts_out_rivals(unfiltered, level + 1)
                 if not self._is_relaxed_for_rivals:
                     return level, is_partial_match, hits
             level += 1
 
     def _shuts_out_rivals(self, hits: RankedHits, next_level: int) -> bool:
         """Return whether all hits are one seller's, while other sellers have matches at the next level."""
-        if self._search.seller is not None or len(self._context.sellers) < 2 or not hits.starts_with_one_seller():
+        if len(self._context.sellers) < 2 or not hits.starts_with_one_seller():
             return False
         seller = self._get_key(next(iter(hits)))[:MEMBER_ID_BYTES]
-        looser = engine.exclude_sellers(self._filter(self._text.build_filter(next_level)), [seller.hex()])
+        looser = engine.exclude_sellers(
+            self._filter(self._text.build_filter(next_level), *self._filters), [seller.hex()]
+        )
         return engine.count_matches(self._searcher, looser) > 0 and not hits.exclude_sellers({seller}).total
 
-    def _count_facets(self, level: int) -> list[SearchFacet]:
-        query_without = partial(self._filter, self._match_text(self._text.build_filter(level)))
-        return facets.count_facets(
-            self._searcher, query_without, self._filters, self._search.category, self._context.sellers
-        )
+    def _count_results(self, hits: RankedHits, level: int) -> tuple[int, bool, tuple[SearchFacet, ...]]:
+        """Return the total, whether it is exact, and the facets. A facet is counted without its own filter."""
+        search = self._search
+        counter = ResultCounter(hits, search, self._context, self._find_stocked)
+        total = counter.count_total(search.in_stock)
+        if not (search.facets and hits.total):
+            return total, counter.is_exact, ()
+        text = self._match_text(self._text.build_filter(level))
+
+        def count_without(skipped: str, name: str, query: Query = text) -> dict[str, SearchFacet]:
+            others = self._rank(query, hits.seed, _MIN_WINDOW, skipped, is_text=False)
+            wider = ResultCounter(others, search, self._context, self._find_stocked)
+            return wider.count_facets(self._searcher, self._filter(query, skipped), [name])
+
+        counts = counter.count_facets(self._searcher, self._filter(text), (CATEGORY, BRAND, SELLER, PRICE, ATTRIBUTES))
+        for name in self._filters.keys() & {SELLER, BRAND}:
+            counts[name] = count_without(name, name)[name]
+        if (search.price_from, search.price_to) != (None, None) or self._has_many_currencies:
+            counts |= count_without(PRICE, PRICE, engine.combine([text, filters.match_currency(self._currency, None)]))
+        selected = {
+            name: count_without(documents.attribute_term(name, value), ATTRIBUTES)[ATTRIBUTES]
+            for name, value in search.attributes[: facets.MAX_FACET_ATTRIBUTES]
+        }
+        counts[ATTRIBUTES], in_stock = select_attributes(counts[ATTRIBUTES], selected), counter.count_total(True)
+        stock = SearchFacet("stock", (FacetCount("yes", in_stock),) if in_stock else (), counter.is_complete)
+        return total, counter.is_exact, (*counts.values(), stock)
+
+    def _find_stocked(self, product_ids: set[int]) -> set[int]:
+        offers = self._fetch_shared_offers(product_ids)
+        return {key for key in product_ids & offers.keys() if any(self._context.stock.look_up(dict(offers[key])))}
 
     def _match_text(self, query: Query) -> Query:
         return engine.combine([query], (), [self._text.match_literally()] if self._search.synonyms_only else ())
 
-    def _filter(self, query: Query, skipped: str = "") -> Query:
-        """Restrict a query by all filters except the one named *skipped*."""
-        required = [with_score(condition, 0) for name, condition in self._filters.items() if name != skipped]
+    def _filter(self, query: Query, *skipped: str) -> Query:
+        """Restrict a query by all filters except the *skipped* ones."""
+        required = [with_score(condition, 0) for name, condition in self._filters.items() if name not in skipped]
         return engine.combine([query, *required], (), self._excluded)
 
-    def _rank(self, query: Query, seed: int, window: int, *, is_text: bool) -> RankedHits:
-        sort, query = self._search.sort, self._filter(query)
+    def _rank(self, query: Query, seed: int, window: int, *skipped: str, is_text: bool) -> RankedHits:
+        sort, query = self._search.sort, self._filter(query, *skipped)
+        stock = None if self._search.is_lookup else self._context.stock
         if sort in _SORT_COLUMNS:
-            return RankedHits(self._searcher, query, HitOrder(_SORT_COLUMNS[sort]), seed, window)
+            return RankedHits(self._searcher, query, HitOrder(_SORT_COLUMNS[sort], stock=stock), seed, window)
         # The largest group of sellers needs no clause of its own: the others score their difference from it.
         groups = self._sellers_by_score
         base = max(groups, key=lambda score: len(groups[score]), default=0)
@@ -222,13 +250,13 @@ class SearchExecutor:
             with_score(engine.match_terms(SELLER, groups[score]), score - base) for score in groups if score != base
         ]
         order, required = (
-            HitOrder(score_offset=-base),
+            HitOrder(score_offset=-base, stock=stock),
             [query if sort is SearchSort.RELEVANCE else with_score(query, 0)],
         )
         if is_text and sort is SearchSort.RELEVANCE and self._context.weights.brevity:
             # Tantivy can multiply a score by a column but not add one. Multiplying a large constant has that effect.
             constant = self._context.weights.brevity * SCORE_SCALE * documents.BREVITY_DIVISOR
-            order = HitOrder("", BREVITY, constant - base)
+            order = HitOrder("", BREVITY, constant - base, stock)
             required.append(with_score(Query.all_query(), constant))
         return RankedHits(self._searcher, engine.combine(required, bonuses), order, seed, window)
 
@@ -271,21 +299,26 @@ class SearchExecutor:
         share, counts = get_seller_share(self._limit), Counter[bytes]()
         kept: _Page = []
         surplus: _Page = []
+        # An available result never yields to a sold-out one, and only those are left if the page has reached them.
+        has_sold_out = bool(ranked) and ranked[-1][0].is_sold_out
         for hit, product in ranked:
             counts[product.offer.member_id] += 1
-            (kept if counts[product.offer.member_id] <= share else surplus).append((hit, product))
+            is_kept = counts[product.offer.member_id] <= share or (has_sold_out and not hit.is_sold_out)
+            (kept if is_kept else surplus).append((hit, product))
         if len(kept) == self._limit:
             return ranked
         shown = {group for hit, _ in kept for group in self._list_groups(hit)}
 
         def is_new(hit: RankedHit) -> bool:
-            is_available = not self._search.in_stock or self._context.is_in_stock(hit.listing_hash)
+            is_available = not self._search.in_stock or self._context.stock.is_in_stock(hit.listing_hash)
             return is_available and shown.isdisjoint(self._list_groups(hit))
 
         promoted, room = [], self._limit - len(kept)
         if self._is_relaxed_for_rivals:
             room = min(room, max(2 * share - len(kept), 0))
         for hit in islice(self._limit_per_seller(hits, share, is_new, counts), room):
+            if hit.is_sold_out and not has_sold_out:
+                break
             shown.update(self._list_groups(hit))
             promoted.append(hit)
         kept += [entry for entry in surplus if shown.isdisjoint(self._list_groups(entry[0]))]
@@ -326,7 +359,10 @@ class SearchExecutor:
 
     def _list_groups(self, hit: RankedHit) -> list[int]:
         """Return the IDs of the product and the family that count as shown with a hit."""
-        return [self._get_group_id(hit), *([hit.family_id] if hit.family_id and self._search.group_variants else [])]
+        return [
+            self._get_group_id(hit.listing_hash, hit.product_id),
+            *([hit.family_id] if hit.family_id and self._search.group_variants else []),
+        ]
 
     def _digest(self, hit: RankedHit, seed: int) -> set[int]:
         """Return short hashes of `_list_groups`. They are keyed, so that no seller can prepare a collision."""
@@ -345,12 +381,12 @@ class SearchExecutor:
     def _collect_products(self, hits: Iterable[RankedHit]) -> tuple[_Page, RankedHit | None]:
         """Group ranked hits into one page of products. Also return the last hit used, if more results follow."""
         products: _Page = []
-        best_hits, is_in_stock = self._iter_best_hits(hits), self._context.is_in_stock
+        best_hits, is_in_stock = self._iter_best_hits(hits), self._context.stock.is_in_stock
         # Without a stock filter, the first batch fills the page.
         while batch := list(islice(best_hits, self._limit)):
             offers_by_product, variants_by_family = self._fetch_offers(batch), self._fetch_variants(batch)
             for hit in batch:
-                offers = offers_by_product.get(self._get_group_id(hit), ())
+                offers = offers_by_product.get(self._get_group_id(hit.listing_hash, hit.product_id), ())
                 if self._search.in_stock and not any(map(is_in_stock, (hit.listing_hash, *dict(offers)))):
                     continue
                 products.append((hit, self._build_product(hit, offers, variants_by_family.get(hit.family_id or 0, ()))))
@@ -365,12 +401,14 @@ class SearchExecutor:
         families: set[int] = set()
         search, cursor = self._search, self._cursor
         for hit in hits:
-            group_id = self._get_group_id(hit)
+            group_id = self._get_group_id(hit.listing_hash, hit.product_id)
             if group_id in products:
                 continue
             if hit.family_id is not None and search.group_variants:
                 # A skipped variant does not count as shown, or a seller could hide a whole family by copying its GTIN.
-                if hit.family_id in families or (search.in_stock and not self._context.is_in_stock(hit.listing_hash)):
+                if hit.family_id in families or (
+                    search.in_stock and not self._context.stock.is_in_stock(hit.listing_hash)
+                ):
                     continue
                 families.add(hit.family_id)
             products.add(group_id)
@@ -379,24 +417,17 @@ class SearchExecutor:
             ):
                 yield hit
 
-    def _get_group_id(self, hit: RankedHit) -> int:
-        """Return the ID that groups a hit in the results: its product ID, or its listing hash if it stands alone."""
-        grouping = self._search.grouping
-        if grouping is ProductGrouping.SIMILAR or (
-            grouping is ProductGrouping.CODES
-            and product_identity.get_match_kind(hit.product_id) is not ProductMatchKind.TITLE
-        ):
-            return hit.product_id
-        return hit.listing_hash
-
     def _fetch_offers(self, hits: Sequence[RankedHit]) -> Mapping[int, _Offers]:
         """Return the offers of the hits' products that pass the filters, whether or not they match the text."""
-        grouped = [hit for hit in hits if self._get_group_id(hit) != hit.listing_hash]
-        # Most products have one offer, which is the hit. Counting is cheaper than searching.
+        grouped = [hit for hit in hits if self._get_group_id(hit.listing_hash, hit.product_id) != hit.listing_hash]
         prices: Any = self._searcher.fast_field_values(PRICE, [hit.address for hit in grouped])
         offers = {hit.product_id: [(hit.listing_hash, price)] for hit, price in zip(grouped, prices, strict=True)}
-        terms = [term for term in map(documents.product_term, offers) if self._searcher.doc_freq(TERMS, term) > 1]
-        return {**offers, **self._fetch_by_column(PRODUCT, terms)}
+        return {**offers, **self._fetch_shared_offers(offers)}
+
+    def _fetch_shared_offers(self, product_ids: Iterable[int]) -> Mapping[int, _Offers]:
+        # Most products have one offer, which is the hit. Counting is cheaper than searching.
+        terms = map(documents.product_term, product_ids)
+        return self._fetch_by_column(PRODUCT, [term for term in terms if self._searcher.doc_freq(TERMS, term) > 1])
 
     def _fetch_variants(self, hits: Sequence[RankedHit]) -> Mapping[int, _Offers]:
         """Return the variants of the hits that pass the filters, by family ID."""
@@ -427,11 +458,11 @@ class SearchExecutor:
         key = self._get_key(hit)
         member_id = key[:MEMBER_ID_BYTES]
         seller = self._context.sellers.get(member_id.hex())
-        score = -hit.sort_value if self._search.sort is SearchSort.RELEVANCE else 0
+        score = SOLD_OUT_OFFSET * hit.is_sold_out - hit.sort_value if self._search.sort is SearchSort.RELEVANCE else 0
         return OfferHit(member_id, key[MEMBER_ID_BYTES:].decode(), score, None if seller is None else seller.distance_m)
 
     def _build_product(self, hit: RankedHit, offers: _Offers, variants: _Offers) -> ProductHit:
-        is_grouped = self._get_group_id(hit) != hit.listing_hash
+        is_grouped = self._get_group_id(hit.listing_hash, hit.product_id) != hit.listing_hash
         return ProductHit(
             self._build_offer(hit),
             hit.product_id,
@@ -439,8 +470,8 @@ class SearchExecutor:
             _count_offers(offers),
             min([price for _, price in (*offers, *variants) if price is not None], default=None),
             variant_count=len(variants) or 1,
-            has_variant_in_stock=bool(variants)
-            and any(self._context.is_in_stock(listing_hash) for listing_hash, _ in variants),
+            has_available_choice=len(offers) + len(variants) > 1
+            and set(self._context.stock.look_up(dict([*offers, *variants]))) != {False},
         )
 
     def _explain(self, products: Sequence[ProductHit], level: int) -> tuple[ProductHit, ...]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from functools import lru_cache
+from itertools import starmap
 
 from tantivy import Query
 
@@ -28,7 +29,7 @@ def build_filters(
     search: SearchQuery, typed: Iterable[tuple[str, str]], context: RankingContext, currency: str
 ) -> dict[str, Query]:
     """Return the queries that a listing must match, by facet name. *typed* are the filters of the search text."""
-    terms = {f"attribute {pair}": documents.attribute_term(*pair) for pair in search.attributes}
+    terms = {term: term for term in starmap(documents.attribute_term, search.attributes)}
     for name, value in typed:
         is_brand = tokenizer.normalize_code(name) in _BRAND_NAMES
         terms[f"{name}:{value}"] = documents.brand_term(value) if is_brand else documents.attribute_term(name, value)

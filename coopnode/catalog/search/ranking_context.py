@@ -12,6 +12,7 @@ from msgspec import Struct, field
 
 from coopnode.catalog.search import ranking
 from coopnode.catalog.search.ranking import RankingWeights
+from coopnode.catalog.search.stock_bitmap import StockBitmap
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.moderation import ModerationTarget
 
@@ -36,8 +37,7 @@ class RankingContext(Struct, frozen=True):
     hidden: frozenset[str] = frozenset()
     """Sellers that this site does not show."""
     hidden_listings: frozenset[ModerationTarget] = frozenset()
-    is_in_stock: Callable[[int], bool] = bool
-    """Returns whether a listing is in stock, given its listing hash."""
+    stock: StockBitmap = field(default_factory=StockBitmap)
     get_listing: Callable[[bytes, str], ListingRecord | None] = lambda *_: None
     """Returns a listing by member ID and SKU. Used only for suggestions."""
     own_seller: str = ""

@@ -1,4 +1,4 @@
-"""In-memory set of the listings that are in stock, used by the search filter.
+"""In-memory record of the listings that are in stock or sold out, by which searches filter and order.
 
 Stock changes too often to be stored in the search index, where each commit takes 20 ms. Displayed quantities always
 come from the database.
@@ -11,7 +11,7 @@ of reader threads.
 from __future__ import annotations
 
 from array import array
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -20,41 +20,44 @@ from coopnode.catalog.search.documents import SELLER_BITS, hash_listing
 _MIN_PENDING_CHANGES, _COMPACTION_DIVISOR = 32, 64
 """Pending changes are merged once they exceed both this minimum and 1/N of the member's array."""
 _SELLER_MASK = (1 << SELLER_BITS) - 1
+_STATES = {0: True, 1: False}
 
 
 class MemberStockSet:
-    """The hashes of one member's in-stock listings."""
+    """The hashes of one member's listings that have a stock record.
+
+    The lowest bit is the same in all of a member's hashes. The array has it flipped for sold-out listings.
+    """
 
     def __init__(self, listing_hashes: array[int] | None = None) -> None:
-        self._state: tuple[array[int], dict[int, bool]] = listing_hashes or array("Q"), {}
+        self.state: tuple[array[int], dict[int, bool | None]] = listing_hashes or array("Q"), {}
 
-    def __len__(self) -> int:
-        sorted_hashes, pending = self._state
-        return len(sorted_hashes) + sum(
-            in_stock - _contains(sorted_hashes, listing_hash) for listing_hash, in_stock in pending.items()
-        )
+    def count_in_stock(self, seller_bits: int) -> int:
+        """Return the number of listings in stock. Reads the whole array."""
+        return sum(entry & _SELLER_MASK == seller_bits for entry in _merge_changes(*self.state))
 
-    def contains(self, listing_hash: int) -> bool:
-        """Return whether the listing is in stock."""
-        sorted_hashes, pending = self._state
-        in_stock = pending.get(listing_hash)
-        return _contains(sorted_hashes, listing_hash) if in_stock is None else in_stock
+    def get(self, listing_hash: int) -> bool | None:
+        """Return whether the listing is in stock, or None if that is unknown."""
+        hashes, pending = self.state
+        if listing_hash in pending:
+            return pending[listing_hash]
+        return _STATES.get(hashes[bisect_right(hashes, listing_hash | 1) - 1] ^ listing_hash) if hashes else None
 
-    def update(self, changes: Iterable[tuple[int, bool]]) -> None:
+    def update(self, changes: Iterable[tuple[int, bool | None]]) -> None:
         """Apply (listing hash, in stock) changes."""
-        sorted_hashes, pending = self._state
+        sorted_hashes, pending = self.state
         pending.update(changes)
         if len(pending) > max(_MIN_PENDING_CHANGES, len(sorted_hashes) // _COMPACTION_DIVISOR):
             self.compact()
 
     def compact(self) -> array[int]:
-        """Merge pending stock changes into the sorted array of in-stock listing hashes, and return that array."""
-        sorted_hashes, pending = self._state
-        self._state = (
+        """Merge pending stock changes into the sorted array of listing hashes, and return that array."""
+        sorted_hashes, pending = self.state
+        self.state = (
             _merge_changes(sorted_hashes, pending),
             {},
         )  # A single assignment, so readers see either the old pair or the new one.
-        return self._state[0]
+        return self.state[0]
 
 
 class StockBitmap:
@@ -66,26 +69,40 @@ class StockBitmap:
 
         The bits can collide, by chance or on purpose, and one member must not be able to clear another's stock.
         """
+        self._sole_sets: dict[int, MemberStockSet | None] = {}
         self.revision = 0
         """Grows after a listing has come into stock or sold out. Most changes of quantity do neither."""
 
     def __len__(self) -> int:
         return sum(
-            len(stock_set) for stock_sets in list(self._stock_sets.values()) for stock_set in stock_sets.values()
+            stock_set.count_in_stock(bits)
+            for bits, stock_sets in list(self._stock_sets.items())
+            for stock_set in stock_sets.values()
         )
 
     def is_in_stock(self, listing_hash: int) -> bool:
         """Return whether the listing is in stock at its seller's default location."""
-        # A loop is three times faster than any(), and a search calls this for a hundred listings.
-        for stock_set in self._stock_sets.get(listing_hash & _SELLER_MASK, {}).values():
-            if stock_set.contains(listing_hash):
-                return True
-        return False
+        return bool(self.look_up([listing_hash])[0])
+
+    def look_up(self, listing_hashes: Iterable[int]) -> list[bool | None]:
+        """Return for each listing whether it is in stock, or None if its seller does not say."""
+        states, get_set = list[bool | None](), self._sole_sets.get
+        for key in listing_hashes:  # `MemberStockSet.get` is inlined, because a search looks up hundreds of listings.
+            if (stock_set := get_set(key & _SELLER_MASK)) is None:
+                sets = self._stock_sets.get(key & _SELLER_MASK)
+                states.append(True if sets and any(other.get(key) for other in sets.values()) else None)
+                continue
+            hashes, pending = stock_set.state
+            if key in pending:
+                states.append(pending[key])
+            else:
+                states.append(_STATES.get(hashes[bisect_right(hashes, key | 1) - 1] ^ key) if hashes else None)
+        return states
 
     def update(self, member_id: bytes, records: Iterable[tuple[bytes, Any]]) -> None:
         """Update which of a member's listings are in stock, from stock records given as (key, decoded value).
 
-        An invalid record means out of stock.
+        An invalid record means that the stock is unknown.
         """
         split_records = ((key.partition(b"\0"), value) for key, value in records)
         stock_set = self.get_member_stock(member_id)
@@ -94,12 +111,12 @@ class StockBitmap:
             for (sku, separator, location), value in split_records
             if separator and not location
         ]
-        if any(stock_set.contains(listing_hash) != in_stock for listing_hash, in_stock in changes):
+        if any(stock_set.get(listing_hash) != in_stock for listing_hash, in_stock in changes):
             stock_set.update(changes)
             self.revision += 1
 
     def remove(self, member_id: bytes, keys: Iterable[bytes]) -> None:
-        """Mark the listings of deleted stock records as out of stock."""
+        """Mark the stock of deleted records as unknown."""
         self.update(member_id, ((key, None) for key in keys))
 
     def get_member_stock(self, member_id: bytes) -> MemberStockSet:
@@ -111,6 +128,7 @@ class StockBitmap:
         """Replace the set of a member's in-stock listings."""
         seller_bits = _get_seller_bits(member_id)
         self._stock_sets[seller_bits] = {**self._stock_sets.get(seller_bits, {}), member_id: stock_set}
+        self._sole_sets[seller_bits] = stock_set if len(self._stock_sets[seller_bits]) == 1 else None
         self.revision += 1
         return stock_set
 
@@ -119,27 +137,22 @@ def _get_seller_bits(member_id: bytes) -> int:
     return hash_listing(member_id, b"") & _SELLER_MASK
 
 
-def _merge_changes(old: array[int], changes: Mapping[int, bool]) -> array[int]:
-    """Return a copy of the sorted listing hashes *old*, adding those True in *changes* and removing those False."""
+def _merge_changes(old: array[int], changes: Mapping[int, bool | None]) -> array[int]:
+    """Return a copy of a member's sorted array with *changes* applied."""
     if not old:
-        return array("Q", sorted(filter(changes.get, changes)))
+        return array("Q", sorted([key if state else key ^ 1 for key, state in changes.items() if state is not None]))
     new, copied = array("Q"), 0
     for listing_hash in sorted(changes):
-        position = bisect_left(old, listing_hash, copied)
+        position = bisect_left(old, listing_hash & -2, copied)
         new += old[copied:position]
-        if changes[listing_hash]:
-            new.append(listing_hash)
-        copied = position + (position < len(old) and old[position] == listing_hash)
+        if (in_stock := changes[listing_hash]) is not None:
+            new.append(listing_hash if in_stock else listing_hash ^ 1)
+        copied = position + (position < len(old) and old[position] ^ listing_hash < 2)
     return new + old[copied:]
 
 
-def _contains(listing_hashes: array[int], listing_hash: int) -> bool:
-    position = bisect_left(listing_hashes, listing_hash)
-    return position < len(listing_hashes) and listing_hashes[position] == listing_hash
-
-
-def _is_available(value: Any) -> bool:
+def _is_available(value: Any) -> bool | None:
     if not isinstance(value, dict):
-        return False
+        return None
     quantity = value.get("quantity_milli")
     return bool(value.get("available")) if quantity is None else isinstance(quantity, int) and quantity > 0

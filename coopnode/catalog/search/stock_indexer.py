@@ -42,7 +42,7 @@ _CHECKSUM_BYTES = 32
 
 
 class StockSnapshot(NamedTuple):
-    """A member's in-stock listings at one version of its catalog."""
+    """A member's in-stock and sold-out listings at one version of its catalog."""
 
     version: StreamVersion
     root: bytes

@@ -2,8 +2,8 @@
 
 Among ties, every seller's first offer comes before any seller's second. That needs all tied matches, so hits are
 fetched in growing windows; the first one nearly always fills a page. A tie that is too large to fetch, such as the
-whole catalog, is served in *rounds*: seeded samples of the listings' hash buckets. Stock is ignored here, so that
-positions stay stable during pagination.
+whole catalog, is served in *rounds*: seeded samples of the listings' hash buckets. Sold-out listings move to the
+end only after ties are broken, so that no listing's position depends on the stock of another.
 """
 
 from __future__ import annotations
@@ -20,13 +20,17 @@ from tantivy import Order, Query
 from coopnode.catalog.search import documents, engine, facets, ranking
 from coopnode.catalog.search.cursor import SortKey
 from coopnode.catalog.search.documents import BUCKET_COUNT, FAMILY, LISTING_HASH, PRODUCT, SELLER, SELLER_BITS, TERMS
+from coopnode.catalog.search.stock_bitmap import StockBitmap
 from coopnode.common.inline_work import check_deadline, require_thread
 
 MAX_HITS = 20_000
 """The ranking ends after about this many matches."""
 ROUND_SIZE = 512
 """The largest tie that is shuffled as a whole, and the approximate number of matches in a round."""
-_WINDOW_GROWTH, _MAX_INLINE_WINDOW = 6, 4_000
+SOLD_OUT_OFFSET = 2**66
+"""Added to the sort value of a sold-out listing. It is far above any score or price."""
+_WINDOW_GROWTH, _MAX_INLINE_WINDOW = 4, 4_000
+_CODE_VALUE = 1 - ranking.CODE_MATCH_SCORE
 _SELLER_MASK = 2**SELLER_BITS - 1
 _Match = tuple[int, int, int, int | None, tantivy.DocAddress]
 """(sort value, listing hash, product ID, family ID, address)"""
@@ -53,6 +57,11 @@ class RankedHit(NamedTuple):
         """The hit's sort key. It stays valid when the index changes, so a pagination cursor can hold it."""
         return self[:5]
 
+    @property
+    def is_sold_out(self) -> bool:
+        """Whether the hit was moved behind the available ones."""
+        return self.sort_value > SOLD_OUT_OFFSET // 2
+
 
 class HitOrder(NamedTuple):
     """How matches are ordered: ascending by *column* if there is one, and otherwise by descending score."""
@@ -62,6 +71,8 @@ class HitOrder(NamedTuple):
     """A column by which Tantivy multiplies scores."""
     score_offset: int = 0
     """A constant that every score includes and that is subtracted again."""
+    stock: StockBitmap | None = None
+    """If given, sold-out listings come last."""
 
 
 class RankedHits:
@@ -71,29 +82,46 @@ class RankedHits:
         self._searcher, self._query, self._order, self._window = searcher, query, order, window
         self.seed = seed
         self._multiplier, self._offset, self._prime = ranking.get_hash_parameters(seed)
-        self._result = self._search(query, window)
-        self.total: int = self._result.count  # type: ignore[attr-defined]  # Missing from the type stubs.
+        # Fetching more hits costs far less than repeating the query. Their columns are read only when needed.
+        result = self._search(query, max(window, facets.MAX_COUNTED))
+        self._hits = result.hits
+        self.total: int = result.count  # type: ignore[attr-defined]  # Missing from the type stubs.
         self.first_page_total = self.total
         """Determines the size of rounds, which must not change between pages."""
 
     @cached_property
     def _first_window(self) -> list[_Match]:
-        return self._read(self._result)
+        return self._read(self._hits[: self._window])
 
     def exclude_sellers(self, member_ids: Iterable[bytes]) -> RankedHits:
         """Run the query again without these sellers."""
         query = engine.exclude_sellers(self._query, [member_id.hex() for member_id in member_ids])
         return RankedHits(self._searcher, query, self._order, self.seed, self._window)
 
-    def sample_listing_hashes(self) -> list[int]:
-        """Return the listing hashes of the first window: of all matches if there are few."""
-        return [match[1] for match in self._first_window]
+    def read_ids(self, *, large_sample: bool) -> Sequence[Sequence[Any]]:
+        """Return the listing hashes, product IDs and family IDs of the matches, or of a sample if there are many."""
+        if self._window < self.total and (large_sample or self.total <= facets.MAX_COUNTED):
+            addresses = list(map(itemgetter(1), self._hits))
+            return [self._searcher.fast_field_values(name, addresses) for name in (LISTING_HASH, PRODUCT, FAMILY)]
+        return list(zip(*self._first_window, strict=True))[1:4] or [(), (), ()]
 
     def starts_with_one_seller(self) -> bool:
         """Return whether the first window seems to hold only one seller's matches. Runs no query."""
         return len({match[1] & _SELLER_MASK for match in self._first_window}) == 1
 
     def __iter__(self) -> Iterator[RankedHit]:
+        stock, sold_out = self._order.stock, []
+        by_code = [match[1] for match in takewhile(lambda match: match[0] < _CODE_VALUE, self._first_window)]
+        # The product that a code names stays first even if nobody has it.
+        kept = set(by_code) if stock is not None and set(stock.look_up(by_code)) == {False} else ()
+        for hit in self._iter_ranked():
+            if stock is not None and stock.look_up([hit.listing_hash])[0] is False and hit.listing_hash not in kept:
+                sold_out.append(hit)
+            else:
+                yield hit
+        yield from (hit._replace(sort_value=hit.sort_value + SOLD_OUT_OFFSET) for hit in sold_out)
+
+    def _iter_ranked(self) -> Iterator[RankedHit]:
         matches, window, done, count = self._first_window, self._window, None, 0
         while True:
             boundary = matches[-1][0] if window < self.total and matches else None
@@ -113,9 +141,13 @@ class RankedHits:
                 done = value
             if boundary is None or window >= MAX_HITS:
                 return
+            if window < len(self._hits):
+                start, window = window, min(window * 3 // 2, len(self._hits))
+                matches = matches + self._read(self._hits[start:window])
+                continue
             if (window := min(window * _WINDOW_GROWTH, MAX_HITS)) > _MAX_INLINE_WINDOW:
                 require_thread()
-            matches = self._read(self._search(self._query, window))
+            matches = self._read(self._search(self._query, window).hits)
 
     def _search(self, query: Query, limit: int) -> tantivy.SearchResult:
         check_deadline()
@@ -123,8 +155,7 @@ class RankedHits:
             return self._searcher.search(query, limit, order_by_field=self._order.column, order=Order.Asc)
         return self._searcher.search(query, limit, weight_by_field=self._order.weight_column)
 
-    def _read(self, result: tantivy.SearchResult) -> list[_Match]:
-        hits = result.hits
+    def _read(self, hits: Sequence[tuple[Any, tantivy.DocAddress]]) -> list[_Match]:
         if not hits:
             return []
         values, addresses = zip(*hits, strict=True)
@@ -171,7 +202,7 @@ class RankedHits:
             sample = engine.match_terms(TERMS, terms)
             if round_number == 0:
                 sample = engine.match_any([sample, engine.match_terms(SELLER, list(self._small_sellers.values()))])
-            matches = self._read(self._search(engine.combine([self._query, engine.with_score(sample, 0)]), limit))
+            matches = self._read(self._search(engine.combine([self._query, engine.with_score(sample, 0)]), limit).hits)
             yield [match for match in matches if match[0] == value and self._get_round(match[1]) == round_number]
 
     @cached_property

@@ -106,6 +106,8 @@ class Vocabulary:
         """The number of quick documents."""
         self._quick_fields = QUICK_FIELDS if self.unranked_count else {}
         self._default_currency: str | None = None
+        self.has_many_currencies = False
+        """Set by `get_default_currency`."""
         self._cache: dict[object, WordExpansion] = {}
         self._has_few_terms: dict[tuple[str, str], bool] = {}
         self._is_used_inline = False
@@ -202,7 +204,7 @@ class Vocabulary:
             codes = list(dict.fromkeys(term[1:4] for term in terms)) or [""]
             options = [engine.match_terms(TERMS, [term for term in terms if term[1:4] == code]) for code in codes]
             choice = facets.choose_by_sellers(self.searcher, options, own_seller) if len(codes) > 1 else 0
-            self._default_currency = codes[choice].upper()
+            self.has_many_currencies, self._default_currency = len(codes) > 1, codes[choice].upper()
         return self._default_currency
 
     @cached_property

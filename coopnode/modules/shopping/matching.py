@@ -124,7 +124,9 @@ class ShoppingListMatcher:
 
     def _search(self, tx: Transaction, text: str, filters: SearchQuery) -> Sequence[ProductHit]:
         # The trailing space disables prefix matching of the last word.
-        query = structs.replace(filters, text=f"{text} ", facets=False, group_variants=False, limit=MAX_CANDIDATES)
+        query = structs.replace(
+            filters, text=f"{text} ", facets=False, group_variants=False, limit=MAX_CANDIDATES, is_lookup=True
+        )
         result = self._search_service.search(tx, query)
         if result.is_partial_match:
             return result.products

@@ -24,6 +24,7 @@ from coopnode.catalog.models import (
     SearchQuery,
     SearchResults,
     SearchSort,
+    parse_attributes,
 )
 from coopnode.catalog.product_api_schemas import (
     OfferFilterRequest,
@@ -128,6 +129,7 @@ def to_search_query(params: ProductSearchRequest) -> SearchQuery:
         text=params.q,
         category=parse_category_id(params.category),
         brand=params.brand,
+        attributes=parse_attributes(params.attributes),
         seller=bytes.fromhex(params.seller) if params.seller else None,
         language=params.language,
         currency=params.currency,

@@ -75,7 +75,7 @@ def render_filter_links(links: Iterable[FilterLink]) -> Markup:
     """Render the list items of a search filter."""
     items = (
         f'<li><a href="{_escape(link.path)}" rel="nofollow"{_CURRENT if link.is_selected else ""}>'
-        f"<bdi>{_escape(link.text)}</bdi> <span>{format_integer(link.count or 0)}</span></a></li>\n"
+        f"<bdi>{_escape(link.text)}</bdi> <span>{format_integer(link.count) if link.count else ''}</span></a></li>\n"
         for link in links
     )
     return Markup("".join(items))  # noqa: S704
@@ -105,7 +105,7 @@ def _render_card(item: ProductCard, image: str, rank: int, single_seller: bool) 
     if (variant_count := item.get("variant_count", 1)) > 1:
         options = ngettext("{number} variant", "{number} variants", variant_count)
         parts.append(f'<p class="offers">{_escape(options)}</p>')
-    if offer_count == 1 and is_sold_out(item) and not item.get("has_variant_in_stock"):
+    if is_sold_out(item) and not item.get("has_available_choice"):
         parts.append(f'<p class="status flag">{_escape(_("sold out"))}</p>')
     if filters.is_stale(item["age_s"]):
         age = _("Updated {ago}", ago=filters.format_age(item["age_s"]))

@@ -266,6 +266,7 @@ def get_seller_showcase(
     results = search_service.search(tx, query)
     return {
         "products": format_products(catalog, results),
+        "product_count": results.total if results.is_exact else None,
         "categories": list_result_categories(catalog.categories, results),
     }
 
@@ -291,7 +292,7 @@ def _format_cards(catalog: CatalogReader, products: Iterable[ProductHit], near: 
                     "badges": catalog.list_badges(product.offer.member_id),
                     "offer_count": product.offer_count,
                     "variant_count": product.variant_count,
-                    "has_variant_in_stock": product.has_variant_in_stock,
+                    "has_available_choice": product.has_available_choice,
                     # The page must show what the card did, whatever other sellers write about the product.
                     "path": f"/product/{product.product_id}?described_by={listing['member']}{near_parameter}",
                     "lowest_price_minor": product.min_price_minor,

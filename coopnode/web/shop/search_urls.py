@@ -6,7 +6,7 @@ JavaScript and can be bookmarked.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from functools import lru_cache
 from urllib.parse import quote_plus, urlencode
 
@@ -14,8 +14,19 @@ from msgspec import Struct
 
 from coopnode.catalog.badges import format_criterion
 from coopnode.catalog.categories.tree import CategoryTree, parse_category_id
-from coopnode.catalog.models import SearchFacet, SearchLocation, SearchQuery, SearchResults, SearchSort
+from coopnode.catalog.models import (
+    SearchFacet,
+    SearchLocation,
+    SearchQuery,
+    SearchResults,
+    SearchSort,
+    parse_attributes,
+)
 from coopnode.catalog.places import geocoding
+from coopnode.catalog.search.documents import attribute_term
+from coopnode.catalog.search.result_counts import group_attributes
+from coopnode.catalog.search.tokenizer import normalize_code
+from coopnode.catalog.variants import get_value_sort_key
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import _
 from coopnode.common.money import format_money
@@ -23,12 +34,25 @@ from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.web.rendering import filters
 from coopnode.web.shop.categories import CategoryLink, to_link
 
-SEARCH_PARAMS = ("q", "category", "brand", "seller", "price", "stock", "criterion", "near", "within", "sort")
+SEARCH_PARAMS = (
+    "q",
+    "category",
+    "brand",
+    "seller",
+    "price",
+    "attributes",
+    "stock",
+    "criterion",
+    "near",
+    "within",
+    "sort",
+)
 """Supported parameters, in the order they appear in URLs."""
 ANY = ""
 WITHIN_KM = (2, 5, 10, 25, 50, 100)
 """Search radius options."""
 
+_MAX_ATTRIBUTES = 20
 _quote = lru_cache(maxsize=2_048)(quote_plus)
 _DEPENDENT_PARAMS = {"near": ("near", "within")}
 """Parameters that are removed together."""
@@ -59,8 +83,12 @@ class SearchParams:
         self._params = {name: value for name in SEARCH_PARAMS if (value := query.get(name, ANY).strip())}
         self.cursor = query.get("cursor", "")
         self._tree, self._category = tree, parse_category_id(self._params.get("category", ANY))
+        self._attributes = parse_attributes(self._params.get("attributes", ANY))
         self.explain = query.get("explain") == "1"
-        if self._params.get("within", str(WITHIN_KM[0])) not in map(str, WITHIN_KM):
+        if (
+            self._params.get("within", str(WITHIN_KM[0])) not in map(str, WITHIN_KM)
+            or len(self._attributes) > _MAX_ATTRIBUTES
+        ):
             raise _invalid_url_error()
 
     @property
@@ -102,6 +130,7 @@ class SearchParams:
             text=self.text,
             category=self._category,
             brand=get_param("brand", ANY),
+            attributes=self._attributes,
             seller=member_id,
             price_from=low,
             price_to=high,
@@ -141,14 +170,22 @@ class SearchParams:
                 self.path(**dict.fromkeys(_DEPENDENT_PARAMS.get(name, (name,)), ANY)),
             )
             for name, value in self._params.items()
-            if name not in ("q", "sort") and not (name == "category" and self.is_category_page)
+            if name not in ("q", "sort", "attributes") and not (name == "category" and self.is_category_page)
+        ] + [
+            FilterLink(f"{name}: {value}", self.path(attributes=self._join_other_attributes(name)))
+            for name, value in self._attributes
         ]
 
     def get_filter_groups(self, results: SearchResults, get_name: Callable[[str], str]) -> list[FilterGroup]:
         """Return the filter links for each search facet, omitting facets with nothing to choose from."""
-        groups = [self._build_filter_group(facet, get_name, results.currency) for facet in results.facets]
-        order = ("category", "stock", "price", "brand", "seller", "criterion")
-        return sorted((group for group in groups if group is not None), key=lambda group: order.index(group.name))
+        groups: list[FilterGroup] = []
+        order = ("category", "stock", "attributes", "price", "brand", "seller", "criterion")
+        for facet in sorted(results.facets, key=lambda facet: order.index(facet.name)):
+            if facet.name == "attributes":
+                groups += self._build_attribute_groups(facet)
+            elif group := self._build_filter_group(facet, get_name, results.currency):
+                groups.append(group)
+        return groups
 
     def get_sort_links(self, currency: str) -> list[FilterLink]:
         """Return the links that sort search results. Price sorting needs a `currency`, distance a location."""
@@ -169,6 +206,22 @@ class SearchParams:
             and (self.near or sort is not SearchSort.DISTANCE)
         ]
 
+    def _join_other_attributes(self, name: str) -> str:
+        return "|".join(":".join(pair) for pair in self._attributes if normalize_code(pair[0]) != normalize_code(name))
+
+    def _build_attribute_groups(self, facet: SearchFacet) -> Iterator[FilterGroup]:
+        selected, base = {attribute_term(*pair) for pair in self._attributes}, self.path(attributes=ANY)
+        for key, buckets in group_attributes(facet.counts).items():
+            others, links = self._join_other_attributes(key), []
+            for bucket in buckets:
+                value = bucket.value.partition(":")[2]
+                is_selected = bool(selected) and attribute_term(key, value) in selected
+                chosen = others if is_selected else f"{others}|{bucket.value}".lstrip("|")
+                path = f"{base}&attributes={_quote(chosen)}" if chosen else base
+                links.append(FilterLink(value, path, bucket.count if facet.is_exact else None, is_selected))
+            links.sort(key=lambda link: get_value_sort_key(link.text))
+            yield FilterGroup(f"attribute-{key}", buckets[0].value.partition(":")[0], tuple(links))
+
     def _build_filter_group(
         self, facet: SearchFacet, get_name: Callable[[str], str], currency: str
     ) -> FilterGroup | None:
@@ -178,7 +231,7 @@ class SearchParams:
             FilterLink(
                 self._format_label(facet.name, bucket.value, get_name, currency, short=True),
                 other_filters if bucket.value == selected else f"{other_filters}&{facet.name}={_quote(bucket.value)}",
-                bucket.count,
+                bucket.count if facet.is_exact else None,
                 bucket.value == selected,
             )
             for bucket in facet.counts

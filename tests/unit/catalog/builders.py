@@ -32,7 +32,7 @@ class SearchHarness:
         self.stock = StockBitmap()
         self.listings: dict[tuple[bytes, str], Listing] = {}
         self.ranking_context = RankingContext(
-            is_in_stock=self.stock.is_in_stock, get_listing=lambda *key: cast(ListingRecord, self.listings.get(key))
+            stock=self.stock, get_listing=lambda *key: cast(ListingRecord, self.listings.get(key))
         )
 
     def add_listings(self, seller: str, listings: dict[str, Listing | str], *, stock: int = 5) -> None:

@@ -257,9 +257,13 @@ def test_variant_family_is_one_result(shops: SearchHarness) -> None:
 def test_product_is_in_stock_if_any_seller_has_it(shops: SearchHarness) -> None:
     shops.add_listings("cora", {"c-1": {**BOLT, "title": "Sechskantschraube M8x40"}})
     shops.set_quantity("anna", "bolt", 0)
-    assert shops.search_skus("bolt", in_stock=True) == ["bolt"], "cora stocks it under another title"
+    assert shops.search_skus("bolt", in_stock=True) == ["c-1"], "the available offer stands for the product"
     shops.set_quantity("cora", "c-1", 0)
     assert shops.search_skus("bolt", in_stock=True) == []
+    shops.add_listings(
+        "dora", {"d-1": {"title": "Item 7"} | {key: BOLT[key] for key in BOLT.keys() & {"gtin", "unit", "pack_milli"}}}
+    )
+    assert len(shops.search_skus("bolt", in_stock=True)) == 1, "dora stocks it under another title"
 
 
 # Pagination

@@ -72,7 +72,6 @@ def test_listings_that_take_no_place_cannot_end_the_ranking(
 ) -> None:
     for module in (top_k, executor):
         monkeypatch.setattr(module, "MAX_HITS", 550)
-    monkeypatch.setattr(executor, "_STOCK_FILTER_WINDOW", 100)
     flood(shops, **fields)
     assert "wheat" in shops.search_skus("flour", in_stock=True, group_variants=True)
 

@@ -49,7 +49,7 @@ async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
 async def test_offers_with_same_gtin_form_one_product(node: RunningNode) -> None:
     body = await node.json("/api/v1/products?q=hammer&explain=1")
     (product,) = body["products"]
-    assert (body["total"], product["offer_count"], product["matched_by"]) == (2, 2, "gtin")
+    assert (body["total"], product["offer_count"], product["matched_by"]) == (1, 2, "gtin")
     assert product["lowest_price"] == {"minor": 900, "currency": "EUR", "text": "9.00 EUR"}
     assert product["score_components"]
     offers = (await node.json(f"/api/v1/products/{product['id']}?sort=price"))["offers"]
@@ -92,7 +92,7 @@ async def test_filters_and_facets(node: RunningNode) -> None:
         body = await node.json(f"/api/v1/products?{query}")
         assert [product["listing"]["sku"] for product in body["products"]] == skus, query
     facets = {facet["name"]: facet["counts"] for facet in (await node.json("/api/v1/products?q=hammer"))["facets"]}
-    assert {"value": "hardware", "count": 2} in facets["category"]
+    assert {"value": "hardware", "count": 1} in facets["category"]
     assert (await node.json("/api/v1/products?facets=0"))["facets"] == []
 
 

@@ -282,8 +282,8 @@ async def test_member_pages_show_counts_and_ages(coop: LocalCoop) -> None:
     async with running_node(anna) as node:
         page = parse_page(await node.get("/members"))
         assert "2 sellers" in page.text
-        assert "Anna 0 products Updated 3 days ago" in page.text
-        assert "Bert 1,200 products Updated 3 days ago" in page.text
+        assert "Anna 0 offers Updated 3 days ago" in page.text
+        assert "Bert 1,200 offers Updated 3 days ago" in page.text
         assert "Product information from 2 shops is more than a day old." in page.text
         detail = parse_page(await node.get(f"/members/{bert.context.member_id.hex()}"))
         assert bert.context.member_id.hex() not in detail.text
