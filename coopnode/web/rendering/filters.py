@@ -44,7 +44,6 @@ count = i18n.format_integer
 _UNSAFE_CHARS = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ufeff\ufff9-\ufffb\ud800-\udfff]")
 _LINE_ENDS = re.compile("\r\n?|[\u0085\u2028\u2029]")
 _to_markup = lru_cache(maxsize=1_024)(Markup)
-_HUNDRED = 100
 MINUTE, HOUR, DAY = 60, 3_600, 86_400
 
 
@@ -129,28 +128,21 @@ def get_gross_price_minor(listing: ListingView, quantity: int = 1) -> int:
 
 def format_unit_price(listing: ListingView) -> str:
     """Format the price per kilogram, liter, meter or piece, or "" if it is unknown or equals the price."""
-    content = unit_prices.get_listing_amount(listing)
-    if content is None or not listing["price"] or content[1] == 1_000_000 or _is_single_pair(listing):
+    content, price = unit_prices.get_listing_amount(listing), listing["price"]
+    base_quantity = listing.get("base_quantity", 1)
+    if content is None or not price or content[1] * base_quantity == 1_000_000 or _is_single_pair(listing):
         return ""
-    measure, minor = (
-        content[0],
-        unit_prices.compute_unit_price(require_price(listing)["minor"], content) // listing.get("base_quantity", 1),
-    )
-    if measure is BaseUnit.PIECE:
-        if minor < 10_000:  # ten cents
-            return _("{price} per {number}", price=_format_milli_price(minor * _HUNDRED, listing), number=_HUNDRED)
-        return _("{price} each", price=_format_milli_price(minor, listing))
-    symbol = {"m2": "m²"}.get(measure.value, measure.value)
-    return _("{price} per {unit}", price=_format_milli_price(minor, listing), unit=symbol)
+    milli = unit_prices.compute_unit_price(price["minor"], content) // base_quantity
+    # Below ten cents, more decimals keep prices apart. A larger basis would differ from that of the next product.
+    text = format_base_price(Decimal(milli) / 1_000 if milli < 10_000 else (milli + 500) // 1_000, price["currency"])
+    if content[0] is BaseUnit.PIECE:
+        return _("{price} each", price=text)
+    return _("{price} per {unit}", price=text, unit=content[0].value.replace("2", "²"))
 
 
 def _is_single_pair(listing: ListingView) -> bool:
     """Return whether the listing is a single pair, such as gloves, for which a price per piece is meaningless."""
     return bool(listing.get("unit") == "PR" and listing.get("pack_milli", 1_000) == 1_000)
-
-
-def _format_milli_price(minor: int, listing: ListingView) -> str:
-    return format_money((minor + 500) // 1_000, require_price(listing)["currency"])
 
 
 def format_stock(stock: Json, unit: str = "") -> str:
