@@ -13,6 +13,7 @@ from itertools import combinations, groupby, pairwise
 from msgspec import Struct
 from rapidfuzz import fuzz
 
+from coopnode.catalog.categories.classifier import NO_MAPPINGS, classify_listing
 from coopnode.catalog.search import tokenizer
 from coopnode.catalog.search.measures import parse_measure
 from coopnode.catalog.search.stemming import LANGUAGES, stem_word
@@ -336,11 +337,24 @@ class _WordAlignment:
             return True
         if word.phrase.is_qualifier or word.text in _NEUTRAL_WORDS:
             return self._is_contradicted(word)
+        if self._is_sellers_trade(word):
+            return any(other.is_noun for other in extras.values()) or self._is_head_uncertain(extras)
         # An unknown word is forgiven only if the rest is beyond doubt: "guitar strings" must not buy string cheese.
         unknown_extras = sum(not other.phrase.names for other in extras.values())
         if self._synonyms or self._has_typo or unknown_extras > 1 or self._is_head_uncertain(extras):
             return True
         return word.is_noun or self._may_be_head(index) or self._has_rival(index, extras)
+
+    def _is_sellers_trade(self, word: ProductWord) -> bool:
+        """Return whether the seller's name supplies a noun that its titles omit: a bicycle shop's lock is a bike lock.
+
+        In the name of a food, such a noun is an ingredient and cannot be assumed.
+        """
+        fields: Mapping[str, object] = self._listing  # A bare record does not name its seller.
+        name = tokenizer.tokenize(str(fields.get("member_name", "")))
+        if not any(_get_word_concepts(word.text) & _get_word_concepts(part) for part in name):
+            return False
+        return classify_listing((), self._listing["title"], self._language, NO_MAPPINGS)[:1] != ("food",)
 
     def _is_contradicted(self, word: ProductWord) -> bool:
         """Return whether the title states a conflicting attribute. "Smoked salmon" is one concept but still smoked."""

@@ -130,3 +130,18 @@ def test_plain_product_and_common_category_rank_first() -> None:
         {"title": "Tamarillos", "category": ["Fruit"]},
     ]
     assert [index for index, _ in rank_listings(["tamarillos"], listings)] == [3, 2, 1, 0]
+
+
+@pytest.mark.parametrize(
+    ("text", "title", "seller", "is_plausible"),
+    [
+        ("bike lock", "Folding lock, 90 cm", "Bicycle Workshop", True),
+        ("bicycle bell", "Bell, brass", "Ann's Bikes", True),
+        ("bike lock", "Folding lock, 90 cm", "Hardware Store", False),
+        ("bike lock", "Lock nut M5", "Bicycle Workshop", False),
+        ("bike lock", "Door lock", "Bicycle Workshop", False),
+        ("almond milk", "Milk", "Almond Tree Farm", False),
+    ],
+)
+def test_sellers_trade_supplies_a_missing_noun(text: str, title: str, seller: str, is_plausible: bool) -> None:
+    assert score_title(text, title, member_name=seller).is_plausible is is_plausible
