@@ -7,6 +7,7 @@ from urllib.parse import quote, urlencode
 
 from aiohttp import hdrs, web
 
+_SHOPPING_URL = re.compile(r"https?://[^/]+(/(?:\?|(?:category|listing|product|members|shop)/)[!-~]*)")
 _LOCAL_TARGET = re.compile(r"/(?![/\\])[^\x00-\x1f\x7f]*")
 """Browsers read "//" and "/\\" as the start of a host name, and first remove tabs and line breaks (WHATWG URL, 4.4)."""
 _URL_PUNCTUATION = "%/?#&=+:@!$'()*,;[]"
@@ -19,6 +20,12 @@ def see_other(target: str, /, **query: str) -> web.Response:
     """
     location = quote(target, _URL_PUNCTUATION, errors="replace") if _LOCAL_TARGET.fullmatch(target) else "/"
     return web.Response(status=303, headers={hdrs.LOCATION: f"{location}?{urlencode(query)}" if query else location})
+
+
+def get_shopping_path(request: web.Request) -> str:
+    """Return the path of the results or the product that the buyer came from, or else of the home page."""
+    match = _SHOPPING_URL.fullmatch(request.headers.get(hdrs.REFERER, ""))
+    return match[1] if match else "/"
 
 
 def add_via(url: str, via: str) -> str:

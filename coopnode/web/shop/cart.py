@@ -29,7 +29,7 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.rate_limit import get_client_key
-from coopnode.web.middleware.redirects import see_other
+from coopnode.web.middleware.redirects import get_shopping_path, see_other
 from coopnode.web.rendering.frames import get_referral
 from coopnode.web.rendering.headers import DOMAIN_STOREFRONT_KEY, mark_no_store
 from coopnode.web.rendering.templates import (
@@ -91,6 +91,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "alternatives": find_alternatives(services.search, tx, catalog, unavailable),
                 "countries": list_countries(_get_seller_countries(catalog, estimate.seller_carts)),
                 "accepts_guests": checkout.accepts_guests,
+                "shopping_path": get_shopping_path(request),
                 "added": request.query.get("done") == "added",
                 "errors": FormErrors.of(error_message),
             }

@@ -33,6 +33,12 @@ function showItemCount(page) {
 }
 showItemCount(document);
 
+// "Continue shopping" leads back to this tab's last list of products, also by way of a product page.
+if (cartLink && navigator.cookieEnabled) {
+  if (document.querySelector("form[data-added]")) sessionStorage.setItem(cartLink.href, location.href.split("#")[0]);
+  for (const link of document.querySelectorAll("a[data-continue]")) link.href = sessionStorage.getItem(cartLink.href) ?? link.href;
+}
+
 // Add from a result card without leaving the page. Requests take turns, because each one replaces the cart's cookie.
 for (const form of document.querySelectorAll("form[data-added]")) {
   const status = form.appendChild(Object.assign(document.createElement("p"), { className: "visually-hidden", ariaLive: "polite" }));
