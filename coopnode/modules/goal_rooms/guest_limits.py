@@ -24,7 +24,7 @@ class GuestRoomLimits:
             node,
             lambda tx, since_ms: tx.table(GoalRoomTable).count_guest_rooms(since_ms),
             Message("Too many requests in the last hour. Try again later."),
-            disabled=Message("Guests cannot open goal rooms on this site. Try another member's site."),
+            disabled=Message("Guests cannot start projects on this site. Try another member's site."),
         )
         self._action_limiter = ClientRateLimiter(MAX_ROOM_ACTIONS_PER_MINUTE)
 

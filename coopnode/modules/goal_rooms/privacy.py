@@ -8,8 +8,8 @@ from coopnode.sales.legal.privacy import PrivacyFact
 def build_fact(config: NodeConfig) -> PrivacyFact:
     """Say what is stored, who sees it and for how long."""
     text = Message(
-        "What you write in a goal room goes to its participants. This site deletes it {days} days after the room is "
-        "closed.",
+        "A goal room is a private page for planning a project with shops. What you write there goes to its "
+        "participants. This site deletes it {days} days after the room is closed.",
         days=config.guest_retention_days,
     )
     return PrivacyFact(Message("Goal rooms"), text)

@@ -43,7 +43,7 @@ def address_to_guest(
         else:
             subject = _("Confirm your email address for {name}", name=context.require_membership().roster.name)
             introduction = [
-                _("This address was entered for an order, goal room or report. To get updates, confirm here:")
+                _("This address was entered for an order, project or report. To get updates, confirm here:")
             ]
         paragraphs = [
             *introduction,
