@@ -12,7 +12,8 @@ from __future__ import annotations
 
 from array import array
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
+from itertools import filterfalse
 from typing import Any
 
 from coopnode.catalog.search.documents import SELLER_BITS, hash_listing
@@ -20,6 +21,8 @@ from coopnode.catalog.search.documents import SELLER_BITS, hash_listing
 _MIN_PENDING_CHANGES, _COMPACTION_DIVISOR = 32, 64
 """Pending changes are merged once they exceed both this minimum and 1/N of the member's array."""
 _SELLER_MASK = (1 << SELLER_BITS) - 1
+_MAX_RECENT = 40_000
+"""Lookups that are cached until the next revision. They take about 3 MB."""
 _STATES = {0: True, 1: False}
 
 
@@ -30,34 +33,34 @@ class MemberStockSet:
     """
 
     def __init__(self, listing_hashes: array[int] | None = None) -> None:
-        self.state: tuple[array[int], dict[int, bool | None]] = listing_hashes or array("Q"), {}
+        self._state: tuple[array[int], dict[int, bool | None]] = listing_hashes or array("Q"), {}
 
     def count_in_stock(self, seller_bits: int) -> int:
         """Return the number of listings in stock. Reads the whole array."""
-        return sum(entry & _SELLER_MASK == seller_bits for entry in _merge_changes(*self.state))
+        return sum(entry & _SELLER_MASK == seller_bits for entry in _merge_changes(*self._state))
 
     def get(self, listing_hash: int) -> bool | None:
         """Return whether the listing is in stock, or None if that is unknown."""
-        hashes, pending = self.state
+        hashes, pending = self._state
         if listing_hash in pending:
             return pending[listing_hash]
         return _STATES.get(hashes[bisect_right(hashes, listing_hash | 1) - 1] ^ listing_hash) if hashes else None
 
     def update(self, changes: Iterable[tuple[int, bool | None]]) -> None:
         """Apply (listing hash, in stock) changes."""
-        sorted_hashes, pending = self.state
+        sorted_hashes, pending = self._state
         pending.update(changes)
         if len(pending) > max(_MIN_PENDING_CHANGES, len(sorted_hashes) // _COMPACTION_DIVISOR):
             self.compact()
 
     def compact(self) -> array[int]:
         """Merge pending stock changes into the sorted array of listing hashes, and return that array."""
-        sorted_hashes, pending = self.state
-        self.state = (
+        sorted_hashes, pending = self._state
+        self._state = (
             _merge_changes(sorted_hashes, pending),
             {},
         )  # A single assignment, so readers see either the old pair or the new one.
-        return self.state[0]
+        return self._state[0]
 
 
 class StockBitmap:
@@ -70,6 +73,7 @@ class StockBitmap:
         The bits can collide, by chance or on purpose, and one member must not be able to clear another's stock.
         """
         self._sole_sets: dict[int, MemberStockSet | None] = {}
+        self._recent: tuple[int, dict[int, bool | None]] = 0, {}
         self.revision = 0
         """Grows after a listing has come into stock or sold out. Most changes of quantity do neither."""
 
@@ -84,20 +88,18 @@ class StockBitmap:
         """Return whether the listing is in stock at its seller's default location."""
         return bool(self.look_up([listing_hash])[0])
 
-    def look_up(self, listing_hashes: Iterable[int]) -> list[bool | None]:
+    def look_up(self, listing_hashes: Collection[int]) -> list[bool | None]:
         """Return for each listing whether it is in stock, or None if its seller does not say."""
-        states, get_set = list[bool | None](), self._sole_sets.get
-        for key in listing_hashes:  # `MemberStockSet.get` is inlined, because a search looks up hundreds of listings.
-            if (stock_set := get_set(key & _SELLER_MASK)) is None:
-                sets = self._stock_sets.get(key & _SELLER_MASK)
-                states.append(True if sets and any(other.get(key) for other in sets.values()) else None)
-                continue
-            hashes, pending = stock_set.state
-            if key in pending:
-                states.append(pending[key])
-            else:
-                states.append(_STATES.get(hashes[bisect_right(hashes, key | 1) - 1] ^ key) if hashes else None)
-        return states
+        revision, states = self._recent
+        if revision != self.revision or len(states) > _MAX_RECENT:
+            self._recent = self.revision, (states := {})
+        for key in filterfalse(states.__contains__, listing_hashes):
+            if (stock_set := self._sole_sets.get(key & _SELLER_MASK)) is not None:
+                states[key] = stock_set.get(key)
+            else:  # If seller bits collide, neither member can mark the other's listing as sold out.
+                others = self._stock_sets.get(key & _SELLER_MASK)
+                states[key] = True if others and any(other.get(key) for other in others.values()) else None
+        return list(map(states.__getitem__, listing_hashes))
 
     def update(self, member_id: bytes, records: Iterable[tuple[bytes, Any]]) -> None:
         """Update which of a member's listings are in stock, from stock records given as (key, decoded value).
