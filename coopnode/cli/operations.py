@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from enum import EnumType
 from typing import Any
 
 import click
+from msgspec import Struct
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command
 from coopnode.cli.option_types import COUNTRY, CURRENCY, LANGUAGE
+from coopnode.common.errors import InvalidInputError
 from coopnode.common.inputs import InputField, Option, iter_input_fields
 from coopnode.common.rpc import ResultT, RpcRequest, get_operation_name, parse_request
 
@@ -52,6 +54,27 @@ def add_operation(
     name = name or get_operation_name(request_type).rpartition(".")[2].replace("_", "-")
     fields = (field for field in iter_input_fields(request_type) if field.is_required or field.parameter)
     add_command(group, name, *examples)(run).params[:0] = map(_create_parameter, fields)
+
+
+replace_option = click.option("--replace", is_flag=True, help="If it exists, drop the settings that are not given.")
+
+
+def refuse_dropped_settings(new: Struct, saved: Iterable[Struct], key: str = "name") -> None:
+    """Raise InvalidInputError if *new* would reset a setting of the saved entry with the same *key* to its default."""
+    name = " ".join(getattr(new, key).casefold().split())
+    for entry in (entry for entry in saved if getattr(entry, key).casefold() == name):
+        dropped = []
+        for field in iter_input_fields(type(new)):
+            value = getattr(entry, field.name, field.default)
+            is_set = value != field.default and (value or field.default)
+            if is_set and not field.is_required and getattr(new, field.name) == field.default:
+                dropped.append(field.input.label.lower() if field.input else field.name.replace("_", " "))
+        if dropped:
+            raise InvalidInputError(
+                "'{name}' exists and would lose: {fields}. Give these again, or add --replace.",
+                name=getattr(entry, key),
+                fields=", ".join(dropped),
+            )
 
 
 def _create_parameter(field: InputField) -> click.Parameter:

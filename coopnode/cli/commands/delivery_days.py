@@ -8,7 +8,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
+from coopnode.cli.operations import add_operation, refuse_dropped_settings, replace_option
 from coopnode.sales.shipping.rpc_schemas import DeliveryDaysList, ListDeliveryDays, RemoveDeliveryDays, SetDeliveryDays
 
 WEEKDAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
@@ -36,13 +36,18 @@ def delivery_days() -> None:
 @click.option("--hours", default="", help="Hours to show to buyers, such as 14:00-18:00.")
 @click.option("--capacity", type=int, help="Orders per day. Default: no limit.")
 @click.option("--closed", multiple=True, help="A date, or a period such as 2027-08-02..2027-08-15. Repeatable.")
-def set_days(state: CliContext, method: str, weekdays: tuple[str, ...], **fields: Any) -> None:
+@replace_option
+def set_days(state: CliContext, method: str, weekdays: tuple[str, ...], *, replace: bool, **fields: Any) -> None:
     """Offer METHOD only on these weekdays, replacing its previous days.
 
     METHOD is the name of a shipping method, or pick-up. Existing orders keep their days.
     """
     numbers = tuple(WEEKDAYS.index(name) + 1 for name in weekdays)
     request = SetDeliveryDays(method, numbers, **fields)
+    if not replace:
+        listed = state.execute(ListDeliveryDays())
+        with_zone = SetDeliveryDays(method, numbers, **fields | {"time_zone": listed.default_time_zone})
+        refuse_dropped_settings(with_zone, listed.schedules, "method")
     output.print_published(state.execute(request), f"Saved the days of '{method}'.")
 
 

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
 from typing import Any
 
 import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
+from coopnode.cli.operations import add_operation, refuse_dropped_settings, replace_option
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError
 from coopnode.sales.discounts.rpc_schemas import (
@@ -51,7 +50,8 @@ def discount() -> None:
 @click.option("--min-quantity", default="", help="Minimum quantity.")
 @click.option("--apply-to-tiers", "applies_to_tiers", is_flag=True, help="Also apply the percentage to price tiers.")
 @click.option("--until", default="", help="Last valid day, such as 2026-12-31.")
-def set_discount(state: CliContext, name: str, *, criterion: str, mutual: bool, **fields: Any) -> None:
+@replace_option
+def set_discount(state: CliContext, name: str, *, criterion: str, mutual: bool, replace: bool, **fields: Any) -> None:
     """Create or replace the member discount NAME.
 
     All members can read it. For confidential prices, use `coopnode price-list`.
@@ -60,6 +60,9 @@ def set_discount(state: CliContext, name: str, *, criterion: str, mutual: bool, 
         raise InvalidInputError("Use only one of --criterion and --mutual.")
     audience = "criterion" if criterion else "mutual" if mutual else "members"
     request = SetDiscount(name=name, audience=audience, criterion=criterion, **fields)
+    if not replace:
+        saved = state.execute(ListDiscounts()).discounts
+        refuse_dropped_settings(request, saved)
     message = f"Saved discount '{name}'. It is visible to members only."
     output.print_published(state.execute(request), message)
 
@@ -93,8 +96,7 @@ def _format_scope(rule: DiscountView) -> str:
     if rule.min_quantity:
         parts.append(f"minimum quantity {rule.min_quantity}")
     if rule.until_ms:
-        day = datetime.fromtimestamp(rule.until_ms / 1_000, UTC).strftime("%Y-%m-%d")
-        parts.append(f"until {day}{' (expired)' if rule.is_expired else ''}")
+        parts.append(f"until {rule.until}{' (expired)' if rule.is_expired else ''}")
     return ", ".join(filter(None, parts)) or "everything"
 
 

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, BinaryIO
 
 import click
+import msgspec
 from click.core import ParameterSource
 
 from coopnode.catalog.schemas import CoordinatesSchema, ProfileSchema
@@ -182,6 +183,7 @@ def profile() -> None:
 @click.option("--opening-hours", help="Opening hours: 'Mo-Fr 8-18, Sa 8-12'.")
 @click.option("--location", help="Latitude and longitude in degrees: 52.5163,13.3777.")
 @click.option("--logo", type=click.File("rb"), help="Image file with your logo: JPEG, PNG, WebP or GIF.")
+@click.option("--replace", is_flag=True, help="Drop the details that are not given.")
 def set_profile(
     state: CliContext,
     /,
@@ -189,10 +191,11 @@ def set_profile(
     name: str | None,
     location: str | None,
     logo: BinaryIO | None,
+    replace: bool,
     languages: tuple[str, ...],
     **texts: str | None,
 ) -> None:
-    """Publish your profile, replacing the previous one entirely."""
+    """Change some details of your public profile. An empty text removes one."""
     from coopnode.storage.image_store import ImageStore
 
     new_profile = ProfileInput(
@@ -201,6 +204,11 @@ def set_profile(
         place=None if location is None else _parse_coordinates(location),
         logo=None if logo is None else ImageStore(state.data_dir.images).add_own_image(logo.read()).hex(),
         **texts,
+    )
+    fields = {} if replace else msgspec.to_builtins(state.execute(GetProfile()))
+    fields |= {field: value for field, value in msgspec.to_builtins(new_profile).items() if value is not None}
+    new_profile = msgspec.convert(
+        {field: value for field, value in fields.items() if value or field == "name"}, ProfileInput
     )
     output.print_published(state.execute(SetProfile(new_profile)), "Profile saved.")
 

@@ -10,7 +10,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
+from coopnode.cli.operations import add_operation, refuse_dropped_settings, replace_option
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.features import Providers
 from coopnode.sales.payments.rpc_schemas import (
@@ -49,20 +49,23 @@ def payment() -> None:
 @click.option("--text", default="", help="Instructions for the buyer.")
 @click.option("--currency", default="", type=CURRENCY, help="Offer the method only for orders in this currency.")
 @click.option("--members-only", is_flag=True, help="Do not offer the method to guests.")
-def add_payment_method(state: CliContext, /, **settings: Any) -> None:
+@replace_option
+def add_payment_method(state: CliContext, /, *, replace: bool, **settings: Any) -> None:
     """Offer a payment method to buyers.
 
     For stripe, the API key and the webhook's signing secret are asked for, or read from COOPNODE_STRIPE_API_KEY and
     COOPNODE_STRIPE_WEBHOOK_SECRET. An empty answer keeps the stored value.
     """
     request = AddPaymentMethod(PaymentMethodSettings(**settings))
+    name = request.method.name or request.method.kind
+    if not replace and not (saved := state.execute(ListPaymentMethods())).is_default:
+        refuse_dropped_settings(PaymentMethodSettings(**settings | {"name": name}), saved.payment_methods)
     if request.method.kind == "stripe":
         request = AddPaymentMethod(
             request.method,
             _read_secret(API_KEY_VARIABLE, "Stripe API key"),
             _read_secret(WEBHOOK_SECRET_VARIABLE, "Webhook signing secret (optional)"),
         )
-    name = request.method.name or request.method.kind
     output.print_published(state.execute(request), f"Saved payment method '{name}'.")
 
 

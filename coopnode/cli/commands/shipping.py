@@ -6,7 +6,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
+from coopnode.cli.operations import add_operation, refuse_dropped_settings, replace_option
 from coopnode.cli.option_types import COUNTRY, CURRENCY
 from coopnode.common.errors import InvalidInputError, parsing_input
 from coopnode.common.money import format_milli, format_minor, parse_price_input, parse_weight_rate
@@ -44,6 +44,7 @@ def shipping() -> None:
 )
 @click.option("--max-weight", "max_weight_kg", type=click.FloatRange(0.001, 10**6), help="Maximum weight in kilograms.")
 @click.option("--net", "is_net", is_flag=True, help="The rates exclude tax.")
+@replace_option
 def set_shipping_method(
     state: CliContext,
     name: str,
@@ -59,6 +60,7 @@ def set_shipping_method(
     weight_rates: tuple[str, ...],
     max_weight_kg: float | None,
     is_net: bool,
+    replace: bool,
 ) -> None:
     """Create or replace the shipping method NAME.
 
@@ -79,6 +81,8 @@ def set_shipping_method(
         max_weight_g=None if max_weight_kg is None else round(max_weight_kg * 1_000),
         tax_included=not is_net,
     )
+    if not replace:
+        refuse_dropped_settings(request, state.execute(rpc_schemas.ListShippingMethods()).shipping_methods)
     output.print_published(state.execute(request), f"Saved shipping method '{name}'.")
 
 

@@ -6,7 +6,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
-from coopnode.cli.operations import add_operation
+from coopnode.cli.operations import add_operation, refuse_dropped_settings, replace_option
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.money import format_minor, parse_price_input
 from coopnode.modules.pickup_routes.rpc_schemas import (
@@ -40,6 +40,7 @@ def pickup_route() -> None:
 @click.option("--within", "within_km", type=click.FloatRange(0.001, 21_000), help="Maximum distance in kilometers.")
 @click.option("--max-kg", "max_kg", type=click.FloatRange(0.001, 1_000_000), help="Maximum load in kilograms.")
 @click.option("--tax", type=click.FloatRange(0, 100), help="Tax rate included in the fees, in percent.")
+@replace_option
 def set_pickup_route(
     state: CliContext,
     name: str,
@@ -51,6 +52,7 @@ def set_pickup_route(
     within_km: float | None,
     max_kg: float | None,
     tax: float | None,
+    replace: bool,
 ) -> None:
     """Create or replace the pickup route NAME.
 
@@ -67,6 +69,8 @@ def set_pickup_route(
         max_weight_g=None if max_kg is None else round(max_kg * GRAMS_PER_KG),
         tax_bp=None if tax is None else round(tax * 100),
     )
+    if not replace:
+        refuse_dropped_settings(request, state.execute(ListPickupRoutes()).pickup_routes)
     message = f"Saved pickup route '{name}'. It is offered to buyers when it saves them money."
     output.print_published(state.execute(request), message)
 

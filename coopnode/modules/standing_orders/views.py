@@ -93,7 +93,11 @@ def _estimate(
     """Return a draft's items, and its total if all of them and its shipping method are available."""
     method = "" if draft.price_limit is None else draft.price_limit.shipping_method
     cart = ShoppingCart(tuple(CartItem(draft.seller, *item) for item in draft.items), {draft.seller: method})
-    first, *others = estimate.estimate_cart(tx, context, cart, standing.request_fields, customer_id=customer_id)
+    address = standing.customer.shipping_address
+    destination = standing.request_fields | (
+        {"postcode": address.postcode, "region": address.region} if address else {}
+    )
+    first, *others = estimate.estimate_cart(tx, context, cart, destination, customer_id=customer_id)
     items = [
         StandingItemView(
             line.item.sku,

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from datetime import UTC
 from typing import Annotated
 
 from msgspec import Struct
 
 from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.catalog.schemas import PriceSchema
-from coopnode.common.inputs import Argument, Input, Option
+from coopnode.common.inputs import Argument, Input, Option, format_period
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
@@ -29,6 +30,11 @@ class DiscountView(Struct):
     applies_to_tiers: bool
     until_ms: int | None
     is_expired: bool
+
+    @property
+    def until(self) -> str:
+        """The last valid day as YYYY-MM-DD, or empty."""
+        return "" if self.until_ms is None else format_period(0, self.until_ms + 1, UTC)[1]
 
 
 class DiscountList(PublishResult):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from datetime import UTC, datetime
 
 from aiohttp import web
 from msgspec.structs import asdict
@@ -68,7 +67,7 @@ def _to_form_values(discount: DiscountView | None, currency: str) -> Form:
     """Return the form values for a discount."""
     if discount is None:
         return {"currency": currency, "audience": MEMBERS}
-    price, until_ms = discount.unit_price, discount.until_ms
+    price = discount.unit_price
     return {
         "name": discount.name,
         "audience": f"{CRITERION}:{discount.criterion}" if discount.audience == CRITERION else discount.audience,
@@ -80,7 +79,7 @@ def _to_form_values(discount: DiscountView | None, currency: str) -> Form:
         "skus": ", ".join(discount.skus),
         "min_quantity": str(discount.min_quantity or ""),
         "applies_to_tiers": "1" if discount.applies_to_tiers else "",
-        "until": "" if until_ms is None else datetime.fromtimestamp(until_ms / 1_000, UTC).strftime("%Y-%m-%d"),
+        "until": discount.until,
     }
 
 

@@ -6,6 +6,7 @@ Images are never loaded from sellers' servers, which would reveal visitors to th
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from typing import cast
 from urllib.parse import urlencode
 
 from aiohttp import web
@@ -28,6 +29,7 @@ from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import _
 from coopnode.common.schemas import Json
 from coopnode.sales.cart.models import CartItem, ShoppingCart
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.discounts.pricing import include_contract_offers
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog as catalog_api
@@ -185,6 +187,11 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         tx: Transaction, catalog: CatalogReader, offers: list[ListingView], comparison: OfferComparison | None
     ) -> Json:
         """Return the context for buying the first of a product's offers and comparing it with the others."""
+        offers = [
+            offer
+            | cast("ListingView", SellerTerms(tx, node.context, bytes.fromhex(offer["member"])).get_default_tax(offer))
+            for offer in offers
+        ]
         offer, member_id = offers[0], bytes.fromhex(offers[0]["member"])
         holder_id = node.context.get_trading_names(tx).find_holder(offer.get("brand", ""), member_id)
         hits, similar = ((), ()) if comparison is None else (comparison.offers, comparison.similar)

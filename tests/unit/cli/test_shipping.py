@@ -53,7 +53,7 @@ def test_shipping_methods_are_added_updated_and_removed(member: NodeCli) -> None
     table = member.invoke("shipping", "list").stdout
     for text in ("5.90 EUR", "60.00 EUR", "15.00 EUR", "0.00 CHF", "within 8.5 km DE"):
         assert text in table
-    assert member.invoke("shipping", "set", "cargo bike", "--fee", "4").exit_code == 0
+    assert member.invoke("shipping", "set", "--replace", "cargo bike", "--fee", "4").exit_code == 0
     assert [method["fee_minor"] for method in member.run_json("shipping", "list")["shipping_methods"]] == [400, 0]
     assert member.invoke("shipping", "remove", "Parcel").exit_code == 0
     assert "Shipping method 'Parcel' does not exist" in member.run_failing("shipping", "remove", "Parcel")
@@ -105,3 +105,29 @@ def test_delivery_days_are_set_listed_and_removed(member: NodeCli) -> None:
     assert "pick-up: tue sat\nCut-off: 18:00 Europe/Berlin, days before: 1\nClosed: 2027-12-24" in listing
     assert member.invoke("delivery-days", "remove", "pick-up").exit_code == 0
     assert "No fixed days" in member.invoke("delivery-days", "list").stdout
+
+
+@pytest.mark.parametrize(
+    ("command", "setting"),
+    [
+        ("shipping set bike --fee 2", "--free-from 30"),
+        ("discount set Neighbors --percent 5", "--until 2999-01-01"),
+        ("payment add invoice", "--days 30"),
+        ("delivery-days set pick-up sat --time-zone UTC", "--capacity 5"),
+    ],
+)
+def test_no_command_drops_a_setting_unasked(member: NodeCli, command: str, setting: str) -> None:
+    for _ in range(2):
+        member.run_json(*command.split(), *setting.split())
+    assert "would lose" in member.run_failing(*command.split())
+    member.run_json(*command.split(), "--replace")
+    member.run_json(*command.split())
+
+
+def test_profile_keeps_what_is_not_given(member: NodeCli) -> None:
+    member.run_json(
+        "profile", "set", "--phone", "123", "--opening-hours", "Mo-Fr 8-12, 13-18; Sa 8-12", "--location", "48,8"
+    )
+    before = member.run_json("profile", "show")
+    member.run_json("profile", "set", "--country", "DE")
+    assert member.run_json("profile", "show") == before | {"country": "DE"}
