@@ -86,6 +86,7 @@ class CartEstimateRequest(ApiRequest, frozen=True, kw_only=True):
     country: CountryCode = ""
     region: RegionCode = ""
     postcode: Annotated[str, Meta(max_length=16)] = ""
+    vat_id: Annotated[str, Meta(max_length=30, description="Of a business customer.")] = ""
     discount_code: Annotated[str, Meta(max_length=100, description="A code of one of the sellers.")] = ""
     consolidate: Annotated[bool, describe_field("Whether to use the consolidated delivery that saves the most.")] = (
         False

@@ -17,6 +17,7 @@ MODULE = Module(
         "hooks": [
             "find_business",
             "find_business_checkout",
+            "find_company_vat_id",
             "export_personal_data",
             "erase_personal_data",
             "list_retained_records",

@@ -50,6 +50,13 @@ def find_business_checkout(tx: Transaction, checkout_id: bytes | None) -> Compan
     return None if purchase is None else CompanyCheckout(purchase)
 
 
+@guest_hooks.find_company_vat_id.implement
+def find_company_vat_id(tx: Transaction, customer_id: bytes) -> str | None:
+    """Return a company's VAT ID."""
+    company = tx.table(CompanyTable).find(customer_id)
+    return None if company is None else company.vat_id
+
+
 @account_hooks.export_personal_data.implement
 def export_personal_data(tx: Transaction, context: NodeContext, user: BuyerUserRow) -> dict[str, object]:
     """Return the user's place in their company."""

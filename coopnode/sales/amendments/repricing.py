@@ -90,7 +90,7 @@ def change_quantities(mailbox: MessageBox, order: OrderState, quantities: Quanti
                 sku=sku,
                 currency=order.currency,
             )
-    if additions and quote.exemption_category != order.exemption_category:
+    if additions and bool(quote.exemptions) != bool(order.exemption_category):
         raise InvalidInputError("The added items would be taxed differently from this order. Sell them in a new order.")
     changes: list[LineChange] = [
         {"line": numbers[sku], "quantity": encode_decimal(value)} for sku, value in quantities.items() if sku in numbers

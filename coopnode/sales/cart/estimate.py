@@ -40,6 +40,8 @@ from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.customer_accounts import CustomerTerms
 from coopnode.sales.discounts import codes
+from coopnode.sales.guests.hooks import find_company_vat_id
+from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.sales.orders import quotes, reservations, tax_exemptions
 from coopnode.sales.orders.views import build_optional_price, build_shipping_option
 from coopnode.sales.payments import methods as payment_methods
@@ -81,8 +83,8 @@ class SellerEstimate:
     collector_id: bytes | None = None
     """The member that collects and delivers the goods on a pickup route."""
     payment_methods: tuple[PaymentOptionSchema, ...] = ()
-    shipped_lines: tuple[QuoteLine, ...] = ()
-    """The quote's lines at the destination's tax rates, which apply unless the goods are picked up."""
+    taxed_lines: tuple[tuple[QuoteLine, ...], ...] = ((), ())
+    """The quote's lines if the goods are picked up, and if they are shipped. Their tax can differ."""
     tax_depends_on: tuple[str, ...] = ()
     fixed_days: Mapping[str, DeliveryDaysSchema] = field(default_factory=dict)
     """By the name of the shipping method."""
@@ -102,9 +104,8 @@ class SellerEstimate:
     def compute_total(self, method_index: int) -> OrderTotal:
         """Return the total with the given shipping method."""
         method = self.shipping_methods[method_index] if self.shipping_methods else None
-        lines = [quoted for line in self.lines for quoted in (line.quoted, line.deposit) if quoted is not None]
-        is_shipped = method is not None and method["kind"] in (ShippingKind.SHIP, ShippingKind.NONE)
-        return compute_total(list_quoted_lines(self.shipped_lines if is_shipped else lines), method)
+        is_shipped = method is not None and method["kind"] == ShippingKind.SHIP
+        return compute_total(list_quoted_lines(self.taxed_lines[is_shipped]), method)
 
     @property
     def total(self) -> OrderTotal:
@@ -140,6 +141,10 @@ def estimate_cart(
     *customer_id* is the member or company that buys, whose discounts, contract prices and tax exemption apply.
     """
     estimates: list[SellerEstimate] = []
+    if customer_id == context.member_id:
+        destination = {**destination, "vat_id": load_invoice_settings(tx).vat_id}
+    elif customer_id is not None:
+        destination = {**destination, "vat_id": find_company_vat_id.run_until_result(tx, customer_id) or ""}
     for seller in dict.fromkeys(item.seller for item in cart.items):
         items = [item for item in cart.items if item.seller == seller]
         terms = SellerTerms(tx, context, seller)
@@ -152,15 +157,17 @@ def estimate_cart(
 
 def apply_discount_code(terms: SellerTerms, estimate: SellerEstimate, key: bytes) -> SellerEstimate:
     """Return an estimate with a code's discount, or with the reason why it does not apply."""
-    goods = [line.quoted for line in estimate.lines if line.quoted]
-    try:
-        code, discounted = codes.apply_code(terms, key, goods, estimate.currency)
-        shipped_lines = codes.apply_code(terms, key, estimate.shipped_lines, estimate.currency)[1]
-    except InvalidInputError as error:
-        return replace(estimate, discount_error=error.message)
-    by_sku = {line["sku"]: line for line in discounted}
-    lines = tuple(msgspec.structs.replace(line, quoted=by_sku.get(line.item.sku)) for line in estimate.lines)
-    return replace(estimate, lines=lines, shipped_lines=shipped_lines, discount_key=key, discount_code=code)
+    is_shipped = any(
+        method["kind"] == ShippingKind.SHIP for method in estimate.shipping_methods[estimate.method_index :][:1]
+    )
+    taxed_lines, code = list(estimate.taxed_lines), ""
+    for index, lines in enumerate(estimate.taxed_lines):
+        try:
+            code, taxed_lines[index] = codes.apply_code(terms, key, lines, estimate.currency)
+        except InvalidInputError as error:
+            if index == is_shipped:
+                return replace(estimate, discount_error=error.message)
+    return replace(estimate, taxed_lines=tuple(taxed_lines), discount_key=key, discount_code=code)
 
 
 def sum_by_currency(estimates: Iterable[SellerEstimate]) -> dict[str, int]:
@@ -258,8 +265,18 @@ def _estimate_seller(
             lambda sku: reservations.get_available_quantity(tx, context, seller_terms, sku, b""),
             buyer,
         )
-        if exemption_reason:
-            quoted = tax_exemptions.exempt_customer(quoted, exemption_reason)
+        number = next(
+            (number for number, method in enumerate(quoted.shipping_methods) if method["name"] == method_name), 0
+        )
+        taxed = [
+            tax_exemptions.apply_tax(
+                seller_terms, destination | {"requires_shipping": value}, quoted, account, is_shipped=value
+            )
+            for value in (False, True)
+        ]
+        by_method = [taxed[method["kind"] == ShippingKind.SHIP] for method in quoted.shipping_methods]
+        methods = tuple(draft.shipping_methods[index] for index, draft in enumerate(by_method))
+        quoted = replace(by_method[number] if by_method else quoted, shipping_methods=methods)
         lines, unavailable = {(line["sku"], is_deposit(line)): line for line in quoted.lines}, dict(quoted.unavailable)
         unavailable |= {item.sku: quotes.UNKNOWN_SKU for item in currency_items if listings[item.sku] is None}
         rows = [
@@ -272,9 +289,6 @@ def _estimate_seller(
             )
             for item in currency_items
         ]
-        number = next(
-            (number for number, method in enumerate(quoted.shipping_methods) if method["name"] == method_name), 0
-        )
         is_unshipped = any(method["kind"] == ShippingKind.NONE for method in quoted.shipping_methods)
         tax_fields = seller_terms.tax_table.list_required_fields(destination.get("country", ""))
         if is_unshipped:
@@ -296,7 +310,7 @@ def _estimate_seller(
                 is_guest=customer_id != context.member_id,
                 can_collect=not is_unshipped and seller_terms.offers_pickup,
             ),
-            shipped_lines=quotes.apply_destination_rates(seller_terms, destination, quoted).lines,
+            taxed_lines=tuple(draft.lines for draft in taxed),
             fixed_days=delivery_days.list_offered_days(seller_terms),
             tax_depends_on=() if exemption_reason else tuple(tax_fields),
             exemption_reason=exemption_reason,

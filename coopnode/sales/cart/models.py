@@ -98,6 +98,9 @@ class ShoppingCart:
     discount_keys: Mapping[bytes, bytes] = field(default_factory=dict)
     """The key of the discount code that the buyer has entered, by seller."""
 
+    vat_id: str = ""
+    """As a guest enters it at checkout. It is not kept in the cookie."""
+
     @property
     def destination_postcode(self) -> str:
         """The postal code, which the buyer may have entered as their location; empty if there is none."""

@@ -9,6 +9,8 @@ from collections.abc import Iterable, Mapping
 from functools import cached_property
 from typing import Any, cast
 
+import msgspec
+
 from coopnode.catalog import shipping_terms
 from coopnode.catalog.shipping_terms import ShippingTerms
 from coopnode.catalog.visibility import CatalogVisibility, load_visibility
@@ -27,6 +29,7 @@ from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import LICENSE, StorefrontOperator
 from coopnode.sales.customer_accounts import CustomerContract, get_accounts
+from coopnode.sales.taxes.decision import VAT_POLICY_KIND, VatOptions
 from coopnode.sales.taxes.table import DEFAULT_TAX_KIND, TAX_RATE_KIND, TaxTable
 from coopnode.storage import Transaction
 
@@ -170,6 +173,15 @@ class SellerTerms:
         key = DEFAULT_TAX_KIND.encode()
         policy = (key in self._policies and _parse_record(POLICY, key, self._policies[key])) or {}
         return {"tax_bp": policy["tax_bp"]} if "tax_bp" in policy else {}
+
+    @cached_property
+    def vat_options(self) -> VatOptions:
+        """When the seller sells without tax."""
+        key = VAT_POLICY_KIND.encode()
+        try:
+            return msgspec.convert(_parse_record(POLICY, key, self._policies.get(key)) or {}, VatOptions)
+        except msgspec.ValidationError:
+            return VatOptions()
 
     @cached_property
     def tax_table(self) -> TaxTable:

@@ -60,3 +60,8 @@ def erase_personal_data(tx: Transaction, mailbox: MessageBox, erasure: Erasure) 
 
     Raises InvalidInputError to refuse a person's request.
     """
+
+
+@Hook
+def find_company_vat_id(tx: Transaction, customer_id: bytes) -> str | None:
+    """Return the VAT ID under which a company with an account on this site orders."""

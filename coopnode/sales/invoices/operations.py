@@ -34,7 +34,7 @@ from coopnode.sales.invoices.rpc_schemas import (
 from coopnode.sales.invoices.settings import (
     get_issuer,
     load_invoice_settings,
-    publish_default_tax,
+    publish_tax_policies,
     save_invoice_settings,
 )
 from coopnode.sales.orders import operations as order_operations
@@ -56,8 +56,9 @@ def get_invoice_settings(tx: Transaction, context: NodeContext, _: GetInvoiceSet
 def set_invoice_settings(tx: Transaction, context: NodeContext, request: SetInvoiceSettings) -> InvoiceSettingsView:
     """Update the given invoice settings."""
     save_invoice_settings(tx, request)
-    if request.default_tax_rate is not None:
-        publish_default_tax(tx, context)
+    options = request.vat_id, request.tax_free_eu_sales, request.tax_free_exports, request.reverse_charge_tag
+    if any(value is not None for value in (request.default_tax_rate, *options)):
+        publish_tax_policies(tx, context)
     check_transfer_accounts(tx, context)
     return get_invoice_settings(tx, context, GetInvoiceSettings())
 

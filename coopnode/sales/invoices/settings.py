@@ -22,6 +22,7 @@ from coopnode.sales import addresses
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.invoices import bank_details, tax_ids
 from coopnode.sales.invoices.rpc_schemas import InvoiceIssuer, InvoiceSettings, SetInvoiceSettings
+from coopnode.sales.taxes.decision import VAT_POLICY_KIND, VatOptions
 from coopnode.sales.taxes.table import DEFAULT_TAX_KIND
 from coopnode.storage import Transaction
 
@@ -54,12 +55,23 @@ def save_invoice_settings(tx: Transaction, request: SetInvoiceSettings) -> None:
     tx.meta.set(_SETTINGS_KEY, msgspec.json.encode(_validate_settings(replace(load_invoice_settings(tx), **updates))))
 
 
-def publish_default_tax(tx: Transaction, context: NodeContext) -> None:
-    """Publish the default tax rate, so that a cart on any site shows the tax that will be quoted."""
-    rate, key = load_invoice_settings(tx).default_tax_rate, DEFAULT_TAX_KIND.encode()
-    if rate or own_records.get_own_record(tx, context, POLICY, key):
-        record = {"kind": DEFAULT_TAX_KIND, "tax_bp": encode_decimal(parse_tax_rate(rate))} if rate else None
-        own_records.publish_records(tx, context, [(POLICY, key, record)])
+def publish_tax_policies(tx: Transaction, context: NodeContext) -> None:
+    """Publish the default rate and the tax options, so that a cart on any site shows the tax that will be quoted."""
+    settings = load_invoice_settings(tx)
+    choices = settings.tax_free_eu_sales, settings.tax_free_exports, settings.reverse_charge_tag
+    policies = {
+        DEFAULT_TAX_KIND: {"tax_bp": encode_decimal(parse_tax_rate(rate))}
+        if (rate := settings.default_tax_rate)
+        else {},
+        VAT_POLICY_KIND: msgspec.to_builtins(VatOptions(tax_ids.get_vat_country(settings.vat_id), *choices))
+        if any(choices)
+        else {},
+    }
+    for kind, fields in policies.items():
+        if fields or own_records.get_own_record(tx, context, POLICY, kind.encode()):
+            own_records.publish_records(
+                tx, context, [(POLICY, kind.encode(), {"kind": kind, **fields} if fields else None)]
+            )
 
 
 def get_issuer(tx: Transaction, context: NodeContext, settings: InvoiceSettings) -> InvoiceIssuer:

@@ -27,6 +27,7 @@ from coopnode.sales.orders import loading
 from coopnode.sales.orders.quotes import NO_SHIPPING_METHOD_NAME, PICKUP_METHOD_NAME
 from coopnode.sales.orders.rpc_schemas import CustomerDetails
 from coopnode.sales.schemas import PostalAddress
+from coopnode.sales.taxes.decision import get_vat_territory
 
 MIN_PHONE_DIGITS = 5
 
@@ -110,6 +111,8 @@ def build_tax_destination(seller: SellerTerms, address: PostalAddress, *, is_pic
     names = [] if is_pickup else seller.tax_table.list_required_fields(address.country)
     if not is_pickup and any(method.postcodes for method in seller.list_shipping_methods()):
         names.append("postcode")
+    if get_vat_territory(address.country, address.postcode) != get_vat_territory(address.country, ""):
+        names.append("postcode")
     if "region" in names and not re.fullmatch("[A-Za-z0-9]{1,3}", address.region):
         raise InvalidInputError("Enter the code of your state or province, such as NY. The tax depends on it.")
     return {name: value.upper() for name in ("country", *names) if (value := getattr(address, name))}
@@ -126,6 +129,10 @@ def is_deliverable(mailbox: MessageBox, order: OrderState) -> bool:
     taxed_for = {name: str(value) for name, value in (order.request or {}).items() if name in ("postcode", "region")}
     if any(
         normalize_postcode(getattr(address, name)) != normalize_postcode(value) for name, value in taxed_for.items()
+    ):
+        return False
+    if get_vat_territory(address.country, address.postcode) != get_vat_territory(
+        address.country, taxed_for.get("postcode", "")
     ):
         return False
     if not order.buyer[-1]:  # a member's address may be the free text of their profile

@@ -9,7 +9,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.customer_accounts import find_order_terms
 from coopnode.sales.orders import loading, offers, tax_exemptions
-from coopnode.sales.orders.quotes import AvailabilityLookup, QuoteDraft, apply_destination_rates, compute_quote
+from coopnode.sales.orders.quotes import AvailabilityLookup, QuoteDraft, compute_quote
 from coopnode.sales.payments.status import is_entered_by_seller
 
 
@@ -23,12 +23,8 @@ def price_request(
     draft = compute_quote(terms, order.request, get_available, _get_discount_buyer(mailbox, terms, order))
     if (offer := offers.find_offer(mailbox.tx, order)) is not None:
         draft = offers.apply_offer(terms, order, offer, draft, get_available)
-    if reason := tax_exemptions.get_exemption_reason(find_order_terms(mailbox, order), order.request):
-        return tax_exemptions.exempt_customer(draft, reason)
-    draft = tax_exemptions.apply_tax_exemption(
-        mailbox.tx, terms, order.request, loading.get_buyer_vat_id(mailbox, order), draft
-    )
-    return apply_destination_rates(terms, order.request, draft)
+    request = order.request | {"vat_id": loading.get_buyer_vat_id(mailbox, order)}
+    return tax_exemptions.apply_tax_to_quote(terms, request, draft, find_order_terms(mailbox, order))
 
 
 def _get_discount_buyer(mailbox: MessageBox, terms: SellerTerms, order: OrderState) -> DiscountBuyer | None:

@@ -7,7 +7,7 @@ in `unavailable` with the reason.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from fractions import Fraction
 from math import ceil
 from typing import cast
@@ -20,7 +20,6 @@ from coopnode.common.units import BaseUnit
 from coopnode.protocol.catalog import discounts
 from coopnode.protocol.catalog.discounts import DiscountBuyer
 from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
-from coopnode.protocol.catalog.records import SERVICE
 from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.limits import MAX_SHIPPING_METHODS, MAX_TITLE_BYTES
 from coopnode.protocol.orders.bodies import (
@@ -34,7 +33,12 @@ from coopnode.protocol.orders.bodies import (
 )
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.models import sum_by_sku
-from coopnode.protocol.orders.totals import TaxCategory, compute_line_amount, is_deposit, list_quoted_lines
+from coopnode.protocol.orders.totals import (
+    TaxCategory,
+    compute_total,
+    is_deposit,
+    list_quoted_lines,
+)
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 
 PICKUP_METHOD_NAME = "pick-up"
@@ -66,8 +70,12 @@ class QuoteDraft:
     shipping_methods: tuple[QuotedShipping, ...]
     commission: CommissionFields | None = None
     """The storefront that earns the lines' commissions."""
-    exemption_category: str = ""
-    """UNCL 5305 category if the buyer pays no tax; otherwise ""."""
+
+    @property
+    def exemptions(self) -> list[str]:
+        """Which of the UNCL 5305 categories G, K and AE its lines have, in that order."""
+        categories = {line.get("tax_category") for line in self.lines}
+        return [category for category in ("G", "K", "AE") if category in categories]
 
     def to_body(self, until_ms: int, reserved_until_ms: int | None) -> QuoteBody:
         """Return the quote as the body of the order event that is sent to the buyer."""
@@ -82,10 +90,11 @@ class QuoteDraft:
             body["reserved_until_ms"] = reserved_until_ms
         if self.commission is not None:
             body["commission"] = self.commission
-        if self.exemption_category == TaxCategory.EXPORT:
-            body["export"] = True
-        elif self.exemption_category:
-            body["tax_exemption"] = self.exemption_category
+        for category in self.exemptions:
+            if category == TaxCategory.EXPORT:
+                body["export"] = True
+            else:
+                body.setdefault("tax_exemption", category)
         if self.unavailable:
             body["unavailable"] = [list(item) for item in self.unavailable]
         return body
@@ -132,31 +141,6 @@ def compute_quote(
         tuple(list_shipping_methods(terms, request, lines, currency)),
         commission,
     )
-
-
-def apply_destination_rates(terms: SellerTerms, request: RequestBody, quote: QuoteDraft) -> QuoteDraft:
-    """Return the quote with the rates that the seller's tax table sets for the request's destination.
-
-    Gross prices stay as they are. Goods that are picked up are taxed at the seller's place, and a quote has one set of
-    lines, so it offers only shipping if any rate changes, and only pickup if the destination is too vague to tell.
-    Digital goods are taxed at the buyer's address, and services at the listing's own rate.
-    """
-    table = terms.tax_table
-    shipped = tuple(method for method in quote.shipping_methods if method["kind"] == ShippingKind.SHIP)
-    is_unshipped = any(method["kind"] == ShippingKind.NONE for method in quote.shipping_methods)
-    if not table.rates or not (is_unshipped or (shipped and request.get("requires_shipping") is not False)):
-        return quote
-    lines = []
-    for line in quote.lines:
-        listing = terms.get_listing(line["sku"]) or {}
-        is_local = "tax_category" in line or line.get("fulfillment") == SERVICE
-        tax = None if is_local else table.find_tax_fields(listing, request)
-        lines.append(line if tax is None else omit_fields(line, "tax_bp") | tax)
-    if is_unshipped:
-        return replace(quote, lines=tuple(lines))
-    if not table.is_complete(request) and not quote.exemption_category:
-        return replace(quote, shipping_methods=quote.shipping_methods[len(shipped) :])
-    return quote if tuple(lines) == quote.lines else replace(quote, lines=tuple(lines), shipping_methods=shipped)
 
 
 def _fit_quantity(
@@ -223,12 +207,15 @@ def is_physical(line: QuoteLine) -> bool:
     return not is_deposit(line) and "fulfillment" not in line
 
 
-def measure_goods(lines: list[QuoteLine]) -> tuple[int, int]:
-    """Return the value in minor units and the weight in grams that decide the shipping fee for quote lines."""
+def compute_shipping_fee(method: ShippingTerms, lines: list[QuoteLine]) -> int | None:
+    """Return a method's fee in minor units, or None if it does not take these goods.
+
+    Its thresholds include tax if its rates do, however each of the goods is priced.
+    """
     goods = [(line, quantity) for line, quantity in list_quoted_lines(lines) if is_physical(line)]
-    goods_minor = sum(compute_line_amount(line, quantity) for line, quantity in goods)
+    total = compute_total(goods if method.minimum_minor or method.free_from_minor else ())
     weight_g = ceil(sum(_get_weight_g(line) * Fraction(quantity) for line, quantity in goods))
-    return goods_minor, weight_g
+    return method.get_fee_minor(total.total_minor if method.tax_included else total.net_minor, weight_g)
 
 
 def list_shipping_methods(
@@ -240,13 +227,12 @@ def list_shipping_methods(
     if not any(map(is_physical, lines)):
         return [{"name": NO_SHIPPING_METHOD_NAME, "kind": ShippingKind.NONE.value, "fee_minor": 0}]
     profile = terms.get_profile()
-    goods_minor, weight_g = measure_goods(lines)
     distance = 0 if terms.is_for_staff else _get_distance_m(request.get("place"), profile.get("place"))
     methods = [
         _build_shipping_method(shipping_terms, fee_minor)
         for shipping_terms in terms.list_shipping_methods()
         if shipping_terms.currency == currency
-        and (fee_minor := shipping_terms.get_fee_minor(goods_minor, weight_g)) is not None
+        and (fee_minor := compute_shipping_fee(shipping_terms, lines)) is not None
         and shipping_terms.can_ship_to(
             distance, request.get("country", ""), profile.get("country", ""), request.get("postcode")
         )

@@ -46,6 +46,7 @@ from coopnode.sales.orders.rpc_schemas import (
     OrderView,
 )
 from coopnode.sales.payments.methods import choose_payment_method
+from coopnode.sales.taxes.decision import get_vat_territory
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import GUEST_SIDE
 from coopnode.web.shop.search_urls import is_member_id
@@ -157,7 +158,8 @@ def _check_destination(terms: SellerTerms, order: OrderState, before: CustomerDe
     if old is None or new is None or old == new:
         return
     taxed_by = ["country", *terms.tax_table.list_required_fields(old.country)]
-    if any(getattr(old, name) not in ("", getattr(new, name)) for name in taxed_by):
+    is_elsewhere = get_vat_territory(new.country, old.postcode) != get_vat_territory(new.country, new.postcode)
+    if is_elsewhere or any(getattr(old, name) not in ("", getattr(new, name)) for name in taxed_by):
         raise InvalidInputError(
             "The tax or the shipping rate may differ at this address. Cancel the order and enter a new one."
         )

@@ -1,64 +1,25 @@
-"""Tax-free quotes for reverse charge, intra-Community supplies and exports.
-
-Prices normally include tax, so an eligible buyer is quoted net prices along with the exemption category. The seller
-must verify the buyer's VAT ID before accepting. See protocol/spec/orders.md.
+"""Apply the tax decision to a quote or a cart.
+Prices normally include tax, so a tax-free line gets its net price, while one at another rate keeps its price. The
+seller must verify the buyer's VAT ID before accepting. See protocol/spec/orders.md.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection
 from dataclasses import replace
 
 from coopnode.protocol.decimals import PRICE_PLACES, decode_decimal, encode_decimal, round_to_places
 from coopnode.protocol.orders.bodies import QuoteLine, RequestBody, omit_fields
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY
-from coopnode.protocol.orders.totals import TaxCategory, compute_total, get_tax_rate, is_tax_included, list_quoted_lines
+from coopnode.protocol.orders.totals import compute_total, get_tax_rate, is_tax_included, list_quoted_lines
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.customer_accounts import CustomerTerms
-from coopnode.sales.invoices import settings as invoice_settings
 from coopnode.sales.invoices import tax_ids
 from coopnode.sales.orders.quotes import QuoteDraft
-from coopnode.storage import Transaction
+from coopnode.sales.taxes.decision import TaxSituation, VatOptions, decide_tax
 
-CROSS_BORDER_CATEGORIES = {"goods": TaxCategory.INTRA_COMMUNITY.value, "services": TaxCategory.REVERSE_CHARGE.value}
-"""Tax category by the seller's cross-border setting."""
 SHARED_ORDER_FIELDS = frozenset({GROUP_BUY, FOR_GROUP_BUY, "stops"})
 """Request fields that mark an order shared by several buyers."""
-
-
-def apply_tax_exemption(
-    tx: Transaction, terms: SellerTerms, request: RequestBody, vat_id: str, quote: QuoteDraft
-) -> QuoteDraft:
-    """Return the quote without any tax that this buyer is exempt from."""
-    settings = invoice_settings.load_invoice_settings(tx)
-    seller_country = tax_ids.get_vat_country(settings.vat_id)
-    if not seller_country or not quote.lines or SHARED_ORDER_FIELDS & request.keys():
-        return quote
-    buyer_country = tax_ids.get_vat_country(tax_ids.parse_or_omit(tax_ids.parse_vat_id, vat_id))
-    country = request.get("country", "")
-    shipped_methods = tuple(method for method in quote.shipping_methods if method["kind"] == ShippingKind.SHIP)
-    if (
-        settings.tax_free_exports
-        and country
-        and country not in tax_ids.EU_COUNTRIES
-        and request.get("requires_shipping")
-        and shipped_methods
-    ):
-        return _remove_tax(replace(quote, shipping_methods=shipped_methods), TaxCategory.EXPORT.value)
-    if buyer_country == seller_country and settings.reverse_charge_tag:
-        return _apply_domestic_reverse_charge(terms, quote, settings.reverse_charge_tag)
-    # Goods that stay in the seller's country are taxed there.
-    is_cross_border = settings.tax_free_eu_sales != "goods" or (country or buyer_country) in tax_ids.EU_COUNTRIES - {
-        seller_country
-    }
-    if (
-        settings.tax_free_eu_sales in CROSS_BORDER_CATEGORIES
-        and buyer_country not in ("", seller_country)
-        and is_cross_border
-    ):
-        return _remove_tax(quote, CROSS_BORDER_CATEGORIES[settings.tax_free_eu_sales])
-    return quote
 
 
 def get_exemption_reason(account: CustomerTerms | None, request: RequestBody) -> str:
@@ -73,41 +34,54 @@ def has_tax_added(line: QuoteLine) -> bool:
     return not is_tax_included(line) and ("tax_bp" in line or "tax_category" not in line)
 
 
-def exempt_customer(quote: QuoteDraft, reason: str) -> QuoteDraft:
-    """Return the quote without tax, for a customer whose exemption the seller has recorded in their trade account."""
-    if not quote.lines:
+def apply_tax(
+    terms: SellerTerms, request: RequestBody, quote: QuoteDraft, account: CustomerTerms | None, *, is_shipped: bool
+) -> QuoteDraft:
+    """Return a quote at the listings' own rates with the tax for this buyer, whose `vat_id` is in *request*."""
+    options = VatOptions() if SHARED_ORDER_FIELDS & request.keys() else terms.vat_options
+    reason = get_exemption_reason(account, request)
+    if not (options.vat_country or reason or terms.tax_table.rates):
         return quote
-    exempt = _remove_tax(quote, TaxCategory.EXEMPT.value)
-    # The quote needs no `tax_exemption`, which asks the seller to verify a VAT ID.
-    return replace(
-        exempt, lines=tuple(line | {"exemption_reason": reason} for line in exempt.lines), exemption_category=""
-    )
-
-
-def _apply_domestic_reverse_charge(terms: SellerTerms, quote: QuoteDraft, tag: str) -> QuoteDraft:
-    """Remove the tax from quote lines whose listing has *tag*, because a domestic business buyer owes that tax."""
-    skus = {line["sku"] for line in quote.lines if tag in (terms.get_listing(line["sku"]) or {}).get("tags", ())}
-    return _remove_tax(quote, TaxCategory.REVERSE_CHARGE.value, skus) if skus else quote
-
-
-def _remove_tax(quote: QuoteDraft, category: str, skus: Collection[str] | None = None) -> QuoteDraft:
-    """Remove the tax from all lines of a quote, or only from *skus*. Shipping fees become net and follow the goods."""
+    vat_id = tax_ids.parse_or_omit(tax_ids.parse_vat_id, request.get("vat_id", ""))
+    situation = TaxSituation(options, terms.tax_table, request, is_shipped, vat_id, reason)
     lines = tuple(
-        _remove_line_tax(line, category) if skus is None or line["sku"] in skus else line for line in quote.lines
+        _set_tax(line, decide_tax(situation, line, terms.get_listing(line["sku"]) or {})) for line in quote.lines
     )
-    taxed_lines = list_quoted_lines(quote.lines)
+    if all(new.get("tax_category") == old.get("tax_category") for new, old in zip(lines, quote.lines, strict=True)):
+        return replace(quote, lines=lines)
+    # Shipping is part of the price of the goods (Directive 2006/112/EC, Article 78(b)), so it becomes net with them.
+    basis = list_quoted_lines(quote.lines)
     methods = tuple(
-        method | {"fee_minor": compute_total((), method, basis=taxed_lines).net_minor, "tax_included": False}
+        method | {"fee_minor": compute_total((), method, basis=basis).net_minor, "tax_included": False}
         for method in quote.shipping_methods
     )
-    return replace(quote, lines=lines, shipping_methods=methods, exemption_category=category)
+    return replace(quote, lines=lines, shipping_methods=methods)
 
 
-def _remove_line_tax(line: QuoteLine, category: str) -> QuoteLine:
-    """Return the line at its net price, which keeps enough decimals for the amount to be rounded only once."""
-    tax = get_tax_rate(line if is_tax_included(line) else {})
-    untaxed = omit_fields(line, "exemption_reason", "tax_bp")
+def apply_tax_to_quote(
+    terms: SellerTerms, request: RequestBody, quote: QuoteDraft, account: CustomerTerms | None
+) -> QuoteDraft:
+    """Like `apply_tax`. A quote has one set of lines, so it offers either shipping or pickup if their tax differs."""
+    collected, shipped = (apply_tax(terms, request, quote, account, is_shipped=value) for value in (False, True))
+    count = sum(method["kind"] == ShippingKind.SHIP for method in quote.shipping_methods)
+    is_decided = terms.tax_table.is_complete(request) or all("tax_category" in line for line in shipped.lines)
+    if not count or (is_decided and shipped.lines == collected.lines):
+        return collected
+    if is_decided and request.get("requires_shipping") is not False:
+        return replace(shipped, shipping_methods=shipped.shipping_methods[:count])
+    return replace(collected, shipping_methods=collected.shipping_methods[count:])
+
+
+def _set_tax(line: QuoteLine, fields: QuoteLine) -> QuoteLine:
+    """Return the line with other tax fields.
+
+    A net price keeps enough decimals for its amount to be rounded only once.
+    """
+    taxed = omit_fields(line, "exemption_reason", "tax_bp", "tax_category") | fields
+    if fields.get("tax_category") == line.get("tax_category"):
+        return taxed
+    rate = get_tax_rate(line if is_tax_included(line) else {})
     for name in ("unit_price_minor", "list_price_minor"):
         if name in line:
-            untaxed[name] = encode_decimal(round_to_places(tax.to_net(decode_decimal(line[name])), PRICE_PLACES))
-    return untaxed | {"tax_category": category, "tax_included": False}
+            taxed[name] = encode_decimal(round_to_places(rate.to_net(decode_decimal(line[name])), PRICE_PLACES))
+    return taxed | {"tax_included": False}

@@ -36,10 +36,9 @@ def estimate_delivered_price(
     step = get_quantity_step(listing)
     quantity = ceil(listing.get("min_quantity", 1) / step) * step
     lines = quotes.build_lines(listing["sku"], to_priced_record(listing), quantity)
-    goods_minor, weight_g = quotes.measure_goods(lines)
     prices = []
     for method in methods:
-        fee_minor = method.get_fee_minor(goods_minor, weight_g)
+        fee_minor = quotes.compute_shipping_fee(method, lines)
         if fee_minor is None or method.currency != price["currency"]:
             continue
         if method.can_ship_to(distance_m, seller_country, seller_country):

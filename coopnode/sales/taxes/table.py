@@ -73,11 +73,14 @@ class TaxTable:
         """Return whether a destination is precise enough to determine the tax."""
         return all(destination.get(name) for name in self.list_required_fields(destination.get("country", "")))
 
-    def find_tax_fields(self, listing: ListingDetails, destination: RequestBody) -> QuoteLine | None:
+    def find_tax_fields(
+        self, listing: ListingDetails, destination: RequestBody, *, needs_postcode: bool = False
+    ) -> QuoteLine | None:
         """Return the tax fields of a quote line for a listing that is shipped to *destination*.
 
         Returns None if the listing's own tax applies. If the table covers the destination but not the listing, the
         result is empty: the tax is unknown, because neither the seller's rate nor that of other goods can be assumed.
+        With *needs_postcode*, the rows for a whole country do not count.
         """
         postcode = normalize_postcode(destination.get("postcode", ""))
         local_rates = [
@@ -86,6 +89,7 @@ class TaxTable:
             if rate.country == destination.get("country")
             and rate.region in ("", destination.get("region"))
             and postcode.startswith(rate.postcode)
+            and (rate.postcode or not needs_postcode)
         ]
         if not local_rates or "tax_category" in listing:
             return None

@@ -55,7 +55,11 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             bytes.fromhex(member): shipping_method for member, shipping_method in body.shipping_methods.items()
         }
         cart = ShoppingCart(
-            country=body.country, consolidate=body.consolidate, region=body.region, postcode=body.postcode
+            country=body.country,
+            consolidate=body.consolidate,
+            region=body.region,
+            postcode=body.postcode,
+            vat_id=body.vat_id,
         ).add_items(items, shipping_methods)
         location = parse_location(body.near)
 

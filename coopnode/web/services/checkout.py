@@ -71,6 +71,7 @@ class CheckoutService:
         destination = build_destination(cart.country, location) | {
             "region": cart.region.upper(),
             "postcode": cart.destination_postcode,
+            "vat_id": cart.vat_id,
         }
         parts = estimate.estimate_cart(tx, self._node.context, cart, destination, customer_id=catalog.customer_id)
         parts = tuple(

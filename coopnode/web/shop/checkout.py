@@ -180,7 +180,11 @@ class _CheckoutPage:
         cart, own_id = await load_cart(self._node, request), self._node.context.member_id
         if is_member:  # members cannot buy from themselves, so their own items stay in the cart
             cart = cart.remove_items(item.key for item in cart.items if item.seller == own_id)
-        cart = dataclasses.replace(cart, shipping_methods={**cart.shipping_methods, **parse_shipping_methods(form)})
+        cart = dataclasses.replace(
+            cart,
+            shipping_methods={**cart.shipping_methods, **parse_shipping_methods(form)},
+            vat_id=form.get("vat_id", ""),
+        )
         if (country := form.get("shipping_country", "")) in addresses.list_country_codes():
             region, postcode = form.get("shipping_region", "")[:3], form.get("shipping_postcode", "")[:16]
             cart = dataclasses.replace(cart, country=country, region=region, postcode=postcode)

@@ -42,7 +42,7 @@ function showUpdate(page) {
 
 checkoutForm.querySelector("[data-without-script]").hidden = true;
 checkoutForm.addEventListener("change", ({ target }) => {
-  if (/^shipping_(method|region|postcode|city|site)|_country$|^repeat$|^delivery_date_|^cost_center$/.test(target.name)) updateCheckout();
+  if (/^shipping_(method|region|postcode|city|site)|_country$|^repeat$|^delivery_date_|^cost_center$|^vat_id$/.test(target.name)) updateCheckout();
 });
 // The total must not change between pressing the button and releasing it.
 orderButton.addEventListener("pointerdown", () => setTimeout(() => pendingUpdate.abort()));

@@ -26,6 +26,7 @@ from coopnode.sales.invoices.rpc_schemas import (
     VoidInvoice,
 )
 from coopnode.sales.orders.buyer_automation import PriceLimit
+from coopnode.sales.orders.rpc_schemas import SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod, RemovePaymentMethod
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support.rpc import rpc
@@ -217,6 +218,8 @@ class _Scenario:
         )
         for option in options:
             listing |= option if rng.random() < 0.25 else {}
+        if sku == "item1" and self.number % 3 == 0:  # mixes tax categories for a business abroad
+            listing["fulfillment"] = "service"
         if "deposit_minor" not in listing and rng.random() < 0.15:
             listing |= {"unit": "KGM", "quantity_step": "0.05", "weight_tolerance_bp": 1_000}
             quantity = rng.choice((Decimal("0.35"), Decimal("2.5")))
@@ -250,7 +253,7 @@ class _Scenario:
         goods = [line for line in view["lines"] if line["quantity"] and not line["is_deposit"]]
         is_shipped = rng.random() < 0.7
         if is_shipped:
-            self.env.send_event("anna", order, "shipment")
+            self.env.post.execute("anna", rpc(SubmitOrderAction), order=order, action="shipment", ship_unpaid=True)
         if rng.random() < 0.3 and view["total"]["minor"] > 1:
             amount_minor = rng.choice((view["total"]["minor"], view["total"]["minor"] // 2))
             self.env.send_event("anna", order, "confirm_payment", amount_minor=amount_minor)

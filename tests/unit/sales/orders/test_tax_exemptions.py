@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from pathlib import Path
 from typing import Any, cast
 
 import pytest
@@ -11,39 +9,32 @@ import pytest
 from coopnode.protocol.orders.bodies import QuotedShipping, QuoteLine, RequestBody
 from coopnode.protocol.orders.totals import compute_total, list_quoted_lines
 from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.invoices import settings as invoice_settings
-from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.orders import tax_exemptions
 from coopnode.sales.orders.quotes import QuoteDraft
-from coopnode.storage import Transaction, open_database
+from coopnode.sales.taxes.decision import VatOptions
+from coopnode.sales.taxes.table import TaxTable
 
-INVOICE_SETTINGS = SetInvoiceSettings(
-    vat_id="DE136695976", tax_free_eu_sales="goods", reverse_charge_tag="scrap", tax_free_exports=True
-)
 SHIPPING, PICKUP = QuotedShipping(kind="ship", fee_minor=119), QuotedShipping(kind="pickup", fee_minor=0)
-
-
-@pytest.fixture
-def tx(tmp_path: Path) -> Iterator[Transaction]:
-    store = open_database(tmp_path / "node.db")
-    store.write(lambda tx: invoice_settings.save_invoice_settings(tx, INVOICE_SETTINGS))
-    yield store._writer
-    store.close()
 
 
 class FakeSeller:
     """A seller whose products are each tagged with their own SKU."""
 
+    vat_options, tax_table = VatOptions("DE", "goods", exports=True, tag="scrap"), TaxTable(())
+
     def get_listing(self, sku: str) -> dict[str, Any]:
         return {"tags": [sku]}
 
 
-def make_quote(tx: Transaction, request: RequestBody, vat_id: str = "", *lines: QuoteLine) -> QuoteDraft:
+def make_quote(request: RequestBody, vat_id: str = "", *lines: QuoteLine) -> QuoteDraft:
     quote_lines: tuple[QuoteLine, ...] = tuple(
         {"quantity": 1, **line} for line in lines or [QuoteLine(sku="tea", unit_price_minor=119, tax_bp=1_900)]
     )
-    return tax_exemptions.apply_tax_exemption(
-        tx, cast(SellerTerms, FakeSeller()), request, vat_id, QuoteDraft("EUR", quote_lines, (), (SHIPPING, PICKUP))
+    return tax_exemptions.apply_tax_to_quote(
+        cast(SellerTerms, FakeSeller()),
+        request | {"vat_id": vat_id},
+        QuoteDraft("EUR", quote_lines, (), (SHIPPING, PICKUP)),
+        None,
     )
 
 
@@ -66,30 +57,27 @@ def make_quote(tx: Transaction, request: RequestBody, vat_id: str = "", *lines: 
         ({}, "", ""),
     ],
 )
-def test_exemption_depends_on_destination_and_vat_id(
-    tx: Transaction, request_fields: RequestBody, vat_id: str, code: str
-) -> None:
-    quote = make_quote(tx, request_fields, vat_id)
-    assert (quote.exemption_category, quote.lines[0]["unit_price_minor"]) == (code, 100 if code else 119)
+def test_exemption_depends_on_destination_and_vat_id(request_fields: RequestBody, vat_id: str, code: str) -> None:
+    quote = make_quote(request_fields, vat_id)
+    assert ("".join(quote.exemptions), quote.lines[0]["unit_price_minor"]) == (code, 100 if code else 119)
     assert [item["kind"] for item in quote.shipping_methods] == (["ship"] if code == "G" else ["ship", "pickup"])
     body = quote.to_body(0, None)
     assert (body.get("export", False), body.get("tax_exemption", "")) == (code == "G", "" if code == "G" else code)
 
 
-def test_domestic_reverse_charge_applies_to_tagged_products(tx: Transaction) -> None:
+def test_domestic_reverse_charge_applies_to_tagged_products() -> None:
     tea, scrap = (QuoteLine(sku=sku, unit_price_minor=119, tax_bp=1_900) for sku in ("tea", "scrap"))
-    quote = make_quote(tx, {}, "DE123456788", tea, scrap)
+    quote = make_quote({}, "DE123456788", tea, scrap)
     total = compute_total(list_quoted_lines(quote.lines), quote.shipping_methods[0])
     assert [(row.tax.category, row.net_minor, row.tax_minor) for row in total.subtotals] == [
         ("AE", 150, 0),
         ("S", 150, 29),
     ]
-    assert make_quote(tx, {}, "", scrap).exemption_category == ""
+    assert make_quote({}, "", scrap).exemptions == []
 
 
-def test_included_tax_is_removed_from_prices_and_fees(tx: Transaction) -> None:
+def test_included_tax_is_removed_from_prices_and_fees() -> None:
     quote = make_quote(
-        tx,
         {},
         "ATU13585627",
         {"sku": "a", "unit_price_minor": 119, "list_price_minor": 238, "tax_bp": 1_900},
