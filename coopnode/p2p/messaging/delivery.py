@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
@@ -66,6 +67,8 @@ class MessageDeliveryService:
 
         self._run_maintenance = asyncio.Event()
         """Set when the node may publish, so that messages received earlier get handled."""
+        self.pollers: defaultdict[bytes, set[asyncio.Event]] = defaultdict(set)
+        """Pending long polls by member, woken when a message is stored for them."""
         self._urls: Sequence[str] = ()
         self._circuit_relays: Sequence[bytes] = ()
 
@@ -198,6 +201,10 @@ class MessageDeliveryService:
         if not indexes:
             return relay_counts
         body = messaging_envelopes.encode_packet_batch([batch.envelopes[index].data for index in indexes])
+        if batch.is_relayed_here:
+            stored = await self.receive([batch.envelopes[index].data for index in indexes])
+            for index, result in zip(indexes, stored, strict=True):
+                relay_counts[index] += outbox.is_stored_by_relay(result)
         for relay_id, addresses in batch.relays:
             try:
                 results = messaging_envelopes.decode_delivery_results(
@@ -285,7 +292,12 @@ class MessageDeliveryService:
             mailbox = send_receive.MessageBox(tx, context)
             return mailbox.receive(envelopes, from_relay=from_relay)
 
-        return await self._host.run_action(receive_in_transaction)
+        results = await self._host.run_action(receive_in_transaction)
+        for data, (status, _) in zip(envelopes, results, strict=True):
+            if status == messaging_envelopes.STORED:
+                for arrived in self.pollers.get(messaging_envelopes.decode_packet(data).recipient_id, ()):
+                    arrived.set()
+        return results
 
     async def _receive_single(self, envelope: bytes, *, from_relay: bool) -> send_receive.DeliveryResult:
         try:

@@ -53,6 +53,8 @@ class DeliveryBatch(Struct, frozen=True):
     """Entries that cannot be sent now, rescheduled with the reason."""
     errors: tuple[tuple[bytes, Exception], ...] = ()
     """The message IDs of the postponed entries that raised an unexpected exception, with that exception."""
+    is_relayed_here: bool = False
+    """Whether the member has no address and polls this node, which may be their only relay, as a host can be."""
 
 
 def build_due_batches(tx: Transaction, context: NodeContext, busy: Collection[bytes]) -> list[DeliveryBatch]:
@@ -104,6 +106,7 @@ def _build_batch(
         tuple(envelopes),
         tuple(postponed),
         tuple(errors),
+        contact is not None and not contact.fields["endpoints"] and context.member_id in contact.fields["relays"],
     )
 
 

@@ -7,7 +7,6 @@ after the transaction commits, so a crash cannot undo an acknowledged message.
 from __future__ import annotations
 
 import asyncio
-from collections import defaultdict
 from collections.abc import Iterator
 from typing import Annotated
 
@@ -24,7 +23,7 @@ from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PAT
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PACKET_BATCH_BYTES
 from coopnode.protocol.messaging import envelopes as messaging_envelopes
-from coopnode.protocol.messaging.envelopes import FETCH, STORED, MessagePacket
+from coopnode.protocol.messaging.envelopes import FETCH, MessagePacket
 from coopnode.storage import Transaction
 from coopnode.web.api.catalog import require_coop
 from coopnode.web.api.endpoints import MSGPACK
@@ -39,24 +38,18 @@ class RelayPollRequest(ApiRequest, frozen=True, kw_only=True):
 
 def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
     """Return the routes through which nodes exchange encrypted messages."""
-    pollers: defaultdict[bytes, set[asyncio.Event]] = defaultdict(set)
-    """Pending long polls by member, woken when a message arrives for them."""
 
     async def receive_envelopes(request: web.Request) -> web.Response:
         """Accept a batch of encrypted messages and return the delivery result for each."""
         envelopes = messaging_envelopes.decode_packet_batch(await _read_body(request))
         verdicts = await node.delivery_loop.receive(envelopes)
-        for data, (verdict, _) in zip(envelopes, verdicts, strict=True):
-            if verdict == STORED:
-                for arrived in pollers.get(messaging_envelopes.decode_packet(data).recipient_id, ()):
-                    arrived.set()
         return web.Response(body=messaging_envelopes.encode_delivery_results(verdicts), content_type=MSGPACK)
 
     async def poll_envelopes(request: web.Request) -> web.Response:
         """Return the encrypted messages that this node relays for a member. With `wait`, long-poll for them."""
         wait_s = parse_query(request, RelayPollRequest).wait
         envelope = messaging_envelopes.decode_packet(await _read_body(request))
-        arrived = asyncio.Event()
+        arrived, pollers = asyncio.Event(), node.delivery_loop.pollers
         pollers[envelope.member_id].add(arrived)  # register before the first check so that no arrival is missed
         node.recent_changes.close_callbacks.add(arrived.set)  # otherwise shutdown would wait for this poll
         try:

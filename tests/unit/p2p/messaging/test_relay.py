@@ -2,13 +2,20 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
 from pathlib import Path
+from typing import cast
 
 import pytest
 
+from coopnode.core.context import NodeContext
+from coopnode.p2p.host import PeerHost
 from coopnode.p2p.messaging import outbox, receipts, relay
+from coopnode.p2p.messaging.addresses_and_relays import build_messaging_fields
+from coopnode.p2p.messaging.delivery import MessageDeliveryService
 from coopnode.p2p.messaging.outbox import MAX_BACKOFF_MS, RELAY_RESEND_ATTEMPTS
+from coopnode.p2p.peer_client import PeerClient
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import RELAY_RETENTION_MS
 from coopnode.protocol.messaging import envelopes
@@ -17,6 +24,7 @@ from coopnode.storage.tables.messages import OutboxEntry
 from tests.support.members import InMemoryCoop, MemberNode
 from tests.unit.p2p.messaging.builders import make_envelope, make_message
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
+from tests.unit.p2p.messaging.test_delivery import FakeHost
 
 QUOTE_REQUEST = {"event": "request_quote", "items": [["flour", 1]]}
 
@@ -179,3 +187,19 @@ def test_fetch_request_with_wrong_signer_is_rejected(transport: FakeTransport) -
     assert identity is not None
     with pytest.raises(ProtocolError, match="signature"):
         envelopes.verify_packet(call, membership.coop_id, identity)
+
+
+async def test_sender_that_is_the_only_relay_stores_its_own_message(transport: FakeTransport) -> None:
+    anna = transport.net["anna"]
+
+    def publish(tx: Transaction, context: NodeContext) -> None:
+        context.publish_contact(tx, [], build_messaging_fields(tx, context) | {"relays": [anna.member_id]})
+
+    transport.net.run_operation("bert", publish)
+    message_id, arrived = queue_message(transport), asyncio.Event()
+    delivery = MessageDeliveryService(cast(PeerHost, FakeHost(anna.context)), PeerClient(anna.context))
+    delivery.pollers[transport.net["bert"].member_id].add(arrived)
+    (batch,) = anna.context.database.read(outbox.build_due_batches, anna.context, ())
+    assert (await delivery._send_to_relays(batch), arrived.is_set()) == ([1], True)
+    assert transport.fetch_from_relay("bert", "anna") == 1
+    assert is_delivered(transport, message_id)
