@@ -106,6 +106,8 @@ class Module(Manifest):
     description: Message
     is_opt_in: bool = False
     """Whether its public paths exist only while it is enabled, so that only the operator can bring it into use."""
+    entry_routes: Sequence[str] = ()
+    """The files in `routes` that are exempt from that, because they require the operator's invitation."""
     requires: Sequence[str] = ()
     """The other modules that it may import."""
     collections: Sequence[str] = ()
@@ -181,6 +183,6 @@ def get_index(kind: IndexedField) -> Mapping[str, Sequence[tuple[Manifest, str]]
     return index
 
 
-def find_owner(definition: type) -> Module | None:
-    """Return the module that defines a class, or None for a class of the base."""
+def find_owner(definition: object) -> Module | None:
+    """Return the module that defines a class or function, or None for one of the base."""
     return get_modules().get(definition.__module__.removeprefix("coopnode.modules.").partition(".")[0])

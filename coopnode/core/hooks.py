@@ -7,7 +7,7 @@ at most 20; a feature that needs many of its own belongs in the base.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import Concatenate, Generic, ParamSpec, TypeVar
+from typing import Concatenate, Generic, NamedTuple, ParamSpec, TypeVar
 
 from coopnode.common import features
 from coopnode.common.i18n import Message
@@ -58,3 +58,17 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
 @Hook
 def list_warnings(tx: Transaction) -> list[str]:
     """Return what needs the operator's attention, for `coopnode status`."""
+
+
+class MemberTask(NamedTuple):
+    """A link on the dashboard, shown to users with `permission` unless `total` is 0."""
+
+    label: str
+    total: int
+    path: str
+    permission: str
+
+
+@Hook
+def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTask]:
+    """Yield what awaits the member, in the current language."""

@@ -24,6 +24,6 @@ MODULE = Module(
     messages={"direct_debits.handlers": ["mandate"]},
     admin_routes={"admin": ["/admin/bank"], "direct_debits.admin": ["/admin/treasury/direct-debit"]},
     menu=[MenuEntry("finance", Message("Bank"), "/admin/bank", "payments:read")],
-    hooks={"hooks": ["list_obligations"]},
+    hooks={"hooks": ["list_obligations", "list_tasks"]},
     entry_panels=["statement_links"],
 )

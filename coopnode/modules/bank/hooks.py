@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from coopnode.common.i18n import Message
+from collections.abc import Iterator
+
+from coopnode.common.i18n import Message, _
 from coopnode.core import hooks
 from coopnode.core.context import NodeContext
 from coopnode.modules.bank.direct_debits import service as mandates
@@ -24,3 +26,10 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     if count := tx.table(BankTransactionTable).count_by_status().get(TransactionStatus.REVIEW, 0):
         obligations.append(Message("Bank transactions to review: {count}", count=count))
     return obligations
+
+
+@hooks.list_tasks.implement
+def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[hooks.MemberTask]:
+    """Count the transactions that await a decision."""
+    count = tx.table(BankTransactionTable).count_by_status().get(TransactionStatus.REVIEW, 0)
+    yield hooks.MemberTask(_("Bank transactions to review"), count, "/admin/bank", "payments:read")

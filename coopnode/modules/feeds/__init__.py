@@ -19,7 +19,8 @@ MODULE = Module(
     admin_routes={"admin": ["/admin/feeds"]},
     menu=[MenuEntry("products", Message("Feeds"), "/admin/feeds", "products:write")],
     routes={"api": ["/webhooks/"]},
-    hooks={"hooks": ["deduct_unreported_sales", "find_stock_source", "list_obligations", "list_warnings"]},
-    panels=["dashboard_warnings"],
+    hooks={
+        "hooks": ["deduct_unreported_sales", "find_stock_source", "list_obligations", "list_tasks", "list_warnings"]
+    },
     providers={"service": {"feeds": "service:FeedService"}},
 )

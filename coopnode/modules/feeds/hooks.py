@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 import msgspec
 
 from coopnode.common.i18n import Message, _, ngettext, translate_message
@@ -65,3 +67,11 @@ def find_stock_source(tx: Transaction, sku: str) -> inventory_hooks.ReportSale |
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Name the feeds, whose source systems would otherwise not hear of sales."""
     return [Message("Feed: {name}", name=feed.name) for feed in tx.table(FeedTable).list_all()]
+
+
+@core_hooks.list_tasks.implement
+def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[core_hooks.MemberTask]:
+    """Count the problems of the feeds."""
+    yield core_hooks.MemberTask(
+        _("Feeds that need attention"), len(list_warnings(tx)), "/admin/feeds", "products:write"
+    )

@@ -5,14 +5,13 @@ from __future__ import annotations
 from coopnode.common.schemas import Json
 from coopnode.modules.goal_rooms import operations, testimonial_operations
 from coopnode.modules.goal_rooms.rpc_schemas import ListRooms, ListTestimonials
-from coopnode.web.admin.dashboard import MAX_DASHBOARD_ITEMS
 from coopnode.web.rendering.panels import PanelPage
 
 
 def dashboard_cards(page: PanelPage) -> Json:
     """Return the rooms that have news or wait for this member."""
     rooms = operations.list_rooms(page.tx, page.node.context, ListRooms()).rooms
-    return {"rooms": [room for room in rooms if room.pending_actions or room.unread][:MAX_DASHBOARD_ITEMS]}
+    return {"rooms": [room for room in rooms if room.pending_actions or room.unread]}
 
 
 def profile(page: PanelPage) -> Json:

@@ -25,10 +25,11 @@ MODULE = Module(
         "api_endpoints": {"rfqs": "endpoints:ENDPOINTS"},
         "notification": {"rfq": "emails:build_notification"},
     },
-    hooks={"hooks": ["erase_personal_data", "list_obligations", "order_changed", "list_retained_records"]},
+    hooks={
+        "hooks": ["erase_personal_data", "list_obligations", "list_tasks", "order_changed", "list_retained_records"]
+    },
     routes={"account_pages": ["/account/company/rfqs", "/cart/rfq"], "api": ["/api/v1/rfqs"], "shop": ["/rfqs"]},
     entry_panels=["cart_actions", "company_tabs", "missing_items", "quote_request", "shopping_list"],
-    panels=["dashboard_warnings"],
     order_fields=["rfq"],
     collections=["rfq"],
 )

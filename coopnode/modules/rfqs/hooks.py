@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, _
 from coopnode.core import hooks as core_hooks
 from coopnode.core.context import NodeContext
 from coopnode.modules.companies.transfer import abandon_orders
-from coopnode.modules.rfqs import company_requests, operations, postings, service
-from coopnode.modules.rfqs.rpc_schemas import ListRfqQuotes
+from coopnode.modules.rfqs import company_requests, operations, postings, responses, service
+from coopnode.modules.rfqs.rpc_schemas import ListRfqQuotes, ListRfqResponses
 from coopnode.modules.rfqs.tables import SentRfqTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderStatus
@@ -53,3 +55,11 @@ def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: O
     """Tell a company's user of a quote."""
     if row.side == GUEST_SIDE and row.cart_id is not None:
         company_requests.notify_requester(local.mailbox, local.thread_id, local.order, row.cart_id)
+
+
+@core_hooks.list_tasks.implement
+def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[core_hooks.MemberTask]:
+    """Count the responses that the member has yet to take up. Requests to quote are among the orders."""
+    received = responses.list_rfq_responses(tx, context, ListRfqResponses()).received
+    count = sum(response.room is None and response.is_rfq_open for response in received)
+    yield core_hooks.MemberTask(_("Responses to your requests"), count, "/admin/rfqs", "purchasing:read")

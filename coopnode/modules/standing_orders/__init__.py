@@ -24,7 +24,15 @@ MODULE = Module(
         "company_archive": {"standing_orders": "transfer:ARCHIVE_SECTION"},
         "service": {"standing_orders": "service:StandingOrderService"},
     },
-    hooks={"hooks": ["export_personal_data", "erase_personal_data", "list_retained_records", "list_obligations"]},
+    hooks={
+        "hooks": [
+            "export_personal_data",
+            "erase_personal_data",
+            "list_retained_records",
+            "list_obligations",
+            "list_tasks",
+        ]
+    },
     routes={"account_pages": ["/account/standing-orders"]},
     panels=["checkout_actions", "checkout_status"],
     entry_panels=[

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from coopnode.accounts import hooks as account_hooks
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, _
 from coopnode.core import hooks as core_hooks
 from coopnode.core.context import NodeContext
 from coopnode.modules.standing_orders import operations
+from coopnode.modules.standing_orders.models import decode_standing_order
 from coopnode.modules.standing_orders.rpc_schemas import ListStandingOrders
 from coopnode.modules.standing_orders.tables import StandingOrderTable
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -44,3 +47,11 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     """Count the standing orders that are not paused. Resuming one enables the module again."""
     count = len(tx.table(StandingOrderTable).list_active_owners())
     return [Message("Active standing orders: {number}", number=count)] if count else []
+
+
+@core_hooks.list_tasks.implement
+def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[core_hooks.MemberTask]:
+    """Count the member's standing orders that the node has had to pause."""
+    orders = map(decode_standing_order, tx.table(StandingOrderTable).list_by_account(0))
+    count = sum(order.is_paused and order.problem is not None for order in orders)
+    yield core_hooks.MemberTask(_("Interrupted standing orders"), count, "/admin/standing-orders", "purchasing:read")

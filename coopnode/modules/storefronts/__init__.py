@@ -32,9 +32,9 @@ MODULE = Module(
         "service": {"storefronts": "service:StorefrontTraffic"},
     },
     routes={"shop": ["/shop/"], "images": ["/shop/*/*/"], "api": ["/api/v1/storefronts/"]},
-    hooks={"hooks": ["order_changed", "advance_order", "list_obligations"], "frame": ["page_frame"]},
+    hooks={"hooks": ["order_changed", "advance_order", "list_obligations", "list_tasks"], "frame": ["page_frame"]},
     order_fields=["commission"],
-    panels=["cart_notices", "member_details", "dashboard_warnings"],
+    panels=["cart_notices", "member_details"],
     entry_panels=["offer_actions", "order_referral", "profile"],
     policy_prefixes=(b"license/",),
 )

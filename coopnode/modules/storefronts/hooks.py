@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from coopnode.common.i18n import Message
+from collections.abc import Iterator
+
+from coopnode.common.i18n import Message, _
 from coopnode.core import hooks as core_hooks
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
@@ -44,3 +46,10 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     if count := sum(row.paid_minor != row.amount_minor and not (row.is_due and row.on_statement) for row in rows):
         obligations.append(Message("Unsettled commissions: {count}", count=count))
     return obligations
+
+
+@core_hooks.list_tasks.implement
+def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[core_hooks.MemberTask]:
+    """Count the license requests that await an answer."""
+    count = len(licenses.list_licenses(tx, context, ListLicenses()).incoming_requests)
+    yield core_hooks.MemberTask(_("Requests to list your products"), count, "/admin/storefronts", "products:write")

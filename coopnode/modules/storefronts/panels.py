@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from coopnode.common.schemas import Json
-from coopnode.modules.storefronts import licenses, views
-from coopnode.modules.storefronts.rpc_schemas import ListLicenses
+from coopnode.modules.storefronts import views
 from coopnode.web.rendering.panels import PanelPage
 
 
@@ -17,9 +16,3 @@ def member_details(page: PanelPage) -> Json:
     """Return the member's storefronts."""
     member_id = bytes.fromhex(page.values["member"]["member"])
     return {"storefronts": views.list_storefronts(page.tx, page.node.context, member_id)}
-
-
-def dashboard_warnings(page: PanelPage) -> Json:
-    """Count the license requests that await an answer."""
-    requests = licenses.list_licenses(page.tx, page.node.context, ListLicenses()).incoming_requests
-    return {"license_request_count": len(requests)}

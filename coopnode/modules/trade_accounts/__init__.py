@@ -26,8 +26,10 @@ MODULE = Module(
         "privacy_fact": {"trade_accounts": "privacy:build_fact"},
         "notification": {"trade_seller": "emails:build_notification", "trade_customer": "emails:build_notification"},
     },
-    hooks={"hooks": ["advance_order", "list_obligations", "order_changed"], "service": ["open_customer_accounts"]},
+    hooks={
+        "hooks": ["advance_order", "list_obligations", "list_tasks", "order_changed"],
+        "service": ["open_customer_accounts"],
+    },
     order_fields=["seller:on_account"],
-    panels=["dashboard_warnings"],
     entry_panels=["discount_links"],
 )

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from coopnode.common.i18n import Message
+from collections.abc import Iterator
+
+from coopnode.common.i18n import Message, _
 from coopnode.core import hooks as core_hooks
 from coopnode.core.context import NodeContext
-from coopnode.modules.trade_accounts import balances
+from coopnode.modules.trade_accounts import balances, views
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.protocol.orders.transitions import OrderSide
@@ -43,3 +45,11 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     if count := tx.table(TradeAccountTable).count_open(context.member_id):
         obligations.append(Message("Open trade accounts: {count}", count=count))
     return obligations
+
+
+@core_hooks.list_tasks.implement
+def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[core_hooks.MemberTask]:
+    """Count the applications and the customers with overdue invoices."""
+    (pending, overdue), path = views.count_tasks(tx, context), "/admin/customers?status="
+    yield core_hooks.MemberTask(_("Trade account applications"), pending, f"{path}pending", "invoices:read")
+    yield core_hooks.MemberTask(_("Customers with overdue invoices"), overdue, f"{path}overdue", "invoices:read")

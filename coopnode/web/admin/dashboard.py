@@ -26,7 +26,7 @@ from coopnode.sales.orders.rpc_schemas import (
     ListOrders,
 )
 from coopnode.storage import Transaction
-from coopnode.web.admin import joining, lists, onboarding
+from coopnode.web.admin import joining, lists, onboarding, tasks
 from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.monitoring import peer_status
@@ -68,9 +68,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "connectivity": report,
                 "liveness": liveness_report,
                 "backup": build_backup_report(tx, node.context.data_dir, node.context.env.now_ms()),
-                "newcomer_count": len(
-                    node.context.require_membership().roster.probations.keys() - {node.context.member_id}
-                ),
+                "tasks": tasks.list_tasks(tx, node.context),
                 "failed_job_count": sum(tx.jobs.count_failing().values()),
                 "notices": onboarding.get_node_notices(node),
                 "checklist": onboarding.get_checklist(tx, catalog, node, report),

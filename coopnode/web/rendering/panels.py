@@ -18,7 +18,7 @@ from aiohttp import web
 from markupsafe import Markup
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.features import Module, get_modules
+from coopnode.common.features import Manifest, Module, get_modules
 from coopnode.common.i18n import _
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage.database import Transaction, is_storage_failure
@@ -59,7 +59,7 @@ def render_panels(context: jinja2.runtime.Context, slot: str, **arguments: objec
     return Markup("".join(parts))  # noqa: S704 - rendered templates
 
 
-def report_failure(module: Module, slot: str) -> Markup:
+def report_failure(module: Manifest, slot: str) -> Markup:
     """Log the current exception and return the notice that takes the panel's place."""
     log.exception("The %s panel of %s failed", slot, module.name)
     return Markup('<p class="note">{}</p>').format(_("Part of this page could not be shown."))

@@ -10,6 +10,7 @@ import pytest
 
 from coopnode.cli.commands.coop import CHARTERS
 from coopnode.core.charter_presets import CHARTER_PRESETS
+from tests.support.dashboard import get_tasks
 from tests.support.members import InMemoryCoop
 from tests.support.voting import advance_time, get_coop_state, open_poll, run_poll
 from tests.unit.cli.network_runner import NetworkCliRunner, create_cli_runners
@@ -55,6 +56,7 @@ def test_admission_by_vote_with_attestations(net: InMemoryCoop, members: dict[st
     for name, value in (("criterion_local", "Is it near?"), ("attesters", 1), ("admission", "vote")):
         run_poll(net, YES, effect={"kind": "set_parameter", "name": name, "value": value})
     submit_application(net, "dora")
+    assert get_tasks(net["anna"].context)["Applicants"] == 1
     output = anna.run_ok("coop", "applications")
     assert "dora" in output
     assert "local" in output
@@ -75,6 +77,7 @@ def test_admission_by_vote_with_attestations(net: InMemoryCoop, members: dict[st
     advance_time(net)
     assert anna.run_ok("coop", "applications") == "0 applications.\n"
     assert [entry["criteria"] for entry in anna.run_json("coop", "roster")["members"]][-1] == ["local"]
+    assert "Applicants" not in get_tasks(net["anna"].context)
     assert "Revoked your attestation for" in bert.run_ok(
         "coop", "attest", net["dora"].member_id.hex(), "local", "--until", "0"
     )

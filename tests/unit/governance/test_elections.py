@@ -14,6 +14,7 @@ from coopnode.node.rpc_schemas import GetStatus
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.items import ItemKind
+from tests.support.dashboard import get_tasks
 from tests.support.members import InMemoryCoop, sign_statement
 from tests.support.rpc import rpc
 from tests.support.voting import (
@@ -56,7 +57,9 @@ def test_candidates_are_shown_by_own_name_not_proposers_label(net: InMemoryCoop)
     )
     (proposal,) = net.run_operation("anna", rpc(ListProposals))["proposals"]
     advance_time(net, 1)
+    assert ["nominated" in str(get_tasks(net[name].context)) for name in ("anna", "bert")] == [False, True]
     accept_nominations(net, proposal["id"])
+    assert "nominated" not in str(get_tasks(net["bert"].context))
     cast_ballots(net, proposal["id"], anna="cora > bert", bert="cora", cora="2")
     view = net.run_operation("anna", rpc(GetProposal), proposal=proposal["id"])
     assert view["options"] == ["bert", "cora"]

@@ -31,6 +31,7 @@ from coopnode.treasury.rpc_schemas import (
     RecordJournalEntry,
     SetNodeCost,
 )
+from tests.support.dashboard import get_tasks
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
@@ -228,3 +229,17 @@ def test_storefront_commission_appears_on_both_statements(transport: FakeTranspo
     with pytest.raises(NotFoundError, match="No commission is due"):
         net.run_operation("anna", rpc(MarkCommissionsPaid), member="bert", owed=True)
     assert net.run_operation("cara", rpc(GetTreasuryReport))["discrepancies"] == []
+
+
+def test_unpaid_statement_awaits_its_debtor_and_the_treasurer(transport: FakeTransport) -> None:
+    net = transport.net
+    complete_order(transport, "anna", "bert", 2)
+    publish_all_accounts(transport)
+    appoint_treasurer(net, "cara")
+    assert get_tasks(net["bert"].context) == {}
+    net.clock.tick(62 * 24 * 60)
+    assert [get_tasks(net[name].context) for name in ("anna", "bert", "cara")] == [
+        {},
+        {f"Your unpaid statement for {MONTH}": 1},
+        {f"Statements and disputes to settle for {MONTH}": 2},
+    ]

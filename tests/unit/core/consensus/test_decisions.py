@@ -18,6 +18,7 @@ from coopnode.protocol.governance.state import ACTIVE, DORMANT, EXPELLED, LEFT
 from coopnode.protocol.governance.statements import FINAL
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from coopnode.protocol.p2p.items import ItemKind
+from tests.support.dashboard import get_tasks
 from tests.support.members import InMemoryCoop, sign_statement
 from tests.support.rpc import rpc
 from tests.support.voting import (
@@ -273,6 +274,7 @@ def test_member_offline_for_a_year_catches_up_from_blocks(five_members: InMemory
         (21, get_coop_state(five_members).policy_entries["fee_bp"].slot)
     }
     assert (five_members["emil"].phase, get_statuses(five_members, "emil")) == (PublisherPhase.READY, {DORMANT})
+    assert "Restore my voting rights" in get_tasks(five_members["emil"].context)
     five_members.run_operation("emil", rpc(ReactivateMembership))
     run_poll(five_members, YES)
     assert five_members["anna"].get_titles(five_members["emil"]) == {"rye": "Rye bread"}

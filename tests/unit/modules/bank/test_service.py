@@ -24,6 +24,7 @@ from coopnode.modules.bank.rpc_schemas import (
 )
 from coopnode.sales.payments import recording
 from tests.support.bank_files import bank_csv, camt, camt_entry, mt940
+from tests.support.dashboard import get_tasks
 from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import OrderEnvironment
 from tests.unit.sales.payments.test_recording import get_state
@@ -78,6 +79,7 @@ def test_every_entry_is_accounted_for(shop: OrderEnvironment) -> None:
     assert counts == {"matched": 1, "review": 1, "unrelated": 1, "pending": 1}
     assert get_state(shop, order) == ("paid", 0)
     assert [item["review_reason"] for item in list_transactions(shop)] == ["no_reference"]
+    assert get_tasks(shop.net["anna"].context) == {"Bank transactions to review": 1}
 
 
 @pytest.mark.parametrize(

@@ -18,6 +18,7 @@ from coopnode.modules.feeds.models import FeedConfig, FeedKind
 from coopnode.modules.feeds.run_log import FeedRunStatus
 from coopnode.modules.feeds.woocommerce import WooCommerceConnector
 from coopnode.node.rpc_schemas import GetStatus
+from tests.support.dashboard import get_tasks
 from tests.support.import_files import read_listings
 from tests.support.rpc import rpc
 from tests.unit.modules.feeds.fake_woocommerce import KEYS, FakeWooCommerce, load_recorded_shop, make_product
@@ -209,6 +210,7 @@ async def test_sale_is_written_back_after_outage(member: FeedHarness, shop: Fake
             await member.tick(5 * 60)
         *_, note = member.context.database.read(rpc(GetStatus), member.context)["warnings"]
         assert note.startswith("shop has not been notified of 2 sales made here: The source returned HTTP status")
+        assert get_tasks(member.context)["Feeds that need attention"]
         is_open = True
         await member.tick(60 * 60)
         assert shop.variations[1][0]["stock_quantity"] == 2

@@ -46,7 +46,7 @@ async def test_response_to_a_request_leads_to_a_goal_room(bakery: RunningNode) -
     thread_id = rfq_response.derive_response_thread_id(context.member_id, expert, key)
     member_id = RfqResponseRow(thread_id, context.member_id, expert, key, "goal", "Let us see", "panel 1", 1)
     await bakery.node.write(lambda tx: tx.table(RfqResponseTable).save(member_id))
-    assert "1 response to your requests" in parse_page(await member.get("/admin")).text
+    assert "Responses to your requests 1" in parse_page(await member.get("/admin")).text
     page = parse_page(await member.get("/admin/rfqs")).text
     assert "Let us see" in page
     assert "Accept response" in page

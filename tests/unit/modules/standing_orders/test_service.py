@@ -17,6 +17,7 @@ from coopnode.accounts.buyers import order_history, personal_data
 from coopnode.cli import main
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.features import get_modules
+from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.companies import transfer, users
@@ -29,6 +30,7 @@ from coopnode.modules.standing_orders.rpc_schemas import (
     EditStandingOrder,
     ListStandingOrders,
 )
+from coopnode.modules.standing_orders.service import pause_standing_order
 from coopnode.modules.standing_orders.tables import StandingOrderTable
 from coopnode.node.registry import get_job_kind
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -37,6 +39,7 @@ from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from tests.support.companies import get_user
+from tests.support.dashboard import get_tasks
 from tests.support.module_hooks import list_obligations
 from tests.support.notifications import take_due_emails
 from tests.support.rpc import rpc
@@ -336,6 +339,9 @@ def test_member_creates_and_changes_one_through_operations(site: Site) -> None:
     assert first == again
     site.run_at("2027-03-23 05:00Z")
     assert site.list_sales() == [FIRST, SECOND], "a date chosen at short notice is kept"
+    assert "Interrupted standing orders" not in get_tasks(site.context)
+    site.context.write(pause_standing_order, site.context, bytes.fromhex(first["id"]), Message("Sold out"))
+    assert get_tasks(site.context)["Interrupted standing orders"] == 1
 
 
 def test_member_manages_one_on_the_command_line(site: Site) -> None:

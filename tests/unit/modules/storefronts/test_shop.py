@@ -385,11 +385,11 @@ async def test_seller_sees_license_requests(mill: RunningNode, member: AdminSess
     corner = bytes.fromhex((await member_ids(mill))[CORNER])
     request = LicenseRequestRow(mill.node.context.member_id, corner, bytes(16), "good-things", "Yours?", 1)
     await mill.node.write(lambda tx: tx.table(StorefrontTable).save_license_request(request))
-    assert "1 member wants to list your products" in parse_page(await member.get("/admin")).text
+    assert "Requests to list your products 1" in parse_page(await member.get("/admin")).text
     assert "Yours?" in parse_page(await member.get("/admin/storefronts")).text
     assert "All members" in parse_page(await member.get("/admin/storefronts")).text, "the unnamed license has a label"
     assert (await member.post_form("/admin/storefronts/license", members=CORNER, commission="5")).status == 303
-    assert "wants to list your products" not in parse_page(await member.get("/admin")).text
+    assert "Requests to list your products" not in parse_page(await member.get("/admin")).text
 
 
 async def test_member_requests_a_license(mill: RunningNode, member: AdminSession) -> None:

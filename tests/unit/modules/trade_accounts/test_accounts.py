@@ -34,6 +34,7 @@ from coopnode.sales.orders.tax_exemptions import get_exemption_reason
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
+from tests.support.dashboard import get_tasks
 from tests.support.module_hooks import list_obligations, without_hooks
 from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
@@ -81,6 +82,7 @@ def test_one_application_reaches_several_sellers_who_decide_separately(tmp_path:
     assert (application["address"]["name"], application["application_text"]) == ("Cedar Ltd", "Weekly flour")
     set_terms(env, credit_limit="100", payment_days=14)
     assert list_statuses(env, "bert") == ["pending", "approved"]
+    assert [get_tasks(env.net[name].context) for name in ("anna", "cora")] == [{}, {"Trade account applications": 1}]
     assert list_emails(env, "anna") == ["A business has applied for a trade account with you."]
     assert sorted(list_emails(env, "bert")) == [
         "Your application for a trade account has been sent to anna.",

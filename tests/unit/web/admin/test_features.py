@@ -74,16 +74,22 @@ async def test_first_row_enables_a_module_unless_it_is_rolled_back(node: Running
     assert await list_enabled(node) == ["standing_orders"], "a repair finds the modules in use again"
 
 
+@pytest.mark.parametrize(("module", "function"), [("feeds", "hooks.list_warnings"), ("goal_rooms", "panels.ListRooms")])
 async def test_failing_panel_leaves_the_rest_of_the_page(
-    node: RunningNode, member: AdminSession, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+    module: str,
+    function: str,
+    node: RunningNode,
+    member: AdminSession,
+    monkeypatch: pytest.MonkeyPatch,
+    caplog: pytest.LogCaptureFixture,
 ) -> None:
     monkeypatch.setattr(panels, "report_failure", report_failure)  # as outside tests
-    monkeypatch.setattr("coopnode.modules.feeds.panels.list_warnings", lambda _tx: 1 / 0)
-    await node.node.execute(EnableFeature("feeds"))
+    monkeypatch.setattr(f"coopnode.modules.{module}.{function}", lambda *_: 1 / 0)
+    await node.node.execute(EnableFeature(module))
     dashboard = (await member.get("/admin")).text
     assert "Part of this page could not be shown." in dashboard
     assert "Open orders" in dashboard
-    assert "panel of feeds failed" in caplog.text
+    assert f"panel of {module} failed" in caplog.text
 
 
 async def test_recovered_records_enable_their_module(node: RunningNode) -> None:

@@ -23,6 +23,7 @@ from coopnode.sales.orders.rpc_schemas import BuyItems, ListOrders
 from coopnode.sales.payments.schemas import PaymentStatusName
 from coopnode.web.app import create_app
 from coopnode.web.middleware import admin_sessions
+from tests.support.dashboard import get_tasks
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, open_poll, run_poll
@@ -119,6 +120,7 @@ async def test_order_pages_render_in_every_state(market: OrderEnvironment, membe
     unseen = {"new"} if side == "buyer" else {"new", "requested"}  # a seller's node answers a request at once
     assert {order["status"] for order in orders} == set(OrderStatus) - unseen
     assert {order["payment_status"] for order in orders} == set(get_args(PaymentStatusName)) - {"overdue"}
+    assert ("Purchases that need your attention" in get_tasks(market.net[member].context)) == (side == "buyer")
     async with serve_member(market.net, member) as node:
         session, paths = (
             await log_in_admin(node),
