@@ -25,7 +25,8 @@ _REPLACEMENT = "\N{REPLACEMENT CHARACTER}"
 _EMAIL = re.compile(r"(?<![^\s@<>'\"(),;:=/])[^\s@<>'\"(),;:=/]+@[^\s@<>'\"(),;:/]+")
 _URL = re.compile(r"\b([a-z][a-z0-9+.-]{0,30}://)(?:[^\s/@'\"]*@)?([^\s/'\"?#<>),]+)[/?#][^\s'\"<>),]+", re.IGNORECASE)
 _SECRET_PATH = re.compile(
-    r"(/(?:orders?|rooms?|report|email|login|sign-in|setup/link|punchout/start|calendar|webhooks|accept)/)(?!{)[^\s'\"<>),]+"
+    r"(/(?:orders?|rooms?|report|email|login|join|sign-in|setup/link|punchout/start|calendar|webhooks|accept)/)"
+    r"(?!{)[^\s'\"<>),]+"
 )
 """Paths that contain access tokens. Route templates, which have a brace there, are not matched."""
 _SECRET_TOKEN = re.compile(r"\b(coopnode_(?=[0-9a-f]{64})|whsec_)[0-9A-Za-z+/=]+")

@@ -115,7 +115,7 @@ async def fetch_roster(context: NodeContext, source: str) -> list[PeerAddressRow
 
     Without an invitation, nothing vouches for the co-op's ID. Raises NodeError.
     """
-    code = _decode_invitation(source) if "coopnode:" in unquote(source) else None
+    code = decode_invitation(source) if "coopnode:" in unquote(source) else None
     urls = [source] if "://" in source else [f"https://{source}", f"http://{source}"]
     async with _create_client(context) as client:
         for url in urls if code is None else code.endpoints:
@@ -138,7 +138,7 @@ async def fetch_roster(context: NodeContext, source: str) -> list[PeerAddressRow
 
 async def fetch_genesis(context: NodeContext, text: str) -> tuple[CoopGenesis, InvitationCode]:
     """Download and verify the genesis of the co-op in an invitation, without storing anything. Raises NodeError."""
-    parsed_invitation = _decode_invitation(text)
+    parsed_invitation = decode_invitation(text)
 
     async def fetch(peer: _BootstrapPeer) -> CoopGenesis:
         return blocks.verify_genesis(await peer.get(GENESIS_PATH, AnyListener.UNVERIFIED), peer.coop_id)
@@ -152,7 +152,7 @@ async def check_invitation(context: NodeContext, text: str) -> None:
     Raises NodeError if it cannot admit this node. A revocation is not on the roster and shows only when applying.
     """
     try:
-        parsed_invitation = _decode_invitation(text)
+        parsed_invitation = decode_invitation(text)
     except NodeError as error:
         raise NodeError(Message("This is not a complete invitation. Copy the whole link again.")) from error
 
@@ -254,7 +254,7 @@ def _has_signed_for(tx: Transaction, context: NodeContext, coop_id: bytes) -> bo
     return False
 
 
-def _decode_invitation(text: str) -> InvitationCode:
+def decode_invitation(text: str) -> InvitationCode:
     """Decode an invitation code, or a link that has one as its fragment."""
     try:
         return invitation.parse_invitation(unquote(text.rpartition("#")[2]))
@@ -263,7 +263,7 @@ def _decode_invitation(text: str) -> InvitationCode:
 
 
 def _parse_invitation(context: NodeContext, text: str) -> InvitationCode:
-    parsed_invitation, membership = _decode_invitation(text), context.membership
+    parsed_invitation, membership = decode_invitation(text), context.membership
     if membership is not None and (context.is_member or membership.coop_id != parsed_invitation.coop_id):
         raise NodeError(
             "This node already belongs to the co-op '{name}'. To move to its successor, use `coopnode coop successor "

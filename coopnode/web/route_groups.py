@@ -51,8 +51,10 @@ def add_route_groups(app: web.Application, tunnel_app: web.Application, services
     add_group = app.router.register_resource
     add_group(LazyRoutes(("/coop/", "/circuit/"), create_plaintext_peer_routes))
     for manifest in reversed(list_manifests()):  # modules first, as their paths may lie below the base's
-        condition = partial(is_enabled, manifest) if isinstance(manifest, Module) and manifest.is_opt_in else None
         for file, prefixes in manifest.routes.items():
+            condition = None
+            if isinstance(manifest, Module) and manifest.is_opt_in and file not in manifest.entry_routes:
+                condition = partial(is_enabled, manifest)
             add_group(LazyRoutes(prefixes, partial(create_routes, manifest, file), condition))
         for file, prefixes in manifest.admin_routes.items():
             add_group(LazyRoutes(prefixes, partial(create_admin_routes, manifest, file)))

@@ -17,8 +17,10 @@ MODULE = Module(
     admin_routes={"admin": ["/admin/hosting"]},
     menu=[MenuEntry("coop", Message("Hosted shops"), "/admin/hosting", "security:write")],
     is_configured=lambda _config, data_dir: any((data_dir.path / TENANTS_DIR).glob("*.json")),
-    routes={"service": ["/at/"]},
+    routes={"service": ["/at/"], "shop": ["/join/"]},
+    entry_routes=["shop"],
+    entry_panels=["invitation"],
     providers={"service": {"hosting": "service:HostingService"}},
     operations={"operations": ["host"]},
-    hooks={"hooks": ["list_obligations"]},
+    hooks={"hooks": ["list_obligations", "list_tasks", "run_maintenance"]},
 )

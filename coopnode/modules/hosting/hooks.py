@@ -1,15 +1,36 @@
-"""What keeps hosting from being switched off."""
+"""The host's obligations, tasks and maintenance."""
 
 from __future__ import annotations
 
-from coopnode.common.i18n import Message
+from collections.abc import Iterator
+
+from coopnode.common.i18n import Message, _
 from coopnode.core import hooks
 from coopnode.core.context import NodeContext
+from coopnode.modules.hosting import applications
 from coopnode.modules.hosting.tenants import TenantRegistry
+from coopnode.p2p import hooks as p2p_hooks
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.storage import Transaction
 
 
 @hooks.list_obligations.implement
 def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
-    """Name the hosted shops."""
-    return [Message("Hosted shop: {name}", name=tenant.name) for tenant in TenantRegistry(context.data_dir).list_all()]
+    """Name the hosted shops, and those that await an answer or their setup."""
+    names = {entry.tenant_name or entry.name for entry in applications.load_all(tx).values() if entry.is_open}
+    names |= {tenant.name for tenant in TenantRegistry(context.data_dir).list_all()}
+    return [Message("Hosted shop: {name}", name=name) for name in sorted(names)]
+
+
+@p2p_hooks.run_maintenance.implement
+def run_maintenance(tx: Transaction, mailbox: MessageBox) -> None:
+    """Delete old applications."""
+    applications.expire(tx, mailbox.context)
+
+
+@hooks.list_tasks.implement
+def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[hooks.MemberTask]:
+    """Count the applications that await a decision."""
+    yield hooks.MemberTask(
+        _("Requests to be hosted"), applications.count_pending(tx), "/admin/hosting", "security:write"
+    )

@@ -124,7 +124,7 @@ class TenantRegistry:
                 "'{name}' is not valid in a URL: use 1 to 40 lowercase letters, digits and hyphens, such as 'mill'.",
                 name=name,
             )
-        if self._settings_path(name).exists():
+        if self._settings_path(name).exists() or self.get_data_dir(name).setup_draft.exists():
             raise InvalidInputError(
                 "'{name}' is already in use. Choose another name or, if that seller has moved, delete their remaining "
                 "data first.",

@@ -24,6 +24,7 @@ from coopnode.common.setting_changes import parse_setting
 from coopnode.core.context import NodeContext
 from coopnode.core.trading_names import NAME_TAKEN
 from coopnode.governance.members.recovery_sheet import render_recovery_sheet
+from coopnode.governance.members.rpc_schemas import RecoverySheet
 from coopnode.node.setup.builder import NodeBuilder
 from coopnode.node.setup.draft import OwnerAccount, ShopDetails
 from coopnode.storage import Transaction
@@ -146,8 +147,7 @@ class SetupWizard:
         """Send the printable recovery sheet."""
         if not self._is_authorized(request) or self._draft.sheet is None:
             return see_other(PATH)
-        today = f"{datetime.fromtimestamp(self._builder.env.now_ms() // 1_000, UTC):%Y-%m-%d}"
-        return download_response(render_recovery_sheet(self._draft.sheet, today), "recovery-sheet.html", "text/html")
+        return send_sheet(self._draft.sheet, self._builder.env.now_ms())
 
     async def _submit_step(self, request: web.Request) -> web.Response:
         """Run a step and go on, or show it again with the errors. A form from a stale tab changes nothing."""
@@ -266,6 +266,12 @@ class SetupWizard:
         except NodeError:
             return request.headers.get(hdrs.ORIGIN, "")
         return ""
+
+
+def send_sheet(sheet: RecoverySheet, now_ms: int) -> web.Response:
+    """Return the printable recovery sheet as a download."""
+    today = f"{datetime.fromtimestamp(now_ms // 1_000, UTC):%Y-%m-%d}"
+    return download_response(render_recovery_sheet(sheet, today), "recovery-sheet.html", "text/html")
 
 
 def _hash(token: str) -> str:

@@ -65,7 +65,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def show_invitation(request: web.Request) -> web.StreamResponse:
         """Explain how to use an invitation link. The invitation is in the fragment, which browsers never send."""
-        return await render_page(node, request, "shop/invitation.html", {})
+        values = {"token": node.context.env.random_bytes(16).hex(), "is_hosted": bool(node.context.config.hosting_url)}
+        return await render_page(node, request, "shop/invitation.html", values)
 
     for kind in LegalTextKind:
         yield web.get(f"/{kind}", show_legal_page)

@@ -157,3 +157,4 @@ for (const image of document.querySelectorAll(".media img, .avatar img")) {
   if (image.complete && image.currentSrc && !image.naturalWidth) image.remove();
   else image.addEventListener("error", () => image.remove());
 }
+for (const input of document.querySelectorAll("[data-page-url]")) if (location.hash.startsWith("#coopnode")) input.value ||= location.href;

@@ -75,7 +75,15 @@ class SiteCrawler:
         await honest.http.perform(rpc(SetStorefront), name="Corner")
         await honest.publish_product("flour", "Wheat flour 1 kg", brand="Mill", tax_bp=0)
         await self._browse(
-            BuyerBrowser(honest.http), "/", "/?q=flour", "/list", "/goal", "/login", "/shop/corner", "/theme/123456.css"
+            BuyerBrowser(honest.http),
+            "/",
+            "/?q=flour",
+            "/list",
+            "/goal",
+            "/login",
+            "/join",
+            "/shop/corner",
+            "/theme/123456.css",
         )
         for role in ("company", "buyer"):
             browser = BuyerBrowser(honest.http)

@@ -1,0 +1,134 @@
+"""Applications to be hosted, from visitors who hold one of this member's invitations.
+
+Other members can read invitations, so holding one only allows asking. The host's approval reserves a directory, whose
+setup draft names the application. How far the setup has come is read from there, so a restore cannot repeat it.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+import msgspec
+
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.core.context import NodeContext
+from coopnode.governance.members.founding import list_invitations
+from coopnode.governance.members.rpc_schemas import ListInvitations
+from coopnode.modules.hosting import MODULE
+from coopnode.modules.hosting.tenants import TenantRegistry
+from coopnode.node.setup.draft import SetupDraft, load_draft, save_draft
+from coopnode.p2p.join import decode_invitation
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.governance.invitation import format_invitation
+from coopnode.storage import Transaction
+
+META_KEY = "hosting_applications"
+MAX_PENDING, MAX_AGE_MS = 20, 30 * DAY_MS
+MAX_EXTRA_PER_INVITATION = 2
+"""Applications beyond an invitation's uses, for people who have lost their private link."""
+
+
+class HostingApplication(msgspec.Struct):
+    """Stored under the hash of the token in the applicant's private link."""
+
+    name: str
+    email: str
+    invitation: str
+    created_at_ms: int
+    status: str = "pending"
+    """Or "approved", "declined" or "done"."""
+    tenant_name: str = ""
+
+    @property
+    def is_open(self) -> bool:
+        """Whether it can still become a shop."""
+        return self.status in ("pending", "approved")
+
+
+def load_all(tx: Transaction) -> dict[str, HostingApplication]:
+    """Return the applications by ID."""
+    return msgspec.json.decode(tx.meta.get(META_KEY) or b"{}", type=dict[str, HostingApplication])
+
+
+def require(tx: Transaction, application_id: str) -> HostingApplication:
+    """Return an application. Raises NotFoundError."""
+    if application := load_all(tx).get(application_id):
+        return application
+    raise NotFoundError("This request no longer exists. Open the invitation link to ask again.")
+
+
+def save(tx: Transaction, application_id: str, application: HostingApplication) -> None:
+    """Store an application and enable the module."""
+    tx.meta.set(META_KEY, msgspec.json.encode(load_all(tx) | {application_id: application}))
+    tx.modules.enable(MODULE)
+
+
+def count_pending(tx: Transaction) -> int:
+    """Return how many applications await the host's decision."""
+    return sum(application.status == "pending" for application in load_all(tx).values())
+
+
+def add(tx: Transaction, context: NodeContext, application_id: str, application: HostingApplication) -> None:
+    """Store an application unless its ID is known. Raises NodeError."""
+    if application_id in (stored := load_all(tx)):
+        return
+    if context.config.hosting_url:
+        raise InvalidInputError("A hosted shop cannot host other shops.")
+    with suppress(NodeError):  # the addresses in a code are not signed, so they are the visitor's choice
+        code = decode_invitation(application.invitation)
+        application.invitation = format_invitation(msgspec.structs.replace(code, endpoints=()))
+    invitations = list_invitations(tx, context, ListInvitations([])).invitations
+    invitation = next((entry for entry in invitations if entry.invitation == application.invitation), None)
+    if invitation is None or invitation.is_revoked or invitation.used >= invitation.uses:
+        error = InvalidInputError("This invitation is not valid here. Copy the whole link again, or ask for a new one.")
+        raise error.for_field("invitation")
+    count = sum(other.invitation == application.invitation for other in stored.values())
+    if count >= invitation.uses + MAX_EXTRA_PER_INVITATION or count_pending(tx) >= MAX_PENDING:
+        raise InvalidInputError("There are too many requests. Contact the member who invited you.")
+    context.get_trading_names(tx).check_name(application.name, b"")
+    save(tx, application_id, application)
+
+
+def decide(tx: Transaction, context: NodeContext, application_id: str, tenant_name: str | None) -> None:
+    """Approve a pending application or, without a name, decline one that is not set up yet. Raises NodeError."""
+    application, registry = require(tx, application_id), TenantRegistry(context.data_dir)
+    if tenant_name is None:
+        if application.status == "done" or not _release_name(registry, application_id, application):
+            raise InvalidInputError("This shop has already applied to the co-op. You can stop it once it runs.")
+        application.status, application.tenant_name = "declined", ""
+    elif application.status == "pending":
+        reserve_name(registry, application_id, tenant_name)
+        application.status, application.tenant_name = "approved", tenant_name
+    save(tx, application_id, application)
+
+
+def reserve_name(registry: TenantRegistry, application_id: str, name: str) -> SetupDraft:
+    """Return the application's draft, creating it if necessary. Raises InvalidInputError if the name is taken."""
+    data_dir = registry.get_data_dir(name)
+    if (draft := _find_draft(registry, application_id, name)) is None:
+        registry.check_name_available(name)
+        data_dir.create()
+        save_draft(data_dir, draft := SetupDraft("", "", application_id))
+    return draft
+
+
+def expire(tx: Transaction, context: NodeContext) -> None:
+    """Delete old applications, except those whose unfinished setup holds a member's only keys."""
+    stored, registry = load_all(tx), TenantRegistry(context.data_dir)
+    for key, application in list(stored.items()):
+        if application.created_at_ms + MAX_AGE_MS < context.env.now_ms() and _release_name(registry, key, application):
+            del stored[key]
+            tx.meta.set(META_KEY, msgspec.json.encode(stored))
+
+
+def _find_draft(registry: TenantRegistry, application_id: str, name: str) -> SetupDraft | None:
+    draft = load_draft(registry.get_data_dir(name)) if name.replace("-", "").isalnum() and len(name) <= 40 else None
+    return draft if draft and draft.session_hash == application_id else None
+
+
+def _release_name(registry: TenantRegistry, application_id: str, application: HostingApplication) -> bool:
+    if draft := _find_draft(registry, application_id, application.tenant_name):
+        if draft.sheet:
+            return False
+        registry.delete(application.tenant_name)
+    return True
