@@ -58,6 +58,9 @@ class PurchaseRequest(Struct, frozen=True):
     request_fields: dict[str, Any] = {}
     """Further fields of each quote request, such as `language`. They must survive JSON."""
 
+    billing_address: PostalAddress | None = None
+    """None for the company's own."""
+
     @property
     def totals(self) -> dict[str, int]:
         """The sum of the price limits in minor units, by currency."""
@@ -299,7 +302,7 @@ def _build_customer(company: CompanyRow, email: str, request: PurchaseRequest) -
         "phone": company.phone,
         "vat_id": company.vat_id,
         "peppol": company.peppol,
-        "billing_address": msgspec.to_builtins(registration.get_details(company).address),
+        "billing_address": msgspec.to_builtins(request.billing_address or registration.get_details(company).address),
         "shipping_address": msgspec.to_builtins(request.shipping_address),
     }
     return {name: value for name, value in customer.items() if value}

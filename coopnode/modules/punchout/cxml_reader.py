@@ -27,6 +27,18 @@ MAX_DOCUMENT_BYTES = 4 * 1024 * 1024
 MAX_NODES, MAX_TEXT_CHARS = 150_000, 2_000
 MAX_ITEMS = 2 * MAX_ORDER_LINES
 """Leaves room for deposits and shipping."""
+_NOTE_TAGS = frozenset(
+    {
+        "Comments",
+        "Contact",
+        "DeliveryPeriod",
+        "Extrinsic",
+        "Packaging",
+        "PaymentTerm",
+        "ScheduleLine",
+        "TermsOfDelivery",
+    }
+)
 _NUMBER = re.compile(r"([0-9]{1,12}|[1-9][0-9]{0,2}(,[0-9]{3}){1,3}(?=\.))(\.[0-9]{1,12})?")
 """Commas count as grouping only before a decimal point, since `1,234` could be a decimal comma."""
 
@@ -108,6 +120,8 @@ def read_order(request: Element, envelope: Envelope) -> PurchaseOrder:
         next(iter(addresses), None),
         shipping,
         tuple(dict.fromkeys(_get_attribute(segment, "id") for segment in segments))[:MAX_ITEMS],
+        _read_address(header, "BillTo"),
+        _read_note(header),
     )
 
 
@@ -141,16 +155,33 @@ def _read_item(line: Element, position: int) -> PunchOutItem:
         "" if money is None else _get_attribute(money, "currency"),
         _get_text(line, "ItemDetail/UnitOfMeasure").upper(),
         number,
+        _get_attribute(line, "requestedDeliveryDate")[: len("YYYY-MM-DD")],
+        _read_note(line),
     )
 
 
-def _read_address(parent: Element) -> PostalAddress | None:
-    postal = parent.find("ShipTo/Address/PostalAddress")
+def _read_note(parent: Element) -> str:
+    """Return, a line each, the children of a header or item that are meant for a person."""
+    lines = []
+    for child in parent:
+        if child.tag in _NOTE_TAGS:
+            attributes = (
+                f"{name}={value}" for part in child.iter() for name, value in part.items() if "lang" not in name
+            )
+            if words := " ".join((*attributes, *child.itertext())).split():
+                lines.append(f"{child.tag}: {' '.join(words)}")
+    if parent.find("Comments/Attachment") is not None:
+        lines.append("Attached files are not passed on. Ask the buyer for them.")
+    return "\n".join(lines)
+
+
+def _read_address(parent: Element, tag: str = "ShipTo") -> PostalAddress | None:
+    postal = parent.find(f"{tag}/Address/PostalAddress")
     if postal is None:
         return None
     country, state = _require(postal, "Country"), postal.find("State")
     region = "" if state is None else (state.get("isoStateCode") or _get_text(state)).rpartition("-")[2].upper()
-    names = [_get_text(parent, "ShipTo/Address/Name"), *map(_get_text, postal.findall("DeliverTo"))]
+    names = [_get_text(parent, f"{tag}/Address/Name"), *map(_get_text, postal.findall("DeliverTo"))]
     fields = {
         "name": ", ".join(dict.fromkeys(filter(None, names))),
         "street": "\n".join(filter(None, map(_get_text, postal.findall("Street")))),
@@ -162,7 +193,7 @@ def _read_address(parent: Element) -> PostalAddress | None:
     try:
         return msgspec.convert({name: value for name, value in fields.items() if value}, PostalAddress)
     except msgspec.ValidationError as error:
-        raise PunchOutError(400, f"The ShipTo address is invalid: {error}.") from error
+        raise PunchOutError(400, f"The {tag} address is invalid: {error}.") from error
 
 
 def _require(parent: Element, path: str) -> Element:

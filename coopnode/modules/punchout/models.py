@@ -52,6 +52,11 @@ class PunchOutItem(Struct, frozen=True):
     number: int = 0
     """The buyer's line number."""
 
+    requested_date: str = ""
+    """YYYY-MM-DD."""
+    note: str = ""
+    """Its comments and other remarks for the seller."""
+
 
 class CartLine(Struct, frozen=True):
     """An item with the details that a procurement system shows."""
@@ -97,3 +102,6 @@ class PurchaseOrder(Struct, frozen=True):
     shipping: Decimal = Decimal(0)
     """What the header allows for shipping that has no line."""
     accounting_codes: tuple[str, ...] = ()
+    bill_to: PostalAddress | None = None
+    note: str = ""
+    """The header's remarks, for every seller."""

@@ -11,19 +11,21 @@ from base64 import urlsafe_b64encode
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from decimal import Decimal
+from operator import attrgetter
 from typing import Any
 
 import msgspec
 from msgspec.structs import replace
 
 from coopnode.core.context import NodeContext
-from coopnode.modules.companies import company_keys, users
+from coopnode.modules.companies import company_keys, registration, users
 from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable, PurchaseStatus
 from coopnode.modules.punchout import carts
 from coopnode.modules.punchout.models import EACH, SHIPPING_PREFIX, PunchOutError, PunchOutItem, PurchaseOrder
 from coopnode.modules.punchout.tables import PunchOutOrderRow, PunchOutTable
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.limits import MAX_TEXT_BYTES
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.cart import checkout
@@ -80,13 +82,19 @@ def receive_order(
     estimates = estimate_cart(tx, context, cart, destination, customer_id=company.customer_id)
     if problems := list(_list_problems(order, estimates)):
         raise PunchOutError(412, " ".join(["Nothing was ordered.", *problems[:MAX_REPORTED_PROBLEMS]]))
+    if order.bill_to and order.bill_to.country != registration.get_details(company).address.country:
+        raise PunchOutError(
+            412, "Nothing was ordered. BillTo must be in the company's country, on which the tax depends."
+        )
+    notes = {estimate.seller: _write_note(order, estimate.seller) for estimate in estimates}
     centers = tx.table(CompanyTable).list_cost_centers(company.account_id)
     request = purchases.PurchaseRequest(
-        tuple(map(_build_draft, estimates)),
+        tuple(_build_draft(order, estimate) for estimate in estimates),
         address,
         next((code for code in order.accounting_codes if code in centers), ""),
         order.order_id,
         request_fields=dict(place),
+        billing_address=order.bill_to,
     )
     user_id = _find_buyer(tx, company)
     if order.envelope.is_test:
@@ -96,6 +104,16 @@ def receive_order(
         return "The order is valid. Nothing was ordered, because deploymentMode is test."
     tx.table(PunchOutTable).add_order(PunchOutOrderRow(cart_id, company.account_id, msgspec.json.encode(order)))
     purchase = purchases.submit_purchase(tx, context, user_id, access_token, request, is_approved=True)
+    for row in _list_live_orders(tx, cart_id):
+        if text := notes[row.member_id]:
+            order_operations.send_order_event(
+                MessageBox(tx, context),
+                row.thread_id,
+                OrderSide.BUYER,
+                OrderEventKind.COMMENT,
+                {"text": text},
+                detach_text=True,
+            )
     return f"Sent to {len(estimates)} seller(s) as purchase {purchase.number}."
 
 
@@ -111,7 +129,8 @@ def _derive_access_token(context: NodeContext, company: CompanyRow, order_id: st
 
 def _is_repetition(stored: PurchaseOrder, order: PurchaseOrder) -> bool:
     """Compare what is to be delivered. A system may send an order again under a new payloadID."""
-    return (stored.ship_to, len(stored.items)) == (order.ship_to, len(order.items)) and all(
+    get_header = attrgetter("ship_to", "bill_to", "note")
+    return (get_header(stored), len(stored.items)) == (get_header(order), len(order.items)) and all(
         old == replace(new, seller=new.seller or old.seller, unit=new.unit or EACH)
         for old, new in zip(stored.items, order.items, strict=True)
     )
@@ -125,10 +144,43 @@ def _find_buyer(tx: Transaction, company: CompanyRow) -> int:
     raise PunchOutError(403, "The company account needs an administrator who also has the role Requester.")
 
 
-def _build_draft(estimate: SellerEstimate) -> SellerOrderDraft:
+def _write_note(order: PurchaseOrder, seller: bytes) -> str:
+    """Return what the order tells one seller beyond items and addresses."""
+    lines = [order.note]
+    for item in order.items:
+        if item.seller == seller.hex() and item.note:
+            lines.append(f"{item.part_id}: {item.note}")
+    parts_by_date = _group_by_date(order, seller)
+    for day, parts in parts_by_date.items():
+        lines.append(f"Requested delivery date: {day}" + (f" ({', '.join(parts)})" if len(parts_by_date) > 1 else ""))
+    text = "\n".join(filter(None, lines))
+    if len(text.encode()) > MAX_TEXT_BYTES:
+        raise PunchOutError(400, f"The comments and other remarks for one seller exceed {MAX_TEXT_BYTES} bytes.")
+    return text
+
+
+def _group_by_date(order: PurchaseOrder, seller: bytes) -> dict[str, list[str]]:
+    parts_by_date = defaultdict(list)
+    for item in order.items:
+        if item.seller == seller.hex() and item.requested_date:
+            parts_by_date[item.requested_date].append(item.part_id)
+    return parts_by_date
+
+
+def _build_draft(order: PurchaseOrder, estimate: SellerEstimate) -> SellerOrderDraft:
     method = estimate.shipping_methods[estimate.method_index]["name"]
     items = tuple((line.item.sku, line.item.quantity) for line in estimate.lines)
-    return SellerOrderDraft(estimate.seller, items, PriceLimit(estimate.total.total_minor, estimate.currency, method))
+    day = ""
+    if (days := estimate.fixed_days.get(method)) and (requested := _group_by_date(order, estimate.seller)):
+        day, *others = requested
+        if others or day not in days.dates:
+            raise PunchOutError(
+                412,
+                f"Nothing was ordered. The seller of '{items[0][0]}' delivers an order on one of these days: "
+                f"{', '.join(days.dates[:5]) or 'none'}.",
+            )
+    limit = PriceLimit(estimate.total.total_minor, estimate.currency, method)
+    return SellerOrderDraft(estimate.seller, items, limit, delivery_date=day)
 
 
 def _list_problems(order: PurchaseOrder, estimates: Sequence[SellerEstimate]) -> Iterator[str]:

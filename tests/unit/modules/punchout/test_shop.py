@@ -21,12 +21,13 @@ from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccount
 from coopnode.p2p.address_policy import AddressKind, AddressPolicy
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.sales.cart.models import decode_cart
-from coopnode.sales.orders.rpc_schemas import ListOrders
-from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
+from coopnode.sales.orders.rpc_schemas import GetOrder, ListOrders
+from coopnode.sales.shipping.rpc_schemas import SetDeliveryDays, SetShippingMethod
 from coopnode.storage import Transaction
 from coopnode.web.rendering.templates import get_cart_cookie_name
 from tests.support import cxml
 from tests.support.companies import create_company
+from tests.support.rpc import rpc
 from tests.unit.modules.shopping.builders import product_records
 from tests.unit.web.buyer_browser import BuyerBrowser, enable_email
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node, wait_until
@@ -273,3 +274,27 @@ async def test_session_and_order_use_the_contract_price(admin: BuyerBrowser) -> 
     cart = cxml.validate((await get_transfer_fields(visitor))[0][1])
     await post(shop, cxml.write_request(cxml.write_order(cxml.copy_cart(cart))))
     assert (await shop.node.execute(ListOrders(side="seller"))).orders[0].total.minor == 354  # type: ignore[union-attr]
+
+
+async def test_order_reaches_the_seller_in_full_or_is_refused(admin: BuyerBrowser) -> None:
+    shop = admin.shop
+    visitor, _location = await start(shop, "create", "")
+    await visitor.add_to_cart((shop.node.context.member_id.hex(), "1233244", 2))
+    items = cxml.copy_cart(cxml.validate((await get_transfer_fields(visitor))[0][1]))
+    items = items.replace("<ItemOut ", '<ItemOut requestedDeliveryDate="2999-02-28T00:00:00+01:00" ')
+    header = (
+        cxml.SHIP_TO.replace("ShipTo", "BillTo").replace("Dock 9", "Ledger Lane 1") + "<Comments>Ring twice</Comments>"
+    )
+
+    def write(extra: str, order_id: str = "1") -> str:
+        return cxml.write_request(cxml.write_order(items, order_id).replace("</ShipTo>", f"</ShipTo>{extra}"))
+
+    assert get_status(await post(shop, write(header.replace('"DE"', '"FR"')))).startswith("412")
+    await post(shop, write(header))
+    assert get_status(await post(shop, write(header.replace("twice", "once")))).startswith("409")
+    [summary] = (await shop.node.execute(ListOrders())).orders
+    order = await shop.perform(rpc(GetOrder), order=summary.id)
+    assert order["customer"]["billing_address"]["street"] == "Ledger Lane 1"
+    assert order["history"][-1]["text"] == "Comments: Ring twice\nRequested delivery date: 2999-02-28"
+    await shop.node.execute(SetDeliveryDays(order["shipping_method"]["name"], (1,), time_zone="UTC"))
+    assert get_status(await post(shop, write("", "2"))).startswith("412")
