@@ -135,7 +135,12 @@ class DemoScenario:
         with self._timed_step("five nodes started"):
             for shop in SHOPS:
                 node = DemoNode(shop, self.path / shop.dir_name)
-                settings = {"name": shop.name, "email": shop.email, "smtp_server": self.mail_server.address}
+                settings = {
+                    "name": shop.name,
+                    "email": shop.email,
+                    "smtp_server": self.mail_server.address,
+                    "time_zone": "Europe/Zurich",
+                }
                 node.member = create_node(node.data_dir, None, port=0, **settings).member
                 self.nodes.append(node)
                 node.start()

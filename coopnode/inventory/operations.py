@@ -52,7 +52,7 @@ def add_listing(tx: Transaction, context: NodeContext, request: AddListing) -> L
     """Create or replace a listing."""
     key = _parse_listing_key(request.sku)
     saved = None if request.can_drop_fields else _find_listing(tx, context, key)
-    if saved and (dropped := records.decode_listing(key, saved).keys() - request.listing.keys() - {REGULAR_PRICE}):
+    if saved and (dropped := records.decode_listing(key, saved).keys() - request.listing.keys()):
         raise InvalidInputError(
             "'{sku}' exists and would lose: {fields}. Change it with `coopnode stock edit`, or add --replace.",
             sku=request.sku,

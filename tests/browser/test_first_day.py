@@ -80,6 +80,9 @@ async def buy_loaf(buyer: Person, site: str) -> None:
     await expect(buyer.page.get_by_text("cannot ship this order")).to_be_visible()
     await buyer.fill({"Postal code": "79100", "City": "Freiburg", "Street": "Elm Street 3", "Bike": True})
     await expect(buyer.page.locator(".sum").first).to_contain_text("6.28")
+    await buyer.click("Return to cart")
+    await buyer.click("Check out")
+    await expect(buyer.page.get_by_label("Name", exact=True)).to_have_value("Gil Guest")
     await buyer.click("Order with obligation to pay")
 
 
@@ -92,9 +95,13 @@ async def check_languages(person: Person, name: str) -> None:
 
 async def do_daily_work(baker: Person, buyer: Person, site: str) -> None:
     await baker.open(f"{site}/admin/stock/product?sku=rye-loaf")
+    stale = Person(await baker.page.context.new_page())
+    await stale.open(baker.page.url)
     await baker.page.locator("summary", has_text="Put on sale").click()
     await baker.fill({"Sale price": "4"})
     await baker.click("Save")
+    await stale.fill({"Description": "Sourdough"})
+    await stale.click("Save")  # must keep the sale
     await check_languages(baker, "sale")
     await baker.open(f"{site}/admin/discounts/codes")
     await baker.fill({"Discount code": "rye10", "Percentage off": "10", "Usage limit": "5"})
@@ -133,7 +140,9 @@ async def do_daily_work(baker: Person, buyer: Person, site: str) -> None:
 async def test_baker_sells_a_loaf_for_local_delivery(
     browser: Browser, link: str, mail: test_https.MailServer, tmp_path: Path
 ) -> None:
-    baker, buyer = [Person(await browser.new_page(viewport={"width": 390, "height": 844})) for _ in range(2)]
+    baker, buyer = [
+        Person(await (await browser.new_context(viewport={"width": 390, "height": 844})).new_page()) for _ in range(2)
+    ]
     site, photo = link.partition("/setup")[0], tmp_path / "loaf.heic"
     photo.write_bytes(base64.b64decode(RED_HEIC))
     paths: list[str] = []

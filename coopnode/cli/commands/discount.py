@@ -71,7 +71,7 @@ def _print_discounts(result: DiscountList) -> None:
     output.print_table(
         ("discount", ">amount", "for", "on"),
         map(_format_row, result.discounts),
-        empty="No discounts yet. Add one with `coopnode discount set`.",
+        empty="No discounts yet for members. Add one with `coopnode discount set`. For codes, see `list-codes`.",
     )
     if result.available:
         output.print_line()

@@ -114,7 +114,8 @@ def edit_product(
     state: CliContext, /, sku: str, *, title: str | None, quantity: str | None, clear: tuple[str, ...], **options: Any
 ) -> None:
     """Change some fields of a product, and keep the others."""
-    saved = state.execute(rpc_schemas.GetInventoryItem(sku)).listing
+    item = next(item for item in state.execute(rpc_schemas.GetProductVariants(sku)).variants if item.sku == sku)
+    saved = item.listing
     if options["currency"] and options["price"] is None:
         raise click.UsageError("--currency needs --price.")
     options["currency"] = options["currency"] or saved.get("currency")
@@ -127,7 +128,7 @@ def edit_product(
         raise click.UsageError(f"{sku} has no field {min(unknown)}. It has: {', '.join(saved)}.")
     listing = _build_listing(state, title or saved["title"], options, listing)
     quantity_milli = None if quantity is None else parse_quantity_option(quantity)
-    request = rpc_schemas.SaveProduct([rpc_schemas.VariantInput(sku, listing, quantity_milli, False, None)])
+    request = rpc_schemas.SaveProduct([rpc_schemas.VariantInput(sku, listing, quantity_milli, False, None, item.sale)])
     output.print_published(state.execute(request), f"Saved {sku}.")
 
 
@@ -149,7 +150,7 @@ def list_stock(state: CliContext, limit: int, offset: int) -> None:
 
 
 def _print_product(item: rpc_schemas.InventoryItemDetails) -> None:
-    from coopnode.common.money import format_tax_rate
+    from coopnode.common.money import format_minor, format_tax_rate
     from coopnode.inventory.importers.detail_fields import DETAIL_FIELDS
 
     listing = item.listing
@@ -160,6 +161,9 @@ def _print_product(item: rpc_schemas.InventoryItemDetails) -> None:
             "Title": item.title,
             "Status": None if item.is_published else "not for sale",
             "Price": item.price.text if item.price else "",
+            "Regular price": format_minor(listing["regular_price_minor"], listing["currency"])
+            if "regular_price_minor" in listing
+            else None,
             "Tax": f"{format_tax_rate(listing['tax_bp'])} % {basis}" if "tax_bp" in listing else None,
             **{
                 name.replace("_", " ").capitalize(): field.format_listing(listing) or None

@@ -74,7 +74,8 @@ def _format_title(listing: ListingRecord) -> str:
 def _format_price(listing: ListingRecord) -> str:
     if "price_minor" not in listing:
         return ""
-    return format_amount(listing["price_minor"], listing["currency"])
+    # Importing the file again must not make a sale permanent.
+    return format_amount(listing.get("regular_price_minor", listing["price_minor"]), listing["currency"])
 
 
 def _format_price_tiers(listing: ListingRecord) -> str:

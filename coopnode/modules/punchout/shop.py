@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import binascii
+import dataclasses
 from collections.abc import Iterator
 from decimal import Decimal
 from urllib.parse import urlsplit
@@ -159,7 +160,9 @@ class _PunchOutPages:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             company = _require_company(tx, session.account_id)
-            estimates = estimate_cart(tx, context, cart, destination, customer_id=company.customer_id)
+            estimates = estimate_cart(
+                tx, context, dataclasses.replace(cart, discount_keys={}), destination, customer_id=company.customer_id
+            )
             lines = [line for estimate in estimates for line in carts.list_cart_lines(estimate, catalog)]
             currencies = list(dict.fromkeys(line.item.currency for line in lines)) or [company.currency]
             if session.envelope is None:

@@ -92,7 +92,11 @@ def _estimate(
 ) -> tuple[list[StandingItemView], PriceSchema | None]:
     """Return a draft's items, and its total if all of them and its shipping method are available."""
     method = "" if draft.price_limit is None else draft.price_limit.shipping_method
-    cart = ShoppingCart(tuple(CartItem(draft.seller, *item) for item in draft.items), {draft.seller: method})
+    cart = ShoppingCart(
+        tuple(CartItem(draft.seller, *item) for item in draft.items),
+        {draft.seller: method},
+        discount_keys={draft.seller: draft.discount_key},
+    )
     address = standing.customer.shipping_address
     destination = standing.request_fields | (
         {"postcode": address.postcode, "region": address.region} if address else {}

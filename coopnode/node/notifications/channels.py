@@ -253,6 +253,7 @@ async def send_test_notification(node: NodeHost) -> list[ChannelTestResult]:
     try:
         await EmailChannel(context).send(OutgoingNotification(f"{context.env.now_ms()}.test", {"text": text}, text))
     except NotificationDeliveryError as error:
+        await node.write(lambda tx: tx.meta.set(_TESTED_KEY, None))
         return [ChannelTestResult("email", error.message.translate())]
     await node.write(lambda tx: tx.meta.set(_TESTED_KEY, settings_hash))
     return [ChannelTestResult("email", "")]

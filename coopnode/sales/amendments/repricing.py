@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 from decimal import Decimal
+from itertools import zip_longest
 from typing import cast
 
 from coopnode.catalog.shipping_terms import ShippingTerms
@@ -20,13 +21,22 @@ from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import amendments, reducer
-from coopnode.protocol.orders.bodies import EventBody, LineChange, QuotedShipping, QuoteLine, RequestBody, select_fields
+from coopnode.protocol.orders.bodies import (
+    EventBody,
+    LineChange,
+    QuotedShipping,
+    QuoteLine,
+    RequestBody,
+    omit_fields,
+    select_fields,
+)
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.models import OrderState, get_price, sum_by_sku
 from coopnode.protocol.orders.totals import BP_SCALE, is_deposit, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.amendments import drafts
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.discounts import codes
 from coopnode.sales.orders import automatic_texts, pricing
 from coopnode.sales.orders.quotes import QuoteDraft, list_shipping_methods
 from coopnode.sales.orders.tax_exemptions import SHARED_ORDER_FIELDS
@@ -98,7 +108,9 @@ def change_quantities(mailbox: MessageBox, order: OrderState, quantities: Quanti
     draft = amendments.preview_amendment(order, {"changes": changes, "additions": additions})
     is_reweighed = not additions and all(_is_within_tolerance(order, numbers[sku], q) for sku, q in quantities.items())
     if not is_reweighed:
-        draft = _keep_discount_amounts(order, draft)
+        draft = _extend_percentage(
+            codes.find_order_terms(mailbox.tx, order), order, _keep_discount_amounts(order, draft)
+        )
     # The buyer cannot choose the final weight, so it never costs them a quantity price or free shipping.
     return _reprice(mailbox, draft, before, can_raise=not is_reweighed) if reprice else draft
 
@@ -119,6 +131,15 @@ def reprice_after_cancellation(mailbox: MessageBox, order: OrderState) -> EventB
             rest = get_quantities(state)
             canceled += [(sku, quantity - rest[sku]) for sku, quantity in get_quantities(previous).items()]
     draft = _reprice(mailbox, order, sum_by_sku([*before.items(), *canceled]), can_raise=True)
+    if code := _find_unearned_code(mailbox, draft):
+        prices = {
+            n: get_price(line.quoted)
+            for n, line in enumerate(draft.lines)
+            if line.quoted.get("allowance_reason") == code
+        }
+        draft = drafts.set_prices(
+            draft, {n: omit_fields(price, "allowance_minor", "allowance_reason") for n, price in prices.items()}
+        )
     with suppress(ProtocolError):  # the seller can still change the order by hand
         if (body := drafts.build_event(order, draft, automatic_texts.REPRICED)) is not None:
             reducer.validate_event(order, OrderSide.SELLER, body)
@@ -133,6 +154,8 @@ def list_unmet_minimums(mailbox: MessageBox, order: OrderState) -> list[Message]
         return []
     terms, quantities = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id), get_quantities(order)
     messages = []
+    if code := _find_unearned_code(mailbox, order):
+        messages.append(Message("This order is now below the minimum of its discount code {name}.", name=code))
     for number, line in enumerate(order.lines):
         minimum = (terms.get_listing(line.quoted["sku"]) or {}).get("min_quantity", 0)
         is_weighed = _is_within_tolerance(order, number, line.supplied)
@@ -149,6 +172,26 @@ def list_unmet_minimums(mailbox: MessageBox, order: OrderState) -> list[Message]
             Message("This order no longer meets the conditions of the shipping method '{name}'.", name=name)
         )
     return messages
+
+
+def _find_unearned_code(mailbox: MessageBox, order: OrderState) -> str:
+    """Return the order's discount code if its goods have fallen below that code's minimum, or else ""."""
+    terms = codes.find_order_terms(mailbox.tx, order)
+    goods_minor = sum(line.gross_minor for line in order.total.lines if not line.is_deposit)
+    return terms.code if terms and goods_minor < terms.minimum_minor else ""
+
+
+def _extend_percentage(terms: codes.CodeTerms | None, order: OrderState, draft: OrderState) -> OrderState:
+    """Give the goods that a draft adds the percentage of the order's discount code."""
+    if terms is None or not terms.discount_bp:
+        return draft
+    prices = {}
+    for number, (line, before) in enumerate(zip_longest(draft.total.lines, order.total.lines)):
+        added_minor = line.gross_minor - (before.gross_minor if before else 0)
+        if added_minor > 0 and not line.is_deposit and "discounts" not in line.quoted:
+            allowance_minor = line.allowance_minor + added_minor * terms.discount_bp // BP_SCALE
+            prices[number] = drafts.price_with_allowance(line, allowance_minor) | {"allowance_reason": terms.code}
+    return drafts.set_prices(draft, prices)
 
 
 def _has_new_cancellation(order: OrderState) -> bool:

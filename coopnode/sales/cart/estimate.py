@@ -149,13 +149,15 @@ def estimate_cart(
         items = [item for item in cart.items if item.seller == seller]
         terms = SellerTerms(tx, context, seller)
         buyer = None if customer_id is None else terms.get_discount_buyer(customer_id)
-        estimates += _estimate_seller(
+        parts = _estimate_seller(
             tx, context, terms, items, cast("RequestBody", destination), cart.shipping_methods.get(seller, ""), buyer
         )
+        key = cart.discount_keys.get(seller)
+        estimates += (_apply_discount_code(terms, part, key) if key and part.currency else part for part in parts)
     return tuple(estimates)
 
 
-def apply_discount_code(terms: SellerTerms, estimate: SellerEstimate, key: bytes) -> SellerEstimate:
+def _apply_discount_code(terms: SellerTerms, estimate: SellerEstimate, key: bytes) -> SellerEstimate:
     """Return an estimate with a code's discount, or with the reason why it does not apply."""
     is_shipped = any(
         method["kind"] == ShippingKind.SHIP for method in estimate.shipping_methods[estimate.method_index :][:1]

@@ -51,7 +51,7 @@ class SellerTerms:
         self.is_for_staff = False
         """Whether the seller's staff enter the order.
 
-        They judge distances themselves, and can always hand goods over.
+        They need no coordinates, and can always hand goods over.
         """
         self._operators: dict[bytes, StorefrontOperator] = {}
         self._stock: dict[str, dict[str, Any]] = {}

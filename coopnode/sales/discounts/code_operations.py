@@ -11,6 +11,7 @@ from coopnode.common.inputs import format_period, parse_percentage, parse_period
 from coopnode.common.money import parse_price_input
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
+from coopnode.protocol.crypto.discount_codes import derive_code_key, normalize_code
 from coopnode.sales.discounts import codes
 from coopnode.sales.discounts.rpc_schemas import (
     DiscountCodeList,
@@ -27,7 +28,7 @@ MAX_CODES = 200
 
 def set_discount_code(tx: Transaction, context: NodeContext, request: SetDiscountCode) -> DiscountCodeView:
     """Create or replace a discount code. Raises InvalidInputError."""
-    code = codes.normalize_code(request.code) or b32encode(context.env.random_bytes(10))[:10].decode()
+    code = normalize_code(request.code) or b32encode(context.env.random_bytes(10))[:10].decode()
     if not re.match(codes.CODE_PATTERN, code):
         raise InvalidInputError("Use up to 40 letters from A to Z, digits and hyphens.").for_field("code")
     if (existing := codes.load_code(tx, code)) and not request.replace:
@@ -44,14 +45,14 @@ def set_discount_code(tx: Transaction, context: NodeContext, request: SetDiscoun
     period_ms = parse_period_ms(request.first_day, request.last_day, context.config.zone, context.env.now_ms())
     minimum_minor = parse_price_input(request.minimum or "0", currency, "minimum")
     terms = codes.CodeTerms(code, discount_bp, amount_minor, minimum_minor, currency, *period_ms)
-    own = codes.OwnCode(codes.derive_key(code, context.member_id), terms, request.max_uses)
+    own = codes.OwnCode(derive_code_key(code, context.member_id), terms, request.max_uses)
     codes.save_code(tx, context, own)
     return _build_view(tx, context, own)
 
 
 def remove_discount_code(tx: Transaction, context: NodeContext, request: RemoveDiscountCode) -> DiscountCodeView:
     """Withdraw a discount code. Raises NotFoundError."""
-    if (own := codes.load_code(tx, codes.normalize_code(request.code))) is None:
+    if (own := codes.load_code(tx, normalize_code(request.code))) is None:
         raise NotFoundError("There is no discount named '{name}'.", name=truncate_input(request.code))
     codes.delete_code(tx, context, own)
     return _build_view(tx, context, own)

@@ -12,8 +12,6 @@ from fractions import Fraction
 from typing import Annotated, cast
 
 import msgspec
-from cryptography.exceptions import InvalidTag
-from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
@@ -24,6 +22,7 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.allocation import allocate_by_weight
+from coopnode.protocol.crypto.discount_codes import NONCE_BYTES, decrypt_terms, encrypt_terms
 from coopnode.protocol.decimals import round_half_up
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.orders.bodies import QuoteLine
@@ -39,7 +38,6 @@ COLLECTION = "discount-code"
 CODE_PATTERN = r"\A[A-Z0-9_-]{1,40}\Z"
 UNKNOWN_CODE = Message("This discount code is not valid for the shops in your cart.")
 _META_PREFIX = "discount_code/"
-_NONCE_BYTES = 12
 _Amount = Annotated[int, Meta(ge=0, le=MAX_PRICE_MINOR)]
 _Time = Annotated[int, Meta(ge=0, le=2**53)]
 
@@ -65,24 +63,12 @@ class OwnCode(Struct, frozen=True):
     max_uses: int | None
 
 
-def normalize_code(text: str) -> str:
-    """Return a code in capitals and without white space."""
-    return "".join(text.split()).upper()
-
-
-def derive_key(code: str, seller_id: bytes) -> bytes:
-    """Return the key of a seller's code. It takes about 50 ms and 16 MB, to slow down guessing."""
-    password, salt = normalize_code(code).encode(errors="replace"), b"coopnode discount code" + seller_id
-    return hashlib.scrypt(password, salt=salt, n=2**14, r=8, p=1, dklen=32)
-
-
 def find_terms(seller: SellerTerms, key: bytes) -> CodeTerms | None:
     """Decrypt the terms of a seller's code, or return None if they have no such code."""
     try:
         data = (seller.read_record(COLLECTION, _get_record_key(key)) or {})["encrypted"]
-        plain = ChaCha20Poly1305(key).decrypt(data[:_NONCE_BYTES], data[_NONCE_BYTES:], None)
-        return msgspec.msgpack.decode(plain, type=CodeTerms)
-    except (KeyError, TypeError, ValueError, InvalidTag, RecursionError, msgspec.DecodeError):
+        return msgspec.msgpack.decode(decrypt_terms(key, data), type=CodeTerms)
+    except (KeyError, TypeError, ValueError, RecursionError, msgspec.DecodeError):
         return None
 
 
@@ -94,8 +80,10 @@ def apply_code(
     if terms is None:
         raise InvalidInputError(UNKNOWN_CODE)
     priced = compute_total(list_quoted_lines(lines)).lines
-    weights = [0 if line.is_deposit else line.gross_minor for line in priced]
+    weights = [0 if line.is_deposit or "discounts" in line.quoted else line.gross_minor for line in priced]
     _check_terms(terms, goods_minor := sum(weights), currency, seller.now_ms)
+    if not goods_minor and any("discounts" in line for line in lines):
+        raise InvalidInputError("The code {name} cannot be combined with your own prices.", name=terms.code)
     discount_minor = terms.amount_minor + round_half_up(Fraction(goods_minor * terms.discount_bp, 10_000))
     parts = allocate_by_weight(min(discount_minor, goods_minor), weights) if goods_minor else weights
     return terms.code, tuple(
@@ -141,6 +129,13 @@ def list_codes(tx: Transaction) -> list[OwnCode]:
     return [own for name in tx.meta.list_names(_META_PREFIX) if (own := load_code(tx, name.removeprefix(_META_PREFIX)))]
 
 
+def find_order_terms(tx: Transaction, order: OrderState) -> CodeTerms | None:
+    """Return the current terms of the code that a sale still benefits from, or None."""
+    code = (order.quote or {}).get("discount_code")
+    is_applied = code and any(line.quoted.get("allowance_reason") == code for line in order.lines)
+    return own.terms if is_applied and (own := load_code(tx, code or "")) else None
+
+
 def save_code(tx: Transaction, context: NodeContext, own: OwnCode) -> None:
     """Store a code, and publish its terms if they have changed or it has reached its limit."""
     code = own.terms.code
@@ -148,8 +143,7 @@ def save_code(tx: Transaction, context: NodeContext, own: OwnCode) -> None:
     own = replace(own, terms=replace(own.terms, is_used_up=is_used_up))
     if own != load_code(tx, code):
         tx.meta.set(_META_PREFIX + code, msgspec.json.encode(own))
-        nonce = context.env.random_bytes(_NONCE_BYTES)
-        encrypted = nonce + ChaCha20Poly1305(own.key).encrypt(nonce, msgspec.msgpack.encode(own.terms), None)
+        encrypted = encrypt_terms(own.key, msgspec.msgpack.encode(own.terms), context.env.random_bytes(NONCE_BYTES))
         own_records.publish_records(tx, context, [(COLLECTION, _get_record_key(own.key), {"encrypted": encrypted})])
 
 

@@ -33,11 +33,14 @@ OFFER_UNAVAILABLE = Message(
     "This offer has expired, was withdrawn or has already been ordered. Ask the seller for a new one."
 ).id
 NO_DELIVERY = Message("This shop does not deliver this order to your address, and offers no pickup.").id
+OUT_OF_AREA = Message("This address is outside the delivery radius.").id
+CHECKING_AREA = Message("The shop will check whether this address is within its delivery radius.").id
 CODE_NOT_APPLIED = Message("Your discount code has been used up or no longer applies. This price is without it.").id
 REPRICED = Message("Quantity prices and shipping were recalculated after your cancellation.").id
 EXPIRY_MESSAGES = frozenset({NOT_ACCEPTED, NOT_PAID, NOT_COLLECTED})
 AUTOMATIC_MESSAGES = EXPIRY_MESSAGES | {CREDIT_HOLD, REFUSED, NOT_RESERVED, TOO_MANY_QUOTES}
 AUTOMATIC_MESSAGES |= {UNAVAILABLE, RESERVED, UNDELIVERABLE, OFFER_UNAVAILABLE, REPRICED, NO_DELIVERY, CODE_NOT_APPLIED}
+AUTOMATIC_MESSAGES |= {OUT_OF_AREA, CHECKING_AREA}
 AUTOMATIC_MESSAGES |= {text.id for module in get_modules().values() for text in module.order_texts}
 
 

@@ -13,6 +13,9 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
+from coopnode.catalog.models import SearchLocation
+from coopnode.catalog.places import gazetteer
+from coopnode.catalog.search.seller_ranking_factors import compute_distance_m
 from coopnode.catalog.shipping_terms import normalize_postcode
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError, truncate_input
@@ -26,10 +29,15 @@ from coopnode.sales.invoices import tax_ids
 from coopnode.sales.orders import loading
 from coopnode.sales.orders.quotes import NO_SHIPPING_METHOD_NAME, PICKUP_METHOD_NAME
 from coopnode.sales.orders.rpc_schemas import CustomerDetails
+from coopnode.sales.payments.status import is_entered_by_seller, is_through_other_site
 from coopnode.sales.schemas import PostalAddress
 from coopnode.sales.taxes.decision import get_vat_territory
 
 MIN_PHONE_DIGITS = 5
+
+
+RADIUS_TOLERANCE_M = 2_000
+"""Two sites can place the same postal code differently."""
 
 
 def prepare_customer(mailbox: MessageBox, fields: Mapping[str, Any], *, is_guest: bool) -> CustomerDetails:
@@ -59,6 +67,7 @@ def prepare_customer(mailbox: MessageBox, fields: Mapping[str, Any], *, is_guest
 
 def correct_details(customer: CustomerDetails, changes: CustomerDetails) -> CustomerDetails:
     """Return the details with each field, or part of an address, that *changes* fills in. Raises InvalidInputError."""
+    old_name = customer.name
     customer = replace(
         customer,
         name=changes.name or customer.name,
@@ -67,7 +76,8 @@ def correct_details(customer: CustomerDetails, changes: CustomerDetails) -> Cust
     )
     for name in ("shipping_address", "billing_address"):
         old = getattr(customer, name) or PostalAddress()
-        new = replace(old, **(msgspec.to_builtins(getattr(changes, name)) or {}))
+        renamed = replace(old, name=customer.name) if old.street and old.name == old_name else old
+        new = replace(renamed, **(msgspec.to_builtins(getattr(changes, name)) or {}))
         if new != old and (address := _complete_address(new, customer.name)):
             _check_deliverable(customer, address, is_guest=False)
             setattr(customer, name, address)
@@ -142,6 +152,30 @@ def is_deliverable(mailbox: MessageBox, order: OrderState) -> bool:
     except InvalidInputError:
         return False
     return True
+
+
+def is_within_radius(mailbox: MessageBox, order: OrderState, address: PostalAddress | None = None) -> bool | None:
+    """Return whether an address, by default the order's, is within its shipping method's radius, if that has one.
+
+    The buyer's site may have had only the coordinates that the buyer typed. Returns None if this node cannot tell.
+    """
+    if not ("place" in (order.request or {}) or is_entered_by_seller(order)):
+        return True
+    terms, name = (
+        SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id),
+        (order.shipping_method or {}).get("name"),
+    )
+    method = next((method for method in terms.list_shipping_methods() if method.name == name), None)
+    address, profile = address or loading.load_customer_details(mailbox, order).shipping_address, terms.get_profile()
+    if method is None or not method.within_m or address is None or "place" not in profile:
+        return True
+    home = profile["place"]["lat_e7"], profile["place"]["lon_e7"]
+    if place := gazetteer.find_place(mailbox.tx, f"{address.postcode} {address.city}", home):
+        return (
+            compute_distance_m(SearchLocation(place.lat_e7, place.lon_e7), home) or 0
+        ) <= method.within_m + RADIUS_TOLERANCE_M
+    was_located = mailbox.context.config.geocoder_url and not is_through_other_site(order)
+    return True if was_located or method.postcodes or address.postcode in profile.get("address", "").split() else None
 
 
 def _complete_address(address: PostalAddress | None, default_name: str) -> PostalAddress | None:

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 from coopnode.common import features
 from coopnode.common.money import format_amount
+from coopnode.common.unicode import normalize_unicode
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -45,6 +46,7 @@ from coopnode.storage.tables.orders import GUEST_SIDE, STAFF_CONTACT, OrderRow
 
 log = logging.getLogger(__name__)
 MAX_TITLE_CHARS = 80
+_DIAERESIS = "\N{COMBINING DIAERESIS}"
 GAP_TIMEOUT_MS = 10 * 60 * 1000
 """A message still missing this long after its successor arrived is considered lost locally."""
 MAX_MESSAGES_PER_SIDE = 500
@@ -326,10 +328,13 @@ def _iter_search_terms(order: OrderState, customer: CustomerDetails) -> Iterator
         order.purchase_order_number,
         (order.quote or {}).get("discount_code", ""),
     )
+    if not (name := customer.name.casefold()).isascii():  # as banks write it: "mueller" or "muller"
+        decomposed = normalize_unicode("NFD", name)
+        yield f"{decomposed} {decomposed.replace(_DIAERESIS, 'e')}".encode("ascii", "ignore").decode()
     for address in filter(None, (customer.shipping_address, customer.billing_address)):
         yield f"{address.name} {address.street} {address.postcode} {address.city}"
     yield from (document.number for document in (*order.invoices, *order.credit_notes))
     yield from (shipment.details.get("tracking_number", "") for shipment in order.shipments)
     if order.currency:
         total = format_amount(order.total.total_minor, order.currency)
-        yield f"{total} {total.replace('.', ',')}"
+        yield f"{total} {total.replace('.', ',')} {order.currency}"

@@ -92,7 +92,7 @@ def queue_order_notifications(
             continue  # the first list belongs to the new order
         if event.kind is OrderEventKind.INVOICE and "document" in event.body.get("collective", ()):
             continue  # a collective invoice is reported with its first order
-        if event.kind is OrderEventKind.PLACE_ORDER and is_entered_by_seller(order):
+        if event.kind in (OrderEventKind.PLACE_ORDER, OrderEventKind.ACCEPT_AMENDMENT) and is_entered_by_seller(order):
             continue
         is_rfq = event.kind is OrderEventKind.REQUEST_QUOTE and "rfq" in event.body
         if is_rfq or event.kind in NOTIFIABLE_EVENTS[side]:
@@ -105,7 +105,13 @@ def queue_order_notifications(
                     mailbox.tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, event.message.member_id
                 )
             kind = EXPIRY_EVENT if side is OrderSide.BUYER and expiry.is_expiry_event(event) else event.kind.value
-            notices.add(thread_id, recipient, PROPOSAL_EVENT if event.is_proposal else kind, now_ms, channels)
+            notices.add(
+                thread_id,
+                recipient,
+                PROPOSAL_EVENT if event.is_proposal and not is_entered_by_seller(order) else kind,
+                now_ms,
+                channels,
+            )
     if side is OrderSide.BUYER and order.status is OrderStatus.ORDERED:  # the node may have ordered automatically
         notices.withdraw(thread_id, recipient, OrderEventKind.QUOTE.value)
     return max(processed_count, len(counterparty_events))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Mapping
 from itertools import pairwise
@@ -129,6 +130,8 @@ def build_order_filter(tx: Transaction, catalog: CatalogReader, request: ListOrd
         raise InvalidInputError("Unknown status filter. Choose one of: {choices}.", choices=", ".join(PAYMENT_FILTERS))
     # A bank statement has the reference in groups of four, among other text.
     text = next(iter(find_payment_references(request.query)), request.query.strip())
+    if re.fullmatch(r"\(?[+0](?:[ ()/-]*[0-9]){8,14}", text):  # a phone number, with or without its country code
+        text = re.sub("[^0-9]", "", text)[-8:]
     members = tuple(
         member_id
         for member_id in (tx.orders.list_counterparties(request.side) if text else ())

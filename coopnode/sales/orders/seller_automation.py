@@ -47,7 +47,7 @@ from coopnode.sales.orders.quotes import (
 )
 from coopnode.sales.payments import details_email, providers
 from coopnode.sales.payments import methods as payment_methods
-from coopnode.sales.payments.status import is_on_account
+from coopnode.sales.payments.status import is_entered_by_seller, is_on_account
 from coopnode.sales.shipping import delivery_days
 
 QUOTE_TTL_MS = 24 * 3600 * 1000
@@ -73,8 +73,11 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
     terms = SellerTerms(mailbox.tx, context, context.member_id)
     is_waiting = limits.is_waiting(order) and not reservations.can_hold(mailbox, terms, thread_id, order)
     if order.status is OrderStatus.ORDERED and not is_waiting:
-        if not customers.is_deliverable(mailbox, order):
-            reject_order(mailbox, order, automatic_texts.UNDELIVERABLE)
+        is_near = customers.is_within_radius(mailbox, order)
+        if is_near is False or not customers.is_deliverable(mailbox, order):
+            reject_order(
+                mailbox, order, automatic_texts.OUT_OF_AREA if is_near is False else automatic_texts.UNDELIVERABLE
+            )
             return
         if not _can_honor_quote(mailbox, terms, thread_id, order) or not delivery_days.has_place(
             mailbox, thread_id, order
@@ -91,6 +94,8 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
             _explain_review(mailbox, order, automatic_texts.CREDIT_HOLD)
         elif not can_hold:
             _explain_review(mailbox, order, automatic_texts.NOT_RESERVED)
+        elif not is_near and not is_entered_by_seller(order):
+            _explain_review(mailbox, order, automatic_texts.CHECKING_AREA)
         elif context.config.auto_accept_orders and not _needs_vat_id_check(mailbox, order):
             number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms())
             sending.send_event(
@@ -198,7 +203,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
 
 
 def _apply_discount_code(terms: SellerTerms, order: OrderState, draft: QuoteDraft) -> QuoteBody:
-    """Return the quote's fields that the request's discount code changes. It applies only to catalog prices."""
+    """Return the quote's fields that the request's discount code changes. Offers and shared orders take none."""
     key = (order.request or {}).get("discount_key")
     if key is None or offers.is_negotiated(order) or not repricing.has_catalog_prices(order):
         return {}

@@ -6,6 +6,8 @@ as for any other. It is exempt from the limits and the expiry that guard against
 
 from __future__ import annotations
 
+import re
+
 import msgspec
 
 from coopnode.catalog.queries import CatalogReader
@@ -15,11 +17,12 @@ from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.crypto.discount_codes import normalize_code
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.bodies import select_fields
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
-from coopnode.protocol.orders.transitions import OrderSide, get_next_status
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus, get_next_status
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.models import validate_item_quantity
 from coopnode.sales.cart.pricing_inputs import SellerTerms
@@ -49,7 +52,6 @@ from coopnode.sales.payments.methods import choose_payment_method
 from coopnode.sales.taxes.decision import get_vat_territory
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import GUEST_SIDE
-from coopnode.web.shop.search_urls import is_member_id
 
 
 def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) -> OrderView:
@@ -61,6 +63,10 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
         msgspec.to_builtins(request.customer),
         {"entered_by_seller": True, "language": context.config.language},
     )
+    for name in customer.keys() & {"shipping_address", "billing_address"}:
+        customer[name].setdefault(
+            "country", SellerTerms(tx, context, context.member_id).get_profile().get("country", "")
+        )
     is_new = checkout.check_out(tx, context, access_token, [_build_draft(tx, context, request)], customer, fields)
     thread_id = checkout.list_checkout_orders(tx, access_token)[0].thread_id
 
@@ -72,6 +78,8 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
         notifications.save_access_token(tx, context, checkout.hash_access_token(access_token), access_token)
         _place_order(mailbox, thread_id, request)
         order = operations.load_order(mailbox, thread_id)
+        if order.status is OrderStatus.REJECTED:
+            raise InvalidInputError("{reason}", reason=descriptions.get_event_text(order.history[-1]))
         if not order.number:
             send(OrderEventKind.ACCEPT)
         if request.is_paid and order.total.total_minor:
@@ -86,7 +94,7 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
 def _build_draft(tx: Transaction, context: NodeContext, request: CreateOrder) -> checkout.SellerOrderDraft:
     if not request.items:
         raise InvalidInputError("Select at least one item.")
-    terms, code = SellerTerms(tx, context, context.member_id), codes.normalize_code(request.discount_code)
+    terms, code = SellerTerms(tx, context, context.member_id), normalize_code(request.discount_code)
     for item in request.items:
         if terms.get_listing(item.sku) is None:
             raise InvalidInputError("You have no product with the SKU '{sku}'.", sku=truncate_input(item.sku))
@@ -138,6 +146,11 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
     before = loading.load_customer_details(mailbox, order)
     after = customers.correct_details(before, request.customer)
     _check_destination(SellerTerms(tx, context, context.member_id), order, before, after)
+    if (
+        after.shipping_address != before.shipping_address
+        and customers.is_within_radius(mailbox, order, after.shipping_address) is False
+    ):
+        raise InvalidInputError("This address is outside the delivery radius.")
     if changed := [name for name in loading.CORRECTABLE_FIELDS if getattr(before, name) != getattr(after, name)]:
         private = select_fields(msgspec.to_builtins(after), *changed)
         with sending.checking_event():
@@ -173,7 +186,7 @@ def list_customers(tx: Transaction, context: NodeContext, request: ListCustomers
     for row in rows:
         name = (
             catalog.get_member_name(bytes.fromhex(row.contact))
-            if (is_member := is_member_id(row.contact))
+            if (is_member := bool(re.fullmatch("[0-9a-f]{40}", row.contact)))
             else row.name
         )
         amount = PriceSchema.from_minor(row.total_minor, row.currency)

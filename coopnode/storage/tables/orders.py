@@ -80,6 +80,7 @@ class OrderRow(Struct, frozen=True):
 
 
 _ORDER_FIELDS = OrderRow.__struct_fields__[:-1]
+_MAX_SEARCH_WORDS = 20
 _TERMS_SEPARATOR = "\x1f"
 _FOR_GUEST = _ORDER_FIELDS.index("for_guest")
 _ASSIGNMENTS = ", ".join(f"{column} = excluded.{column}" for column in (*_ORDER_FIELDS[2:], "search_text"))
@@ -107,7 +108,7 @@ class OrderFilter(Struct, frozen=True):
     statuses: tuple[str, ...] = ()
     """Only orders with one of these statuses; empty means any."""
     text: str = ""
-    """Matches the number, customer, title, payment reference or search terms, or else one of `members`."""
+    """Each word matches the number, customer, title, payment reference or search terms, or else one of `members`."""
     members: tuple[bytes, ...] = ()
     payment_statuses: tuple[str, ...] = ()
     """Only orders with one of these payment statuses; empty means any."""
@@ -471,8 +472,9 @@ def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
         member_condition = (
             f" OR member_id IN ({', '.join('?' * len(order_filter.members))})" if order_filter.members else ""
         )
-        conditions.append(f"({SEARCH_CONDITION}{member_condition})")
-        values += [to_search_pattern(order_filter.text), *order_filter.members]
+        words = [word.strip("#€$£,") or word for word in order_filter.text.split()[:_MAX_SEARCH_WORDS]] or [""]
+        conditions.append(f"({' AND '.join([SEARCH_CONDITION] * len(words))}{member_condition})")
+        values += [*map(to_search_pattern, words), *order_filter.members]
     if order_filter.contact:
         conditions.append("contact = ?")
         values.append(order_filter.contact)

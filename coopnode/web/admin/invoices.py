@@ -57,7 +57,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             values |= {name: text for name, text in suggested.items() if not values[name]}
         return {
             "settings": FormValues(form or values),
-            "missing_fields": settings.missing_fields,
+            "missing_fields": [name for name in settings.missing_fields if not values.get(name)],
             "standard_rate_bp": STANDARD_RATES_BP.get(values["country"]),
         }
 

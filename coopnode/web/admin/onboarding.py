@@ -27,6 +27,7 @@ from coopnode.sales.shipping.rpc_schemas import ListShippingMethods
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware.redirects import see_other
+from coopnode.web.services.locations import has_geographic_data
 
 HIDDEN_KEY = "setup_checklist_hidden"
 
@@ -67,7 +68,9 @@ def get_checklist(
         "products": shop["listings"] > 0,
         "location": has_place,
         "time_zone": find_zone(context.config.time_zone) is not None,
-        "shipping": any(has_place or not method.within_m for method in methods),
+        "shipping": any(
+            not method.within_m or (has_place and has_geographic_data(tx, context.config)) for method in methods
+        ),
         "payment": any(
             not method.members_only and not (methods and method.kind == "pickup") for method in load_payment_methods(tx)
         ),

@@ -47,7 +47,8 @@ class ProductEditor:
     async def show(self, request: web.Request) -> web.StreamResponse:
         """Show a product. A new one starts from the product `copy`, or from what others publish about `gtin`."""
         if sku := request.query.get("sku", ""):
-            return await self._render(request, sku, (await self._load(request, sku))[0], FormErrors())
+            product = (await self._load(request, sku))[0]
+            return await self._render(request, sku, product, FormErrors(), shown=product.list_fingerprints())
         if original := request.query.get("copy", ""):
             product = (await self._load(request, original))[0]
             product.rows = [VariantRow(row.values, price=row.price) for row in product.rows]
@@ -66,6 +67,8 @@ class ProductEditor:
         sku, command = form.get("sku", ""), form.get("command", "")
         before, saved = await self._load(request, sku) if sku else (None, {})
         product, errors = ProductForm.from_submission(form), FormErrors()
+        if before is not None:
+            product.keep_newer_values(before, set(form.get("shown", "").split()))
         new_values = [form.get(f"new_values{option}", "") for option in range(MAX_OPTIONS)]
         product.add_option_values(new_values, errors)
         pending = {f"new_values{option}": text for option, text in enumerate(new_values) if errors}
@@ -77,7 +80,15 @@ class ProductEditor:
             if save is not None and await self._save(request, save, product, errors):
                 kept_sku = sku if sku and sku not in save.removed_skus else save.variants[0].sku
                 return see_other(EDITOR_PATH, sku=kept_sku, done=flash("product_saved", "Product saved."))
-        return await self._render(request, sku, product, errors, pending=pending, is_unsaved=True)
+        return await self._render(
+            request,
+            sku,
+            product,
+            errors,
+            pending=pending,
+            is_unsaved=True,
+            shown=before.list_fingerprints() if before else (),
+        )
 
     async def _save(self, request: web.Request, save: SaveProduct, product: ProductForm, errors: FormErrors) -> bool:
         try:
@@ -137,6 +148,7 @@ class ProductEditor:
                 "listing": catalog.get_listing(self._node.context.member_id, sku) if sku else None,
                 "barcode_lookup": None,
                 "is_unsaved": False,
+                "shown": (),
             } | values
 
         return await self._admin.render_page(request, "admin/product_form.html", build, status=400 if errors else 200)

@@ -7,7 +7,8 @@ so what an import has set on a single variant, such as its weight or image, is k
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+import hashlib
+from collections.abc import Callable, Container, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import count, product, takewhile
 from typing import Any
@@ -32,17 +33,8 @@ from coopnode.web.admin.inventory import parse_stock_quantity
 MAX_VARIANTS = 100
 """Limit on the variants that the editor generates."""
 MAX_IMAGES = 16
-_VARIANT_FIELDS = (
-    "sku",
-    "price",
-    "quantity",
-    "gtin",
-    "saved_sku",
-    "saved_quantity",
-    "sale_price",
-    "first_day",
-    "last_day",
-)
+_MERGED_FIELDS = ("price", "gtin", "sale_price", "first_day", "last_day")
+_VARIANT_FIELDS = ("sku", "quantity", "saved_sku", "saved_quantity", *_MERGED_FIELDS)
 
 
 def _parse_attributes(text: str) -> dict[str, str]:
@@ -174,6 +166,25 @@ class ProductForm:
         # Checkboxes arrive one per line. Unless they read as saved, they count as edited and overwrite all variants.
         checked = {name: ", ".join(get(name).splitlines()) for name in ("allergens", "allergen_traces")}
         return cls({name: get(name) for name in _TEXT_FIELDS} | checked, options, rows, images)
+
+    def list_fingerprints(self) -> list[str]:
+        """Return a short hash of each saved field with its text, by which `keep_newer_values` knows it again."""
+        rows = ((row.saved_sku, name, getattr(row, name)) for row in self.rows for name in _MERGED_FIELDS)
+        return [_fingerprint(*entry) for entry in (*self.values.items(), *rows, ("images", str(self.images)))]
+
+    def keep_newer_values(self, current: ProductForm, shown: Container[str]) -> None:
+        """Give each field that was not edited its *current* value, so that saving undoes no other change."""
+        self.values |= {
+            name: current.values[name].strip()
+            for name, text in self.values.items()
+            if _fingerprint(name, text) in shown
+        }
+        if _fingerprint("images", str(self.images)) in shown:
+            self.images = list(current.images)
+        saved = {row.saved_sku: row for row in current.rows}
+        for row, name in product(self.rows, _MERGED_FIELDS):
+            if row.saved_sku in saved and _fingerprint(row.saved_sku, name, getattr(row, name)) in shown:
+                setattr(row, name, getattr(saved[row.saved_sku], name))
 
     def add_option_values(self, entered: Sequence[str], errors: FormErrors) -> None:
         """Add a variant for each new combination. *entered* has comma-separated values for each option."""
@@ -337,6 +348,10 @@ def format_listing(listing: Json) -> dict[str, str]:
         "tax_included": "1" if listing.get("tax_included", True) else "",
         "status": "published",
     }
+
+
+def _fingerprint(*texts: str) -> str:
+    return hashlib.blake2b(ascii([text.strip() for text in texts]).encode(), digest_size=6).hexdigest()
 
 
 def _is_variant(item: InventoryItemDetails, title: str, names: Sequence[str], currency: str) -> bool:

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import replace
 
+from coopnode.catalog.shipping_terms import derive_shipping_key
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, parsing_input
 from coopnode.common.money import parse_price_input
@@ -19,13 +20,17 @@ from coopnode.web.admin.forms import format_form, parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.admin.profile import parse_place, update_profile
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import REMOVED, SAVED
+from coopnode.web.rendering.flash import REMOVED, SAVED, flash
+from coopnode.web.services.locations import has_geographic_data
 
 PATH = "/admin/shipping"
 MAX_DISTANCE_KM = 21_000
 
 
 MAX_RATE_ROWS = 64
+
+
+_RADIUS_SAVED = flash("radius_saved", "Saved.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -36,11 +41,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         listed = await admin.execute(request, rpc_schemas.ListShippingMethods())
         methods, profile = listed.shipping_methods, await admin.execute(request, GetProfile())
         selected = next((method for method in methods if method.name == request.query.get("name")), None)
-        values = form or (_to_form_values(selected) if selected else {"currency": admin.node.context.config.currency})
+        values = form or (
+            _to_form_values(selected) if selected else {"currency": admin.node.context.config.currency, "is_new": "1"}
+        )
         return {
             "shipping_methods": methods,
             "offers_pickup": listed.offers_pickup,
             "has_place": profile.place is not None,
+            "can_locate": await admin.node.read(has_geographic_data, admin.node.context.config),
             "form": values,
             "rate_count": max(_list_rate_rows(values), default=-1) + 3,
         }
@@ -48,10 +56,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def save(request: web.Request, form: Form) -> web.StreamResponse:
         """Create or replace a shipping method."""
         method = _parse_form(form)
+        saved = (await admin.execute(request, rpc_schemas.ListShippingMethods())).shipping_methods
+        if form.get("is_new") and any(
+            derive_shipping_key(other.name) == derive_shipping_key(method.name) for other in saved
+        ):
+            raise InvalidInputError(
+                "You have a method of this name. Open it to change it, or choose another name."
+            ).for_field("name")
         if place := parse_place(form):
             await update_profile(admin, request, place=place)
         await admin.execute(request, method)
-        return see_other(PATH, done=SAVED)
+        return see_other(PATH, done=_RADIUS_SAVED if method.within_m else SAVED)
 
     page = AdminPage(admin, PATH, "admin/shipping.html", load, inputs=rpc_schemas.SetShippingMethod)
     yield page.route(rpc_schemas.ListShippingMethods)

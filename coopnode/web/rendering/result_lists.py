@@ -150,6 +150,11 @@ def _render_price(item: ProductCard) -> str:
         lowest = _("from {price}", price=format_money(lowest_minor, price["currency"]))
         return f'<span class="price">{_escape(lowest)}</span>'
     text = f'<span class="price">{_escape(filters.format_price(price))}</span>'
+    if item.get("tax_included") is False and "tax_category" not in item:
+        text += f' <span class="small muted">{_escape(_("plus tax"))}</span>'
+    if deposit_minor := item.get("deposit_minor"):
+        deposit = _("plus {price} refundable deposit", price=format_money(deposit_minor, price["currency"]))
+        text += f' <span class="small muted">{_escape(deposit)}</span>'
     if crossed_out := filters.get_crossed_out_price(item):
         label, regular = _escape(_("Regular price")), _escape(filters.format_price(crossed_out))
         text += f' <span class="small muted"><span class="visually-hidden">{label} </span><s>{regular}</s></span>'

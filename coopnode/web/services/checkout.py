@@ -20,6 +20,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.crypto.discount_codes import derive_code_key
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.cart import checkout, estimate
 from coopnode.sales.cart.checkout import SellerOrderDraft, list_checkout_orders
@@ -74,12 +75,6 @@ class CheckoutService:
             "vat_id": cart.vat_id,
         }
         parts = estimate.estimate_cart(tx, self._node.context, cart, destination, customer_id=catalog.customer_id)
-        parts = tuple(
-            estimate.apply_discount_code(SellerTerms(tx, self._node.context, part.seller), part, key)
-            if (key := cart.discount_keys.get(part.seller)) and part.currency
-            else part
-            for part in parts
-        )
         route = None
         if location is not None and len(parts) > 1 and (consolidators := estimate.CONSOLIDATORS.load_all()):
             locations = dict(self._node.indexer.locations)
@@ -110,7 +105,7 @@ class CheckoutService:
         for seller in sellers:
             if await node.read(has_code, seller, None):
                 async with self._code_lock:  # One at a time bounds the memory, and leaves the other cores to the shop.
-                    key = await asyncio.to_thread(codes.derive_key, code, seller)
+                    key = await asyncio.to_thread(derive_code_key, code, seller)
                 if await node.read(has_code, seller, key):
                     keys[seller] = key
         if not keys:

@@ -101,7 +101,7 @@ async def locate_delivery(
         return None
     texts = [f"{address.postcode} {address.city}"]
     if not await node.read(has_geographic_data, node.context.config):
-        texts = [near] if geocoding.parse_coordinates(near) else [*texts, address.postcode, address.city]
+        texts = [near] if geocoding.parse_coordinates(near) else [*texts, address.postcode or address.city]
     for text in texts:
         if location := (await look_up_location(node, text, client)).to_location():
             return location

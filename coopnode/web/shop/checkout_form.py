@@ -226,6 +226,10 @@ def parse_address(form: Mapping[str, str], kind: str, errors: FormErrors) -> dic
 def _describe_item_changes(review: CheckoutReview, seen: Sequence[schemas.SellerOrderInput]) -> Iterator[Message]:
     quantities = {(order.member, item.sku): item.quantity for order in seen for item in order.items}
     for part in review.seller_carts:
+        if part.discount_error and any(
+            order.discount_key for order in seen if _get_order_key(order) == (part.member, part.currency, False)
+        ):
+            yield Message("{reason}", reason=part.discount_error)
         if not (part.shipping_methods or part.needs_quote) and any(
             line.quantity and (part.member, line.sku) in quantities for line in part.lines
         ):

@@ -70,6 +70,7 @@ if (saveBar) document.getElementById("product").addEventListener("input", () => 
 
 // Ask before edits are lost. A form that the server has sent back is unsaved too.
 const editedForms = new Set([...document.querySelectorAll("[aria-invalid=true], .unsaved button[form]")].map(({ form }) => form));
+for (const form of document.querySelectorAll("form[data-unsaved]")) editedForms.add(form);
 document.addEventListener("input", ({ target }) => {
   if (target.form?.getAttribute("method") === "post" && !target.closest(".count, .select, .bulk-actions")) editedForms.add(target.form);
 });

@@ -47,3 +47,19 @@ checkoutForm.addEventListener("change", ({ target }) => {
 // The total must not change between pressing the button and releasing it.
 orderButton.addEventListener("pointerdown", () => setTimeout(() => pendingUpdate.abort()));
 checkoutForm.addEventListener("submit", () => pendingUpdate.abort());
+
+// Keep what the buyer has typed, in this tab only, while they go back to the cart.
+const draftKey = `checkout ${checkoutForm.action}`;
+const draft = JSON.parse(sessionStorage.getItem(draftKey) ?? "{}");
+for (const [name, value] of Object.entries(draft)) {
+  const control = checkoutForm.elements.namedItem(name);
+  if (!control || (location.search && name.startsWith("shipping_"))) continue; // A saved address was chosen.
+  control.value = value;
+  if (value) control.closest("details")?.setAttribute("open", "");
+}
+if (Object.keys(draft).length) updateCheckout();
+checkoutForm.addEventListener("input", ({ target }) => {
+  if (["radio", "checkbox"].includes(target.type)) return;
+  sessionStorage.setItem(draftKey, JSON.stringify(Object.assign(draft, { [target.name]: target.value })));
+});
+checkoutForm.addEventListener("submit", () => sessionStorage.removeItem(draftKey));

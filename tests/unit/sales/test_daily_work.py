@@ -10,14 +10,17 @@ from typing import Any
 from zoneinfo import ZoneInfo
 
 import msgpack
+import msgspec
 import pytest
 from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
+from coopnode.catalog.places.rpc_schemas import ImportPlaces
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.inputs import format_period, parse_last_day_ms, parse_period_ms
 from coopnode.core.own_records import get_own_records
+from coopnode.demo.shops import POSTAL_AREAS
 from coopnode.inventory.rpc_schemas import (
     AddListing,
     DuplicateProduct,
@@ -26,12 +29,13 @@ from coopnode.inventory.rpc_schemas import (
     SaveProduct,
     SetSalePrice,
 )
+from coopnode.node.rpc_schemas import SetProfile
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.amendments.rpc_schemas import AmendOrder
 from coopnode.sales.cart.checkout import SellerOrderDraft, build_checkout_views, check_out
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.discounts import codes
-from coopnode.sales.discounts.rpc_schemas import ListDiscountCodes, SetDiscountCode
+from coopnode.sales.discounts.rpc_schemas import ListDiscountCodes, SetDiscount, SetDiscountCode
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.loading import load_guest_contact
 from coopnode.sales.orders.rpc_schemas import (
@@ -271,3 +275,37 @@ def test_days_are_those_of_the_shops_zone() -> None:
     with i18n.use_zone(zone):
         assert i18n.format_datetime(from_ms) == "28 Mar 2027, 00:00 CET"
         assert i18n.format_date(parse_last_day_ms("2027-03-28")) == "28 Mar 2027"
+
+
+def test_code_follows_changes_to_the_order(env: OrderEnvironment) -> None:
+    key = add_code(env, percent="10", minimum="5")
+    changes = {"quantities": [["flour", 4], ["salt", 1]]}
+    assert (
+        run(env, AmendOrder, order=enter(env, discount_code="spring")["id"], changes=changes)["total"]["minor"] == 990
+    )
+    order = env.buy(("flour", 2), data={"discount_key": key})
+    env.send_event("bert", order, "cancel", lines=[[0, 1]])
+    view = env.view_order("anna", order)
+    assert view["pending_amendment"]["total"]["after"]["minor"] == 250
+    assert "below the minimum" in str(view["unmet_minimums"])
+    run(env, SetDiscount, name="Members", percent="20")
+    assert env.view_order("anna", env.buy(("flour", 4), data={"discount_key": key}))["total"]["minor"] == 800
+
+
+def test_order_is_found_as_people_quote_it(env: OrderEnvironment) -> None:
+    env.buy()
+    number = enter(env, customer={"name": "Gil Müller", "phone": "+49 761 123456"})["number"]
+    for query in ("+49761123456", "0761 123456", "Müller, Gil", "MUELLER", "muller", f"#{number}", "€5.00", "5,00 EUR"):
+        assert [order["number"] for order in env.list_orders("anna", query=query)["orders"]] == [number], query
+
+
+def test_seller_does_not_take_the_buyers_coordinates_for_their_address(env: OrderEnvironment) -> None:
+    freiburg = {"lat_e7": 479_950_000, "lon_e7": 78_500_000}
+    run(env, SetProfile, profile={"name": "anna", "place": freiburg})
+    run(env, SetShippingMethod, name="parcel", fee_minor=0, currency="EUR", within_m=10_000)
+    assert env.view_order("anna", env.buy(data={"place": freiburg}))["status"] == "ordered"
+    run(env, ImportPlaces, **msgspec.to_builtins(msgspec.structs.asdict(ImportPlaces(POSTAL_AREAS))))
+    lucerne = CUSTOMER | {"phone": "041 111", "shipping_address": ADDRESS | {"postcode": "6003", "city": "Luzern"}}
+    assert env.view_order("anna", env.buy(data={"place": freiburg}, customer=lucerne))["status"] == "rejected"
+    with pytest.raises(InvalidInputError, match="outside the delivery radius"):
+        enter(env, customer=lucerne, shipping_method="parcel")

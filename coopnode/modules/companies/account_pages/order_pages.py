@@ -79,7 +79,9 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         if draft.price_limit is None or draft.offer_id or draft.stops:
             return None
         items = tuple(CartItem(draft.seller, sku, quantity) for sku, quantity in draft.items)
-        cart = ShoppingCart(items, {draft.seller: draft.price_limit.shipping_method})
+        cart = ShoppingCart(
+            items, {draft.seller: draft.price_limit.shipping_method}, discount_keys={draft.seller: draft.discount_key}
+        )
         destination = {name: value for name in ("country", "region", "postcode") if (value := getattr(site, name))}
         parts = estimate.estimate_cart(tx, context, cart, destination, customer_id=access.company.customer_id)
         return estimate.build_seller_cart(parts[0], catalog) if len(parts) == 1 else None
