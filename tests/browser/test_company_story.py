@@ -193,7 +193,7 @@ async def test_company_buys_from_two_sellers_and_moves(browser: Browser, nodes: 
     await ada.goto(home.url + find_path(message, "/account/company/orders/"))
     await check_page(ada, "company-approval")
     await press(ada, "Approve and order")
-    await reload_until(ada, "Confirmed", 2)
+    await reload_until(ada, "accepted", 2)
 
     for seller, page in zip(sellers, seller_pages, strict=True):
         (sale,) = (await seller.node.execute(ListOrders())).orders

@@ -92,7 +92,7 @@ async def test_product_is_created_edited_and_deleted(member: AdminSession) -> No
         "tax_included": True,
         "attributes": {"Flour": "rye", "Salt": "1.8 %"},
     }
-    assert list_invalid_fields(await submit(member, blank, **product)) == {"sku0"}
+    assert list_invalid_fields(await submit(member, await member.get(EDITOR), **product)) == {"sku0"}
 
     mistakes = {
         "price0": "dear",
