@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.core.hooks import Hook
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -95,6 +96,14 @@ class CustomerAccounts:
     def list_prepaid_entries(self, context: NodeContext, catalog: CatalogReader) -> list[PrepaidEntry]:
         """Return the entries of all this member's customers, oldest first."""
         return []
+
+    def list_approved_names(self, context: NodeContext) -> list[str]:
+        """Return the names of this member's customers who can hold prepaid credit."""
+        return []
+
+    def set_prepaid(self, context: NodeContext, customer: str, reference: str, minor: int, currency: str) -> bytes:
+        """Bring the top-ups with a reference to a total, and return the ID of the customer with this name or ID."""
+        raise NotFoundError("You have no customer '{name}'.", name=truncate_input(customer))
 
     def list_collective_orders(self, reference: str) -> list[bytes]:
         """Return the IDs of the sales on the collective invoice with this payment reference, oldest first."""

@@ -11,6 +11,7 @@ from playwright.async_api import Page, Route, expect
 
 from coopnode.modules.bank.direct_debits.service import load_mandate
 from coopnode.modules.stripe import jobs as stripe_reconciler
+from coopnode.modules.trade_accounts.rpc_schemas import SetCustomerTerms
 from coopnode.node import job_runner
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.treasury.statements import MemberStatement, StatementRun
@@ -129,13 +130,23 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
     assert sale.total is not None
     printed_reference = await transfer.get_by_text(re.compile(r"^RF\d\d ")).inner_text()
     await log_in(page, hardware)
+    terms = SetCustomerTerms(mill.node.context.member_id.hex(), status="approved", currency="EUR")
+    await hardware.node.execute(terms)
     await page.goto(f"{hardware.url}/admin/bank")
-    entries = camt_entry(sale.total.minor, printed_reference), camt_entry(sale.total.minor, "Screws")
+    entries = camt_entry(sale.total.minor - 2, printed_reference), camt_entry(sale.total.minor, "Screws")
     await upload_statement(page, "statement.xml", camt(entries[1]))
     await expect(page.get_by_text("same amount")).to_be_visible()
     await check_page(page, "bank-review")
     await upload_statement(page, "statement.xml", camt(*entries))
     await expect(page.get_by_role("heading", name="1 transaction recorded on orders")).to_be_visible()
+    await page.get_by_text("Prepaid credit", exact=True).click()
+    await check_page(page, "bank-short-payment")
+    await page.get_by_role("button", name="Settle with a discount of €0.02").click()
+    await expect(page.get_by_text("The order is paid.")).to_be_visible()
+    await page.get_by_text("Prepaid credit", exact=True).click()
+    await page.get_by_label("Customer", exact=True).fill(terms.customer)
+    await page.get_by_role("button", name="Record as prepaid credit").click()
+    await expect(page.get_by_text("Recorded as prepaid credit.")).to_be_visible()
     await wait_for_guest_orders(mill, ["paid", "paid", "unpaid"])
     await upload_statement(page, "export.csv", b"When;What;Total\n03/01/2027;Rent;-900,00\n")
     await check_page(page, "bank-columns")

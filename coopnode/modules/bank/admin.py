@@ -21,12 +21,14 @@ from coopnode.modules.bank.rpc_schemas import (
     PAGE_SIZE,
     UNBALANCED_STATEMENT,
     AssignBankTransaction,
+    CreditBankTransaction,
     ExportTransfers,
     IgnoreBankTransaction,
     ImportBankStatements,
     ListBankTransactions,
     RecordBankTransactions,
     ReopenBankTransaction,
+    SettleBankTransaction,
     TransactionStatus,
 )
 from coopnode.web.admin.auth import AdminAuth, Form
@@ -94,6 +96,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     page = AdminPage(admin, PATH, "admin/bank.html", load)
     yield page.route(ListBankTransactions)
     yield page.action("/assign", AssignBankTransaction, flash("bank_assign", "Recorded on the order."), refill=False)
+    yield page.action("/settle", SettleBankTransaction, flash("bank_settle", "The order is paid."), refill=False)
+    yield page.action(
+        "/credit", CreditBankTransaction, flash("bank_credit", "Recorded as prepaid credit."), refill=False
+    )
     yield page.action("/ignore", IgnoreBankTransaction, flash("bank_ignore", "Transaction ignored."), refill=False)
     yield page.action("/reopen", ReopenBankTransaction, _BANK_REOPEN, refill=False)
     yield page.form("/transfers", download_transfers, ExportTransfers)

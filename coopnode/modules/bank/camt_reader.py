@@ -1,4 +1,4 @@
-"""Read ISO 20022 camt.053 statements of any version.
+"""Read ISO 20022 camt.052 reports, camt.053 statements and camt.054 notifications of any version.
 
 The versions differ in namespace and in a few wrappers, so namespaces are ignored and each field is looked up at every
 path that a version uses for it.
@@ -14,7 +14,7 @@ from xml.etree.ElementTree import Element
 
 from coopnode.common.errors import ParseError, truncate_input
 from coopnode.common.xml import XmlEntityError, XmlLimitError, XmlSyntaxError, parse_tree
-from coopnode.modules.bank.models import BankStatement, StatementEntry, join_texts, to_minor
+from coopnode.modules.bank.models import BankStatement, StatementEntry, StatementFormat, join_texts, to_minor
 
 MAX_NODES = 1_000_000
 _AMOUNT = re.compile(r"\+?(?:[0-9]{1,18}(?:\.[0-9]{0,8})?|\.[0-9]{1,8})")
@@ -28,12 +28,14 @@ _TEXT_PATHS = (
     "Refs/EndToEndId",
     "AddtlTxInf",
 )
+_FORMATS: dict[str, StatementFormat] = {"Rpt": "camt.052", "Stmt": "camt.053", "Ntfctn": "camt.054"}
 _PLACEHOLDERS = frozenset({"NOTPROVIDED", "NONREF"})
 
 
 def read_camt(data: bytes) -> list[BankStatement]:
-    """Return the statements in a camt.053 file. Raises ParseError."""
-    statements = [_read_statement(element) for element in _parse_xml(data).iter("Stmt")]
+    """Return the statements in a camt file. Raises ParseError."""
+    root = _parse_xml(data)
+    statements = [_read_statement(element) for tag in _FORMATS for element in root.iter(tag)]
     if not statements:
         raise ParseError("it is XML, but not a camt.053 statement")
     return statements
@@ -64,7 +66,7 @@ def _read_statement(statement: Element) -> BankStatement:
     # A statement that is split into pages has interim balances in place of the opening or the closing one.
     opening = opening or ([interim.pop(0)] if interim and (closing or len(interim) > 1) else [])
     return BankStatement(
-        "camt.053",
+        _FORMATS[statement.tag],
         _find_text(statement, "Acct/Id/IBAN", "Acct/Id/Othr/Id", "Acct/Id/PrtryAcct/Id", "Acct/Id/BBAN"),
         currency,
         entries,

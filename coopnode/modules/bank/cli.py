@@ -19,12 +19,14 @@ from coopnode.modules.bank.rpc_schemas import (
     AssignBankTransaction,
     BankImportReport,
     BankTransactionView,
+    CreditBankTransaction,
     ExportTransfers,
     IgnoreBankTransaction,
     ImportBankStatements,
     ListBankTransactions,
     RecordBankTransactions,
     ReopenBankTransaction,
+    SettleBankTransaction,
     TransactionStatus,
 )
 
@@ -65,10 +67,10 @@ def import_statement(
     currency: str,
     ignore_balances: bool,
 ) -> None:
-    """Record the payments in a camt.053, MT940 or CSV statement.
+    """Record the payments in a camt, MT940, CSV or ZIP file.
 
-    Transfers with an order's reference are recorded. Other credits are kept for you to review with `coopnode bank
-    list`. Importing a transaction again has no effect.
+    Transfers with an order's reference, or an invoice's number and amount, are recorded. Other credits are kept for
+    you to review with `coopnode bank list`. Importing a transaction again has no effect.
     """
     from coopnode.modules.bank.csv_reader import CsvLayout, CsvLayoutError
     from coopnode.modules.bank.reader import MAX_FILE_BYTES, read_statements
@@ -163,10 +165,8 @@ def _print_report(report: BankImportReport) -> None:
     )
     for allocation in report.exceptions:
         output.print_line(_describe_allocation(allocation))
-
-
-def _print_result(transaction: BankTransactionView) -> None:
-    _print_transaction(transaction)
+    for transaction in report.short_payments:
+        _print_transaction(transaction)
 
 
 def _print_transaction(transaction: BankTransactionView) -> None:
@@ -178,22 +178,29 @@ def _print_transaction(transaction: BankTransactionView) -> None:
         output.print_line(f"  Ignored: {transaction.unallocated.text}")
     if transaction.explanation:
         output.print_line(f"  {transaction.explanation}")
+    if transaction.shortfall:
+        output.print_line(
+            f"  To grant {transaction.shortfall.text} as a discount: coopnode bank settle {transaction.id}"
+        )
     for suggestion in transaction.suggestions:
         details = ", ".join(filter(None, (suggestion.customer, f"{suggestion.balance_due.text} due")))
         output.print_line(f"  Perhaps {suggestion.number} ({details}): {', '.join(map(str, suggestion.evidence))}")
 
 
 def _describe_allocation(allocation: AllocationView) -> str:
-    return f"Order {allocation.number}, {allocation.amount.text}: {allocation.description}"
+    kind = "Order" if allocation.order else "Customer"
+    return f"{kind} {allocation.number}, {allocation.amount.text}: {allocation.description}"
 
 
 add_operation(
     bank,
     AssignBankTransaction,
-    _print_result,
+    _print_transaction,
     "3f2a91c07d 2027-00012",
     "3f2a91c07d 2027-00013 --amount 9.50",
     broadcast=True,
 )
-add_operation(bank, IgnoreBankTransaction, _print_result, "3f2a91c07d")
-add_operation(bank, ReopenBankTransaction, _print_result, "3f2a91c07d", broadcast=True)
+add_operation(bank, SettleBankTransaction, _print_transaction, "3f2a91c07d", broadcast=True)
+add_operation(bank, CreditBankTransaction, _print_transaction, '3f2a91c07d "Cedar Catering"', broadcast=True)
+add_operation(bank, IgnoreBankTransaction, _print_transaction, "3f2a91c07d")
+add_operation(bank, ReopenBankTransaction, _print_transaction, "3f2a91c07d", broadcast=True)

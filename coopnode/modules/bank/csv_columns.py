@@ -1,12 +1,13 @@
-"""Recognize the columns of a bank's CSV export by their headers."""
+"""Recognize the columns of a bank's CSV export by their headers, or else by their values."""
 
 from __future__ import annotations
 
 import re
 import unicodedata
 from collections.abc import Sequence
+from itertools import permutations
 
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, is_current_currency
 from coopnode.common.unicode import normalize_unicode
 
 FIELD_LABELS = {
@@ -53,6 +54,44 @@ _HEADERS = {
 _KNOWN_HEADERS = {field: headers.split(", ") for field, headers in _HEADERS.items()}
 _CURRENCY_SUFFIX = re.compile(r"(?<=\w)(?: in)?[ (]+([A-Z]{3}|€|£|[Ee]uros?)\)?$")
 _CURRENCY_SYMBOLS = {"€": "EUR", "£": "GBP", "euro": "EUR", "euros": "EUR"}
+_AMOUNT = re.compile(r"[-−–+(€£$ ]{0,4}([0-9][0-9.,'\s]{0,20}?)(?:[.,]([0-9]{1,2}))?[-)]?\s?(?:[€£$]|[A-Z]{3})?")
+_MAX_AMOUNT_COLUMNS = 8
+
+
+def infer_amount_columns(values: dict[int, tuple[str, ...]]) -> dict[str, list[int]]:
+    """Return the only column with amounts, or else the only ones that explain a running balance, or {}."""
+    distinct: dict[tuple[int, ...], int] = {}
+    for index, texts in values.items():
+        matches = [match for text in texts if (match := _AMOUNT.fullmatch(text or "0"))]
+        if len(matches) == len(texts) and any(match[2] or match[0][0] in "-+" for match in matches):
+            distinct.setdefault(tuple(map(_to_hundredths, matches)), index)
+    numbers = {index: column for column, index in distinct.items() if any(column)}
+    if len(numbers) == 1:
+        return {"amount": list(numbers)} if all(values[min(numbers)]) else {}
+    proven = []
+    for fields in (("balance", "amount"), ("balance", "credit", "debit")):
+        for indexes in permutations(list(numbers)[:_MAX_AMOUNT_COLUMNS], len(fields)):
+            rows = zip(*(numbers[index] for index in indexes), strict=True)
+            steps = [(balance - amount + abs(sum(debit)), balance) for balance, amount, *debit in rows]
+            before, after = zip(*steps, strict=True)
+            if len(set(after)) > 1 and (before[1:] == after[:-1] or before[:-1] == after[1:]):
+                proven.append({name: [index] for name, index in zip(fields, indexes, strict=True)})
+        if proven:
+            break
+    return proven[0] if len(proven) == 1 else {}
+
+
+def _to_hundredths(amount: re.Match[str]) -> int:
+    number = int(re.sub("[^0-9]", "", amount[1]) + (amount[2] or "").ljust(2, "0"))
+    return -number if re.search("[-−–(]", amount[0]) else number
+
+
+def find_currency(text: str) -> str:
+    """Return the currency of a cell that has only a currency, or an amount with one; otherwise ""."""
+    code = text.strip("0123456789-−–+().,' \u00a0")
+    return _CURRENCY_SYMBOLS.get(code) or (
+        code if len(code) == 3 and code.isupper() and is_current_currency(code) else ""
+    )
 
 
 def guess_columns(header: Sequence[str]) -> dict[str, list[int]]:

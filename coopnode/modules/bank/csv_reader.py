@@ -14,18 +14,26 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import date
-from itertools import islice
+from itertools import islice, zip_longest
 
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
 from coopnode.common.i18n import Message
-from coopnode.modules.bank.csv_columns import FIELD_LABELS, get_header_currency, guess_columns, normalize_name
+from coopnode.modules.bank.csv_columns import (
+    FIELD_LABELS,
+    find_currency,
+    get_header_currency,
+    guess_columns,
+    infer_amount_columns,
+    normalize_name,
+)
 from coopnode.modules.bank.models import BankStatement, StatementEntry, join_texts, to_minor
 from coopnode.sales.payments.references import find_payment_references
 
 DATE_ORDERS = ("dmy", "mdy", "ymd")
 _DELIMITERS = ";,\t|"
-_MAX_PREAMBLE_ROWS = 40
+_MAX_PREAMBLE_ROWS = 60
+_MAX_SAMPLE_ROWS, _MAX_SAMPLE_COLUMNS = 200, 100
 _MAX_AMOUNT_CHARS = 64
 """Stripping the signs from a longer text could take quadratic time."""
 _SIGNS = {
@@ -33,6 +41,8 @@ _SIGNS = {
     **dict.fromkeys(("-", "d", "dr", "db", "dbit", "debit", "debet", "s", "soll", "af", "out", "outflow"), -1),
 }
 _UNBOOKED = re.compile("pending|vorgemerkt|offen|en attente|declined|reverted|failed|rejected", re.IGNORECASE)
+_NEGATIVE_MARKS = frozenset({"-", "−", "–", "(", "DR", "D", "S"})
+_BALANCE_LABEL = re.compile(r"\D{0,12}(?:saldo|balance|solde)\D{0,12}", re.IGNORECASE)
 _SIGN_MARK = re.compile(r"[-−–+()]|(?<![A-Za-z])(?:CR|DR|[SHCD])$")
 _DATE = re.compile(r"([0-9]{1,4})([-./ ]) ?([0-9]{1,2}|[A-Za-z]{3})\2 ?([0-9]{1,4})(?![0-9])")
 _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
@@ -85,10 +95,26 @@ def _split_table(text: str) -> tuple[list[str], list[tuple[int, list[str]]]]:
     for index, cells in enumerate(head):
         if _is_header(cells):
             return cells, rows[index + 1 :]
-    for index, cells in enumerate(head):  # the header is unknown or missing, so look for the first transaction
-        if len(cells) > 2 and any(map(_is_date, cells)):
-            has_header = index > 0 and len(head[index - 1]) >= len(cells) - 1
-            return head[index - 1] if has_header else [""] * len(cells), rows[index:]
+    # The header is unknown or missing, so look for the first transaction. Dated rows above a header are a preamble.
+    dated = [index for index, cells in enumerate(head) if len(cells) > 2 and any(map(_is_date, cells))]
+    width = max((len(head[index]) for index in dated), default=0)
+    for index in dated:
+        above = head[index - 1] if index else []
+        if (
+            len(above) >= width - 1
+            and sum(map(bool, above)) > max(2, width // 2)
+            and not re.search("[0-9]{2}", " ".join(above))
+        ):
+            if any(
+                len(head[other]) == len(head[index]) and head[other].count("") <= width // 2
+                for other in dated
+                if other < index
+            ):
+                break
+            return above, rows[index:]
+    if dated:
+        has_header = dated[0] > 0 and len(head[dated[0] - 1]) >= len(head[dated[0]]) - 1
+        return head[dated[0] - 1] if has_header else [""] * len(head[dated[0]]), rows[dated[0] :]
     raise ParseError("it is not a camt.053, MT940 or CSV file")
 
 
@@ -98,7 +124,7 @@ def _score(text: str, delimiter: str) -> tuple[bool, int, int]:
         rows = list(islice(csv.reader(io.StringIO(text[:65_536], newline=""), delimiter=delimiter), _MAX_PREAMBLE_ROWS))
     except csv.Error:
         return False, 0, 0
-    widths = Counter(len(cells) for cells in rows if len(cells) > 2)
+    widths = Counter(len(cells) for cells in rows if len(cells) > 2 and any(map(_is_date, map(str.strip, cells))))
     width, count = widths.most_common(1)[0] if widths else (0, 0)
     return any(map(_is_header, rows)), count, width
 
@@ -112,11 +138,15 @@ def _is_date(text: str) -> bool:
     return any(_parse_date(text, order) for order in DATE_ORDERS)
 
 
+def _has_number(text: str) -> bool:
+    return re.search(r"\w[- ]\d{3}", text) is not None and not _is_date(text)
+
+
 def _parse_date(text: str, order: str) -> date | None:
     """Return a date if it can be read in this order. Two-digit years come last, and points never follow the month."""
     with suppress(ValueError):
-        if re.fullmatch("20[0-9]{6}", text):
-            return date.fromisoformat(text)
+        if re.fullmatch(r"20[0-9]{6}(?:[0-9]{6}\[.*)?", text):
+            return date.fromisoformat(text[:8])
         if match := _DATE.match(text):
             first, separator, middle, last = match.groups()
             if len(first) == 4:
@@ -148,6 +178,7 @@ class _StatementTable:
 
     def read(self) -> BankStatement:
         """Return the statement. Raises ParseError."""
+        self._infer_columns()
         self._resolve_columns()
         rows = [(line, cells) for line, cells in self._rows if any(self._get_amounts(cells))]
         booked = [
@@ -169,9 +200,55 @@ class _StatementTable:
             except ParseError as error:
                 raise ParseError("in line {line}, {reason}", line=line, reason=error) from error
         currency = entries[0].currency if entries else "XXX"
+        is_whole = entries and all(re.fullmatch("-?[0-9]{3,}", self._get(cells, "amount")) for cells in cell_rows)
+        if is_whole and money.currency_exponent(currency) and not self._layout.decimal:
+            raise ParseError("the amounts could be in cents; if they are not, choose the decimal separator")
+        # Some banks list the opening and the closing balance like transactions.
+        ends = {index % len(entries) for index in (0, -2, -1) if entries}
+        labeled = sorted(index for index in ends if any(map(_BALANCE_LABEL.fullmatch, cell_rows[index])))
+        if len(labeled) == 2 < len(entries):
+            others = [entry for index, entry in enumerate(entries) if index not in labeled]
+            first, last = (entries[index].amount_minor for index in labeled)
+            if abs(last - first) == abs(sum(entry.amount_minor for entry in others)):
+                entries, balances = others, [None]
         return BankStatement(
             "CSV", "", currency, tuple(entries), *_get_balances(entries, balances), len(rows) - len(booked)
         )
+
+    def _infer_columns(self) -> None:
+        """Find by their values the columns that no header names."""
+        width = min(len(self._header), _MAX_SAMPLE_COLUMNS)
+        sample = [cells[:width] for _, cells in self._rows[:_MAX_SAMPLE_ROWS] if any(map(_is_date, cells[:width]))]
+        values = dict(enumerate(zip_longest(*sample, fillvalue="")))
+        dates = [index for index, texts in values.items() if all(map(_is_date, texts))]
+        values = {index: texts for index, texts in values.items() if index not in dates and any(texts)}
+        if self.columns.keys().isdisjoint({"amount", "credit"}):
+            amounts = infer_amount_columns(values)
+            if all(amounts.get("amount") != self.columns.get(name, []) for name in ("balance", "debit")):
+                self.columns = {
+                    name: old for name, old in self.columns.items() if old not in amounts.values()
+                } | amounts
+        known = {index for indexes in self.columns.values() for index in indexes}
+        currencies = {
+            tuple(map(find_currency, texts)): index for index, texts in values.items() if all(map(find_currency, texts))
+        }
+        words = [
+            index
+            for index, texts in values.items()
+            if index not in known and re.search(r"[^\W\d]|\d-\d", " ".join(texts))
+        ]
+        words = [index for index in words if index not in currencies.values()]
+        if "text" in self.columns:  # an invoice number may be in a further column
+            self.columns["text"] += [index for index in words if any(map(_has_number, values[index]))]
+        for name, indexes in (("date", dates), ("currency", list(currencies.values())), ("text", words)):
+            if indexes and name not in self.columns:
+                self.columns[name] = indexes
+        if (
+            len(currencies) > 1
+            and not known.issuperset(self.columns["currency"])
+            and "currency" not in self._layout.columns
+        ):
+            raise ParseError("several columns could be the currency; choose one")
 
     def _resolve_columns(self) -> None:
         chosen, names = self._layout.columns, [name.casefold() for name in self._header]
@@ -183,7 +260,8 @@ class _StatementTable:
             if not column:
                 self.columns.pop(name, None)
             elif column in map(str, range(1, len(names) + 1)):
-                self.columns[name] = [int(column) - 1]
+                if name != "text" or self.columns.get(name, [])[:1] != [int(column) - 1]:  # the form shows the first
+                    self.columns[name] = [int(column) - 1]
             elif column.casefold() in names:
                 self.columns[name] = [names.index(column.casefold())]
             else:
@@ -199,13 +277,16 @@ class _StatementTable:
         """Make sure that credits can be told from debits."""
         if not rows or "amount" not in self.columns or "direction" in self.columns:
             return
-        if any(_SIGN_MARK.search(self._get(cells, "amount")) for cells in rows):
-            return
+        marks = [_SIGN_MARK.findall(self._get(cells, "amount")) for cells in rows]
+        signs = [1 if _NEGATIVE_MARKS.isdisjoint(row_marks) else -1 for row_marks in marks]
+        is_signed = -1 in signs or all(marks)
         for index in range(len(self._header)):
-            if all(_parse_sign("".join(cells[index : index + 1])) for cells in rows):
+            stated = (_parse_sign("".join(cells[index : index + 1])) for cells in rows)
+            # Card statements invert the signs, which their marks then contradict.
+            if all(mark and (not is_signed or mark != sign) for mark, sign in zip(stated, signs, strict=True)):
                 self.columns["direction"] = [index]
                 return
-        if "amount" not in self._layout.columns:
+        if not is_signed and "amount" not in self._layout.columns:
             raise ParseError(
                 "no amount has a sign; choose the column that marks credits and debits, or confirm the amount column "
                 "if all are credits"
@@ -225,7 +306,10 @@ class _StatementTable:
         if booked_on is None:
             raise ParseError("'{text}' is not a date", text=truncate_input(self._get(cells, "date")))
         amount_header = self._header[(self.columns.get("amount") or self.columns["credit"])[0]]
-        currency = (get_header_currency(amount_header) or self._get(cells, "currency") or self._layout.currency).upper()
+        stated = self._get(cells, "currency")
+        currency = (
+            get_header_currency(amount_header) or find_currency(stated) or stated or self._layout.currency
+        ).upper()
         texts = [cells[index] for index in self.columns.get("text", ()) if index < len(cells)]
         references = [cell for cell in cells if "rf" in cell.lower() and find_payment_references(cell)]
         return StatementEntry(
@@ -262,7 +346,7 @@ def _parse_amount(text: str, currency: str, decimal: str | None) -> int:
     """Parse "-1.234,50", "1,234.50-", "(12.00)", "12,00 S" or "€12.00" into minor units."""
     if len(text) > _MAX_AMOUNT_CHARS:
         raise ParseError("'{text}' is not a valid amount in {currency}", text=truncate_input(text), currency=currency)
-    is_negative = not set(_SIGN_MARK.findall(text)).isdisjoint({"-", "−", "–", "(", "DR", "D", "S"})
+    is_negative = not set(_SIGN_MARK.findall(text)).isdisjoint(_NEGATIVE_MARKS)
     symbols = {"EUR": "€", "GBP": "£"}.get(currency, "$" if currency.endswith("D") else "")
     digits = re.sub(
         r"^[-−–+( ]+|[-−–+) ]+$| ?(?<![A-Za-z])(?:CR|DR|[SHCD])$",

@@ -87,6 +87,12 @@ def normalize_text(text: str) -> str:
     return re.sub(r"[\W_]", "", text.upper())
 
 
+def is_similar_name(first: str, second: str) -> bool:
+    """Return whether one name has all the words of the other."""
+    shorter, longer = sorted((set(re.findall(r"\w{2,}", name.casefold())) for name in (first, second)), key=len)
+    return bool(shorter) and shorter <= longer
+
+
 @lru_cache(maxsize=2**15)
 def _get_references(text: str) -> str:
     return " ".join(sorted(find_payment_references(text)))

@@ -7,7 +7,8 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor, format_money, parse_price_input
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.modules.bank import service, views
+from coopnode.modules.bank import service, short_payments, views
+from coopnode.modules.bank.invoice_numbers import InvoiceIndex
 from coopnode.modules.bank.models import BankStatement
 from coopnode.modules.bank.rpc_schemas import (
     PAGE_SIZE,
@@ -16,6 +17,7 @@ from coopnode.modules.bank.rpc_schemas import (
     BankImportReport,
     BankTransactionList,
     BankTransactionView,
+    CreditBankTransaction,
     ExportTransfers,
     IgnoreBankTransaction,
     ImportBankStatements,
@@ -23,6 +25,7 @@ from coopnode.modules.bank.rpc_schemas import (
     RecordBankTransactions,
     RecordingResult,
     ReopenBankTransaction,
+    SettleBankTransaction,
     StatementSummary,
     TransactionStatus,
 )
@@ -30,6 +33,7 @@ from coopnode.modules.bank.service import ReviewReason
 from coopnode.modules.bank.tables import BankTransactionRow, BankTransactionTable
 from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
 from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.customer_accounts import get_accounts
 from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.sales.orders.operations import find_order
 from coopnode.sales.payments import transfers
@@ -58,7 +62,7 @@ def import_statements(tx: Transaction, context: NodeContext, request: ImportBank
     entry_count, distinct_count = (
         sum(len(item.entries) for item in items) for items in (request.statements, statements)
     )
-    rows, duplicate_count = service.store_new_entries(tx, statements)
+    rows, duplicate_count = service.store_new_entries(tx, statements, InvoiceIndex(MessageBox(tx, context)))
     result = record_transactions(tx, context, RecordBankTransactions())
     return BankImportReport(
         statements=[
@@ -68,6 +72,7 @@ def import_statements(tx: Transaction, context: NodeContext, request: ImportBank
         matched_count=result.matched_count,
         review_count=result.review_count + sum(row.review_reason != ReviewReason.QUEUED for row in rows),
         exceptions=result.exceptions,
+        short_payments=result.short_payments,
         has_queued=result.has_queued,
         duplicate_count=duplicate_count + entry_count - distinct_count,
         unrelated_count=distinct_count - len(rows) - duplicate_count,
@@ -80,15 +85,15 @@ def record_transactions(tx: Transaction, context: NodeContext, _: RecordBankTran
     require_can_send(context)
     mailbox, table = MessageBox(tx, context), tx.table(BankTransactionTable)
     queued = table.list_by_review_reason(TransactionStatus.REVIEW.value, ReviewReason.QUEUED.value, BATCH_SIZE + 1)
-    batch = queued[:BATCH_SIZE]
-    matched = [row for row in batch if service.record_transaction(mailbox, row)]
-    exceptions = [
-        views.build_allocation_view(tx, allocation, row.currency)
-        for row in matched
-        for allocation in table.list_allocations(row.id)
-        if allocation.outcome != PaymentOutcome.PAID
+    batch, builder = queued[:BATCH_SIZE], views.TransactionViewBuilder(mailbox)
+    matched = [row for row in batch if service.record_transaction(mailbox, row, builder.invoices)]
+    unusual = [
+        (row, item) for row in matched for item in table.list_allocations(row.id) if item.outcome != PaymentOutcome.PAID
     ]
-    return RecordingResult(len(matched), len(batch) - len(matched), exceptions, len(queued) > BATCH_SIZE)
+    exceptions = [views.build_allocation_view(tx, item, row.currency) for row, item in unusual]
+    partial = dict.fromkeys(row.id for row, item in unusual if item.outcome == PaymentOutcome.PARTIAL)
+    short = [view for key in partial if (view := builder.build(_require_transaction(tx, key))).shortfall]
+    return RecordingResult(len(matched), len(batch) - len(matched), exceptions, len(queued) > BATCH_SIZE, short)
 
 
 def list_transactions(tx: Transaction, context: NodeContext, request: ListBankTransactions) -> BankTransactionList:
@@ -99,18 +104,16 @@ def list_transactions(tx: Transaction, context: NodeContext, request: ListBankTr
     )
     rows = tx.table(BankTransactionTable).list_by_status(request.status.value, PAGE_SIZE, max(0, request.offset))
     return BankTransactionList(
-        [builder.build(row) for row in rows], {status.value: counts.get(status, 0) for status in TransactionStatus}
+        [builder.build(row) for row in rows],
+        {status.value: counts.get(status, 0) for status in TransactionStatus},
+        get_accounts(tx).list_approved_names(context) if rows else [],
     )
 
 
 def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBankTransaction) -> BankTransactionView:
-    """Record all or part of a transaction under review on a sale."""
+    """Record all or part of a transaction under review on sales. Of several, none is overpaid."""
     mailbox, row = MessageBox(tx, context), _require_under_review(tx, request.transaction)
-    left_minor = row.amount_minor - sum(
-        item.amount_minor for item in tx.table(BankTransactionTable).list_allocations(row.id)
-    )
-    if request.expected_minor not in (None, left_minor):
-        raise InvalidInputError("This transaction has changed since you viewed it. Review it and try again.")
+    left_minor = _check_unchanged(_get_unallocated_minor(tx, row), request.expected_minor)
     amount_minor = (
         parse_price_input(request.amount, row.currency, "amount") if request.amount.strip() else abs(left_minor)
     )
@@ -118,12 +121,43 @@ def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBan
         raise InvalidInputError(
             "Enter an amount above zero and up to {limit}.", limit=format_money(abs(left_minor), row.currency)
         )
-    if not request.order.strip():
+    if not all(map(str.strip, request.order.split(","))):
         raise InvalidInputError("Enter an order number.")
-    thread_id = find_order(tx, request.order, OrderSide.SELLER).thread_id
-    service.allocate(
-        mailbox, row, thread_id, load_sale(mailbox, thread_id), amount_minor if left_minor > 0 else -amount_minor
-    )
+    owed = InvoiceIndex(mailbox).resolve(request.order)
+    shares = dict.fromkeys(owed, amount_minor if left_minor > 0 else -amount_minor)
+    if len(owed) != 1:
+        known = {item.thread_id for item in service.list_current_allocations(tx, row.id)}
+        orders = {thread_id: load_sale(mailbox, thread_id) for thread_id in owed}
+        # What the orders got before a restore from backup comes first.
+        forgotten = {
+            key: minor for key in owed if key not in known and (minor := sum(service.list_recorded(orders[key], row)))
+        }
+        shares = forgotten or service.spread_amount(amount_minor, owed)
+        if not shares or left_minor < 0 or any(order.currency != row.currency for order in orders.values()):
+            raise InvalidInputError("These orders do not owe this money. Assign it to one order at a time.")
+    for thread_id, share_minor in shares.items():
+        service.allocate(mailbox, row, thread_id, load_sale(mailbox, thread_id), share_minor)
+    return _finish(mailbox, row.id)
+
+
+def settle_transaction(tx: Transaction, context: NodeContext, request: SettleBankTransaction) -> BankTransactionView:
+    """Accept a short payment as full payment of the sales that it names or is recorded on."""
+    mailbox, row = MessageBox(tx, context), _require_transaction(tx, request.transaction)
+    if not (discounts := short_payments.plan_discounts(mailbox, row, InvoiceIndex(mailbox))):
+        raise InvalidInputError(
+            "This is not a small short payment. Assign it, and change the order to give a discount."
+        )
+    _check_unchanged(sum(discounts.values()), request.expected_minor)
+    for thread_id, discount_minor in discounts.items():
+        short_payments.settle_sale(mailbox, row, thread_id, discount_minor)
+    return _finish(mailbox, row.id)
+
+
+def credit_transaction(tx: Transaction, context: NodeContext, request: CreditBankTransaction) -> BankTransactionView:
+    """Record what is left of a transaction under review as prepaid credit."""
+    mailbox, row = MessageBox(tx, context), _require_under_review(tx, request.transaction)
+    left_minor = _check_unchanged(_get_unallocated_minor(tx, row), request.expected_minor)
+    service.allocate_prepaid(mailbox, row, request.customer, left_minor)
     return _finish(mailbox, row.id)
 
 
@@ -138,6 +172,9 @@ def reopen_transaction(tx: Transaction, context: NodeContext, request: ReopenBan
     """Undo a transaction's allocations with correcting entries, and return it to review."""
     mailbox, row = MessageBox(tx, context), _require_transaction(tx, request.transaction)
     for allocation in service.list_current_allocations(tx, row.id):
+        if allocation.outcome == service.PREPAID:
+            service.allocate_prepaid(mailbox, row, allocation.thread_id.hex(), -allocation.amount_minor)
+            continue
         order = load_sale(mailbox, allocation.thread_id)
         service.allocate(mailbox, row, allocation.thread_id, order, -allocation.amount_minor)
     tx.table(BankTransactionTable).set_status(row.id, TransactionStatus.REVIEW.value, ReviewReason.REOPENED.value)
@@ -189,6 +226,16 @@ def _require_under_review(tx: Transaction, transaction_id: str) -> BankTransacti
     return row
 
 
+def _get_unallocated_minor(tx: Transaction, row: BankTransactionRow) -> int:
+    return row.amount_minor - sum(item.amount_minor for item in service.list_current_allocations(tx, row.id))
+
+
+def _check_unchanged(amount_minor: int, expected_minor: int | None) -> int:
+    if expected_minor not in (None, amount_minor):
+        raise InvalidInputError("This transaction has changed since you viewed it. Review it and try again.")
+    return amount_minor
+
+
 def _finish(mailbox: MessageBox, transaction_id: str) -> BankTransactionView:
     row = _require_transaction(mailbox.tx, transaction_id)
     return views.TransactionViewBuilder(mailbox).build(row)
@@ -199,6 +246,8 @@ OPERATIONS = (
     mutation(RecordBankTransactions, record_transactions),
     query(ListBankTransactions, list_transactions),
     mutation(AssignBankTransaction, assign_transaction),
+    mutation(SettleBankTransaction, settle_transaction),
+    mutation(CreditBankTransaction, credit_transaction),
     mutation(IgnoreBankTransaction, ignore_transaction),
     mutation(ReopenBankTransaction, reopen_transaction),
     query(ExportTransfers, export_transfers),

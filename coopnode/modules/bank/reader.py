@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import codecs
+import io
 import re
+import zipfile
+import zlib
 
 from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.modules.bank.camt_reader import read_camt
@@ -12,21 +15,52 @@ from coopnode.modules.bank.models import BankStatement
 
 MAX_FILE_BYTES = 20 * 1024 * 1024
 _MAX_LINES, _MAX_LINE_CHARS = 1_000_000, 256 * 1024
+_MAX_ZIP_FILES = 2_000
+_ZIP_EXTRAS = re.compile(r"^__MACOSX/|(?:/|\.pdf|\.DS_Store)$", re.IGNORECASE)
 _MT940_BALANCE = re.compile(r"^:60[FM]?:", re.MULTILINE)
 _CSV_SYNTAX = re.compile(r'[;,\t|"]')
 
 
 def read_statements(data: bytes, layout: CsvLayout) -> list[BankStatement]:
-    """Return the statements in a camt.053, MT940 or CSV file. *layout* applies only to CSV.
+    """Return the statements in a camt, MT940 or CSV file, or in a ZIP file of these. *layout* applies only to CSV.
 
     Raises:
         CsvLayoutError: The columns or formats of a CSV file have to be specified.
         InvalidInputError: The file is damaged, too large or not a statement. No part of it is returned.
     """
-    if len(data) > MAX_FILE_BYTES:
+    _check_size(len(data))
+    return [statement for content in _unpack(data) or [data] for statement in _read_file(content, layout)]
+
+
+def _check_size(size_bytes: int) -> None:
+    if size_bytes > MAX_FILE_BYTES:
         raise InvalidInputError(
             "This file is larger than {limit} MB. Export a shorter period.", limit=MAX_FILE_BYTES >> 20
         )
+
+
+def _unpack(data: bytes) -> list[bytes]:
+    """Return the files in a ZIP file by name, or [] if it is none, a spreadsheet, damaged or encrypted."""
+    if not data.startswith(b"PK"):
+        return []
+    try:
+        with zipfile.ZipFile(io.BytesIO(data)) as archive:
+            files = [file for file in archive.infolist() if not _ZIP_EXTRAS.search(file.filename)]
+            _check_size(sum(file.file_size for file in files))
+            # The other compression methods are unpacked without a bound, whatever size is declared.
+            if len(files) > _MAX_ZIP_FILES or any(
+                file.compress_type > zipfile.ZIP_DEFLATED or file.filename in ("[Content_Types].xml", "mimetype")
+                for file in files
+            ):
+                return []
+            return [
+                archive.open(file).read(file.file_size + 1) for file in sorted(files, key=lambda file: file.filename)
+            ]
+    except (zipfile.BadZipFile, zlib.error, RuntimeError, EOFError, ValueError, OverflowError):
+        return []
+
+
+def _read_file(data: bytes, layout: CsvLayout) -> list[BankStatement]:
     try:
         if data.startswith((b"PK\x03\x04", b"%PDF")):
             raise ParseError("it is an archive, a spreadsheet or a PDF; unpack it or export it in another format")

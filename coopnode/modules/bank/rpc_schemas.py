@@ -34,11 +34,11 @@ class AllocationView(Struct):
     """A part of a transaction that is recorded on an order."""
 
     order: str
-    """The order's ID."""
+    """The order's ID; empty for prepaid credit."""
     number: str
     amount: PriceSchema
     outcome: str
-    """A `PaymentOutcome`, "reversed" or "refunded"."""
+    """A `PaymentOutcome`, "reversed", "refunded", "prepaid" or "settled"."""
     description: Message
 
 
@@ -69,6 +69,8 @@ class BankTransactionView(Struct):
     """Why it needs review."""
     allocations: list[AllocationView]
     suggestions: list[OrderSuggestion]
+    shortfall: PriceSchema | None
+    """The discount that `SettleBankTransaction` would grant."""
 
 
 class StatementSummary(Struct):
@@ -89,6 +91,7 @@ class RecordingResult(Struct):
     """What was recorded but did not simply pay an order in full."""
     has_queued: bool
     """Whether `RecordBankTransactions` has more to do."""
+    short_payments: list[BankTransactionView]
 
 
 class BankImportReport(RecordingResult):
@@ -107,6 +110,7 @@ class BankImportReport(RecordingResult):
         self.matched_count += result.matched_count
         self.review_count += result.review_count
         self.exceptions += result.exceptions
+        self.short_payments += result.short_payments
         self.has_queued = result.has_queued
 
 
@@ -132,6 +136,8 @@ class BankTransactionList(Struct):
     transactions: list[BankTransactionView]
     counts: dict[str, int]
     """The number of all transactions with each status."""
+    customers: list[str]
+    """The names of those who can hold prepaid credit."""
 
 
 class ListBankTransactions(RpcRequest[BankTransactionList], tag="bank.list"):
@@ -143,7 +149,7 @@ class ListBankTransactions(RpcRequest[BankTransactionList], tag="bank.list"):
 
 
 class AssignBankTransaction(RpcRequest[BankTransactionView], tag="bank.assign"):
-    """Record a transaction on an order."""
+    """Record a transaction on orders or invoices, separated by commas."""
 
     permission = Permission.PAYMENTS_WRITE
     transaction: str
@@ -152,6 +158,29 @@ class AssignBankTransaction(RpcRequest[BankTransactionView], tag="bank.assign"):
     """The part to record, without a sign. By default, all that is left."""
     expected_minor: int | None = None
     """The unallocated amount shown to the user. If it has changed since, nothing is recorded."""
+
+
+class SettleBankTransaction(RpcRequest[BankTransactionView], tag="bank.settle"):
+    """Accept a short payment, and grant the rest as a discount."""
+
+    permission = Permission.CUSTOMER_PRICES_WRITE
+    transaction: str
+    expected_minor: int | None = None
+    """The shortfall shown to the user. If it has changed since, nothing is recorded."""
+
+    def list_permissions(self) -> list[Permission]:
+        """It also records a payment and issues credit notes."""
+        return [self.permission, Permission.PAYMENTS_WRITE, Permission.INVOICES_WRITE]
+
+
+class CreditBankTransaction(RpcRequest[BankTransactionView], tag="bank.credit"):
+    """Record a transaction as a business customer's prepaid credit."""
+
+    permission = Permission.PAYMENTS_WRITE
+    transaction: str
+    customer: str
+    expected_minor: int | None = None
+    """As in `AssignBankTransaction`."""
 
 
 class IgnoreBankTransaction(RpcRequest[BankTransactionView], tag="bank.ignore"):

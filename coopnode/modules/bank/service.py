@@ -1,7 +1,7 @@
 """Record bank transactions on orders.
 
-Only a valid order reference is trusted. Every other credit waits for a person, so each one is either on an order,
-under review, or was set aside by someone.
+Only a valid order reference is trusted, or invoice numbers with exactly their open amount. Every other credit waits for
+a person, so each one is either recorded, under review, or was set aside by someone.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from itertools import count
 from coopnode.common.errors import NodeError
 from coopnode.common.inputs import parse_date_ms
 from coopnode.modules.bank import duplicates
+from coopnode.modules.bank.invoice_numbers import InvoiceIndex
 from coopnode.modules.bank.models import BankStatement, StatementEntry
 from coopnode.modules.bank.rpc_schemas import TransactionStatus
 from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow, BankTransactionTable
@@ -29,8 +30,8 @@ from coopnode.sales.payments.references import find_payment_references
 from coopnode.storage import Transaction
 
 PAYMENT_ID_PREFIX = "bank:"
-REVERSED, REFUNDED = "reversed", "refunded"
-"""Outcomes of debits; those of credits are `PaymentOutcome` values."""
+REVERSED, REFUNDED, PREPAID, SETTLED = "reversed", "refunded", "prepaid", "settled"
+"""Outcomes besides the `PaymentOutcome` values."""
 _ID_CHARS = 10
 
 
@@ -43,6 +44,8 @@ class ReviewReason(StrEnum):
     POSSIBLE_DUPLICATE = "possible_duplicate"
     RECORDED_BY_HAND = "recorded_by_hand"
     SEVERAL_ORDERS = "several_orders"
+    OTHER_AMOUNT = "other_amount"
+    OTHER_ORDER = "other_order"
     BATCH = "batch"
     UNEXPECTED_DEBIT = "unexpected_debit"
     NOT_RECORDED = "not_recorded"
@@ -50,21 +53,27 @@ class ReviewReason(StrEnum):
     REOPENED = "reopened"
 
 
-def store_new_entries(tx: Transaction, statements: Sequence[BankStatement]) -> tuple[list[BankTransactionRow], int]:
+def store_new_entries(
+    tx: Transaction, statements: Sequence[BankStatement], invoices: InvoiceIndex
+) -> tuple[list[BankTransactionRow], int]:
     """Store the credits, and the debits that may concern an order, unless they were imported before.
 
     Returns the new transactions and the number of duplicates. Those that name an order are queued for recording.
     """
-    results = [_store_series(tx, series) for series in duplicates.split_into_series(statements)]
+    results = [_store_series(tx, series, invoices) for series in duplicates.split_into_series(statements)]
     return [row for rows, _ in results for row in rows], sum(duplicate_count for _, duplicate_count in results)
 
 
-def _store_series(tx: Transaction, statements: Sequence[BankStatement]) -> tuple[list[BankTransactionRow], int]:
+def _store_series(
+    tx: Transaction, statements: Sequence[BankStatement], invoices: InvoiceIndex
+) -> tuple[list[BankTransactionRow], int]:
     entries = [
         (statement, entry)
         for statement in statements
         for entry in statement.entries
-        if entry.amount_minor > 0 or (entry.amount_minor < 0 and (entry.is_reversal or find_sales(tx, entry.text)))
+        if entry.amount_minor > 0
+        or (entry.amount_minor < 0 and (entry.is_reversal or find_sales(tx, entry.text)))
+        or any(invoice.total_minor == -entry.amount_minor > 0 for invoice in invoices.search(entry.text))
     ]
     if not entries:
         return [], 0
@@ -91,7 +100,8 @@ def _store_series(tx: Transaction, statements: Sequence[BankStatement]) -> tuple
         elif entries[index][1].is_batch:
             reason = ReviewReason.BATCH
         else:
-            reason = ReviewReason.QUEUED if find_sales(tx, row.remittance) else ReviewReason.NO_REFERENCE
+            is_named = find_sales(tx, row.remittance) or invoices.search(row.remittance)
+            reason = ReviewReason.QUEUED if is_named else ReviewReason.NO_REFERENCE
         rows.append(
             row._replace(
                 id=next(new for new in ids if tx.table(BankTransactionTable).get(new) is None),
@@ -102,13 +112,19 @@ def _store_series(tx: Transaction, statements: Sequence[BankStatement]) -> tuple
     return rows, len(certain)
 
 
-def record_transaction(mailbox: MessageBox, row: BankTransactionRow) -> bool:
+def record_transaction(mailbox: MessageBox, row: BankTransactionRow, invoices: InvoiceIndex) -> bool:
     """Record a queued transaction on the orders that it names and return True, or store why it needs review."""
     try:
         orders = {
             thread_id: recording.load_sale(mailbox, thread_id) for thread_id in find_sales(mailbox.tx, row.remittance)
         }
-        shares = _plan_allocations(row, orders) if orders else ReviewReason.NO_REFERENCE
+        due = {thread_id: status.get_amount_due_minor(order) for thread_id, order in orders.items()}
+        owed = {} if sum(due.values()) == row.amount_minor else invoices.get_owed(invoices.search(row.remittance))
+        if owed.keys() - orders.keys():
+            orders |= {thread_id: recording.load_sale(mailbox, thread_id) for thread_id in owed}
+            shares = _recall_allocations(row, orders) or _plan_by_invoice(row, orders, due | owed, invoices)
+        else:
+            shares = _recall_allocations(row, orders) or _plan_allocations(row, orders)
         if not isinstance(shares, ReviewReason):
             for thread_id, amount_minor in shares.items():
                 allocate(mailbox, row, thread_id, orders[thread_id], amount_minor)
@@ -127,14 +143,31 @@ def allocate(
     Raises NodeError as `recording.record_payment` does, before anything is changed.
     """
     table = mailbox.tx.table(BankTransactionTable)
-    earlier, on_order = table.list_allocations(row.id), _list_recorded(order, row)
+    earlier, on_order = table.list_allocations(row.id), list_recorded(order, row)
     if forgotten_minor := sum(on_order) - sum(item.amount_minor for item in earlier if item.thread_id == thread_id):
         # A restore from backup recovers the orders, but not this table.
         amount_minor, outcome = forgotten_minor, PaymentOutcome.DUPLICATE.value
     else:
         outcome = _record(mailbox, row, thread_id, order, amount_minor)
-    table.add_allocation(BankAllocationRow(row.id, len(earlier), thread_id, amount_minor, outcome))
-    if amount_minor + sum(allocation.amount_minor for allocation in earlier) == row.amount_minor:
+    _add_allocation(table, row, earlier, BankAllocationRow(row.id, len(earlier), thread_id, amount_minor, outcome))
+
+
+def allocate_prepaid(mailbox: MessageBox, row: BankTransactionRow, customer: str, amount_minor: int) -> None:
+    """Record part of a transaction as a customer's prepaid credit. The opposite sign undoes it. Raises NodeError."""
+    table = mailbox.tx.table(BankTransactionTable)
+    earlier = table.list_allocations(row.id)
+    total_minor = amount_minor + sum(item.amount_minor for item in earlier if item.outcome == PREPAID)
+    customer_id = customer_accounts.get_accounts(mailbox.tx).set_prepaid(
+        mailbox.context, customer, f"{row.booked_on} {PAYMENT_ID_PREFIX}{row.id}", total_minor, row.currency
+    )
+    _add_allocation(table, row, earlier, BankAllocationRow(row.id, len(earlier), customer_id, amount_minor, PREPAID))
+
+
+def _add_allocation(
+    table: BankTransactionTable, row: BankTransactionRow, earlier: list[BankAllocationRow], new: BankAllocationRow
+) -> None:
+    table.add_allocation(new)
+    if new.amount_minor + sum(allocation.amount_minor for allocation in earlier) == row.amount_minor:
         table.set_status(row.id, TransactionStatus.MATCHED.value)
     else:
         table.set_status(row.id, TransactionStatus.REVIEW.value, ReviewReason.REMAINDER.value)
@@ -164,7 +197,7 @@ def _record(
     mailbox: MessageBox, row: BankTransactionRow, thread_id: bytes, order: OrderState, amount_minor: int
 ) -> str:
     """Send the order's event and return the outcome."""
-    number = len(_list_recorded(order, row))
+    number = len(list_recorded(order, row))
     noon_ms = parse_date_ms(row.booked_on) + DAY_MS // 2  # the same date in nearly every time zone
     is_refund = row.amount_minor < 0 and not row.is_reversal
     reported = ReportedTransaction(
@@ -182,7 +215,7 @@ def _record(
     return REVERSED if amount_minor < 0 else outcome.value
 
 
-def _list_recorded(order: OrderState, row: BankTransactionRow) -> list[int]:
+def list_recorded(order: OrderState, row: BankTransactionRow) -> list[int]:
     """Return the amounts that an order has from a transaction, including corrections."""
     return [item.amount_minor for item in order.payments if item.payment_id.split("/")[0] == PAYMENT_ID_PREFIX + row.id]
 
@@ -206,12 +239,36 @@ def _build_row(statement: BankStatement, entry: StatementEntry) -> BankTransacti
     )
 
 
+def _recall_allocations(row: BankTransactionRow, orders: dict[bytes, OrderState]) -> dict[bytes, int] | ReviewReason:
+    """Return what the orders got from a transaction before a restore from backup, if anything."""
+    recorded = {thread_id: list_recorded(order, row) for thread_id, order in orders.items()}
+    shares = {thread_id: sum(amounts) for thread_id, amounts in recorded.items() if sum(amounts)}
+    is_incomplete = any(recorded.values()) and sum(shares.values()) != row.amount_minor
+    return ReviewReason.POSSIBLE_DUPLICATE if is_incomplete else shares
+
+
+def _plan_by_invoice(
+    row: BankTransactionRow, orders: dict[bytes, OrderState], owed: dict[bytes, int], invoices: InvoiceIndex
+) -> dict[bytes, int] | ReviewReason:
+    """Return the shares of a transaction that names invoices by number, or why they are doubtful."""
+    if row.amount_minor < 0:
+        return ReviewReason.UNEXPECTED_DEBIT
+    if row.is_reversal or invoices.suggests_other_sale(row, owed):
+        return ReviewReason.OTHER_ORDER
+    by_hand = [item.amount_minor for order in orders.values() for item in order.payments if not item.payment_id]
+    if row.amount_minor in (*by_hand, sum(by_hand)):
+        return ReviewReason.RECORDED_BY_HAND
+    if sum(owed.values()) != row.amount_minor or any(order.currency != row.currency for order in orders.values()):
+        return ReviewReason.OTHER_AMOUNT
+    if not all(any(invoices.get_owed([invoice]).values()) for invoice in invoices.search(row.remittance)):
+        return ReviewReason.OTHER_ORDER
+    return {thread_id: minor for thread_id, minor in owed.items() if minor}
+
+
 def _plan_allocations(row: BankTransactionRow, orders: dict[bytes, OrderState]) -> dict[bytes, int] | ReviewReason:
     """Return how much of a transaction belongs to each of the orders that it names, or why that is doubtful."""
-    recorded = {thread_id: _list_recorded(order, row) for thread_id, order in orders.items()}
-    if any(recorded.values()):  # before a restore from backup
-        shares = {thread_id: sum(amounts) for thread_id, amounts in recorded.items() if sum(amounts)}
-        return shares if sum(shares.values()) == row.amount_minor else ReviewReason.POSSIBLE_DUPLICATE
+    if not orders:
+        return ReviewReason.NO_REFERENCE
     if len(orders) > 1 and (invoiced := _list_collective_shares(row, orders)) is not None:
         return _split_collective_payment(row, orders, invoiced)
     if len(orders) > 1:
@@ -260,7 +317,12 @@ def _split_collective_payment(
     is_partial = row.amount_minor < sum(owed.values())
     if is_partial and any(not payment.payment_id for order in orders.values() for payment in order.payments):
         return ReviewReason.RECORDED_BY_HAND
-    left_minor, shares = row.amount_minor, {}
+    return spread_amount(row.amount_minor, owed)
+
+
+def spread_amount(amount_minor: int, owed: dict[bytes, int]) -> dict[bytes, int]:
+    """Give each sale in turn what it owes, for as long as the amount lasts."""
+    left_minor, shares = amount_minor, {}
     for thread_id, owed_minor in owed.items():
         if share_minor := min(left_minor, owed_minor):
             shares[thread_id], left_minor = share_minor, left_minor - share_minor

@@ -37,6 +37,7 @@ class BankAllocationRow(NamedTuple):
     number: int
     """Counts the transaction's allocations from 0."""
     thread_id: bytes
+    """For prepaid credit, the customer's ID."""
     amount_minor: int
     outcome: str
 
@@ -95,6 +96,11 @@ class BankTransactionTable(ModuleTable):
     def add_allocation(self, row: BankAllocationRow) -> None:
         """Insert an allocation."""
         self._execute("INSERT INTO bank_allocations VALUES (?, ?, ?, ?, ?)", tuple(row))
+
+    def set_outcome(self, transaction_id: str, thread_id: bytes, outcome: str) -> None:
+        """Change the outcome of a transaction's allocations to an order."""
+        sql = "UPDATE bank_allocations SET outcome = ? WHERE transaction_id = ? AND thread = ?"
+        self._execute(sql, (outcome, transaction_id, thread_id))
 
     def list_allocations(self, transaction_id: str) -> list[BankAllocationRow]:
         """Return a transaction's allocations, oldest first."""

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from functools import cached_property
 
 from msgspec import Struct
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.modules.bank import service
-from coopnode.modules.bank.duplicates import normalize_text
+from coopnode.modules.bank import service, short_payments
+from coopnode.modules.bank.duplicates import is_similar_name, normalize_text
+from coopnode.modules.bank.invoice_numbers import InvoiceIndex
 from coopnode.modules.bank.rpc_schemas import AllocationView, BankTransactionView, OrderSuggestion, TransactionStatus
 from coopnode.modules.bank.service import ReviewReason
 from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow
@@ -38,6 +41,8 @@ _EXPLANATIONS: dict[str, Message] = {
         "The order has an amount that was entered by hand. Ignore this transaction if it is the same money."
     ),
     ReviewReason.SEVERAL_ORDERS: Message("It names several orders but differs from their total. Assign it in parts."),
+    ReviewReason.OTHER_AMOUNT: Message("It differs from the open amount of the invoices that it names."),
+    ReviewReason.OTHER_ORDER: Message("It names an invoice, but may be meant for another order."),
     ReviewReason.BATCH: Message("The bank has combined several transfers without their amounts. Assign it in parts."),
     ReviewReason.UNEXPECTED_DEBIT: Message("This debit matches neither an imported payment nor a refund that is due."),
     ReviewReason.NOT_RECORDED: Message("The order did not accept it. Assign it to try again and see why."),
@@ -58,6 +63,8 @@ _OUTCOMES: dict[str, Message] = {
     PaymentOutcome.OTHER_CURRENCY: Message("Paid in another currency. It does not count and is due as a refund."),
     PaymentOutcome.DUPLICATE: Message("The order already had this transaction."),
     service.REVERSED: Message("The bank reversed the payment. It was taken off the order."),
+    service.PREPAID: Message("Recorded as prepaid credit."),
+    service.SETTLED: Message("The rest was granted as a discount, which stays if you undo the payment."),
     service.REFUNDED: Message("Recorded as a refund."),
 }
 
@@ -76,12 +83,17 @@ class TransactionViewBuilder:
 
     def __init__(self, mailbox: MessageBox) -> None:
         self._mailbox = mailbox
+        self.invoices = InvoiceIndex(mailbox)
         self._catalog = CatalogReader(mailbox.tx, mailbox.context)
 
     def build(self, row: BankTransactionRow) -> BankTransactionView:
         """Return a transaction's view."""
         allocations = service.list_current_allocations(self._mailbox.tx, row.id)
         unallocated_minor = row.amount_minor - sum(allocation.amount_minor for allocation in allocations)
+        shortfall_minor = 0
+        if not allocations or any(item.outcome == PaymentOutcome.PARTIAL for item in allocations):
+            with suppress(NodeError):  # an order is still being recovered
+                shortfall_minor = sum(short_payments.plan_discounts(self._mailbox, row, self.invoices).values())
         return BankTransactionView(
             id=row.id,
             booked_on=row.booked_on,
@@ -95,6 +107,7 @@ class TransactionViewBuilder:
             explanation=_EXPLANATIONS.get(row.review_reason),
             allocations=[build_allocation_view(self._mailbox.tx, item, row.currency) for item in allocations],
             suggestions=self._suggest_orders(row, unallocated_minor) if row.status == TransactionStatus.REVIEW else [],
+            shortfall=PriceSchema.from_minor(shortfall_minor, row.currency) if shortfall_minor else None,
         )
 
     def _suggest_orders(self, row: BankTransactionRow, amount_minor: int) -> list[OrderSuggestion]:
@@ -103,15 +116,15 @@ class TransactionViewBuilder:
         named = [tx.orders.get(thread_id, OrderSide.SELLER) for thread_id in service.find_sales(tx, row.remittance)]
         if named:
             return [_build_suggestion(self._load(order), [Message("same reference")]) for order in named if order]
-        text, payer, scored = normalize_text(row.remittance), _split_name(row.name), []
+        text, scored = normalize_text(row.remittance), []
+        invoiced = {invoice.thread_id for invoice in self.invoices.search(row.remittance)}
         for candidate in self._unpaid if amount_minor > 0 else ():
             reference, size = candidate.row.payment_reference[4:], _REFERENCE_FRAGMENT_CHARS
-            customer = _split_name(candidate.customer)
             clues = (
                 (4, "reference", any(reference[i : i + size] in text for i in range(len(reference) - size + 1))),
-                (4, "number", candidate.numbers.search(row.remittance)),
+                (4, "number", candidate.row.thread_id in invoiced or candidate.numbers.search(row.remittance)),
                 (2, "amount", candidate.row.currency == row.currency and amount_minor in candidate.amounts_minor),
-                (1, "name", customer and payer and (customer <= payer or payer <= customer)),
+                (1, "name", is_similar_name(candidate.customer, row.name)),
             )
             if score := sum(weight for weight, _, is_found in clues if is_found):
                 scored.append((score, candidate, [_EVIDENCE[name] for _, name, is_found in clues if is_found]))
@@ -142,7 +155,7 @@ def build_allocation_view(tx: Transaction, allocation: BankAllocationRow, curren
     """Return an allocation with what it did to its order at the time."""
     order, order_id = tx.orders.get(allocation.thread_id, OrderSide.SELLER), allocation.thread_id.hex()
     return AllocationView(
-        order_id,
+        "" if allocation.outcome == service.PREPAID else order_id,
         (order.number if order else "") or order_id[:8],
         PriceSchema.from_minor(allocation.amount_minor, currency),
         allocation.outcome,
@@ -154,7 +167,3 @@ def _build_suggestion(candidate: _Candidate, evidence: list[Message]) -> OrderSu
     row, order_id = candidate.row, candidate.row.thread_id.hex()
     balance = PriceSchema.from_minor(candidate.balance_minor, row.currency)
     return OrderSuggestion(order_id, row.number or order_id[:8], candidate.customer, balance, evidence)
-
-
-def _split_name(name: str) -> set[str]:
-    return set(re.findall(r"\w{2,}", name.casefold()))

@@ -7,9 +7,12 @@ from collections import defaultdict
 from collections.abc import Mapping
 
 from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.money import format_amount
 from coopnode.core.context import NodeContext
 from coopnode.modules.trade_accounts import accounts, balances, views
 from coopnode.modules.trade_accounts.price_lists.contracts import PriceListContract, list_customer_lists
+from coopnode.modules.trade_accounts.rpc_schemas import AddPrepaidCredit
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.models import OrderState
@@ -69,6 +72,28 @@ class _TradeAccounts(CustomerAccounts):
             name = row.customer_id.hex()[:8] if account is None else views.get_customer_name(catalog, account)
             entries.append(PrepaidEntry(row.at_ms, name, row.amount_minor, row.currency, row.reference))
         return entries
+
+    def list_approved_names(self, context: NodeContext) -> list[str]:
+        catalog, rows = CatalogReader(self._tx, context), self._table.list_by_seller(context.member_id)
+        return [views.get_customer_name(catalog, row) for row in rows if row.status == AccountStatus.APPROVED]
+
+    def set_prepaid(self, context: NodeContext, customer: str, reference: str, minor: int, currency: str) -> bytes:
+        from coopnode.modules.trade_accounts import operations
+
+        account = operations.find_customer(self._tx, context, customer)
+        earlier = [row for row in self._table.list_credits() if row.reference == reference]
+        if account.currency != currency:
+            raise InvalidInputError("This customer has no account in {currency}.", currency=currency)
+        if sum(row.amount_minor for row in earlier if row.customer_id != account.customer_id):
+            raise InvalidInputError("This transaction is already another customer's prepaid credit.")
+        if change := minor - sum(row.amount_minor for row in earlier):
+            if -change > self._table.get_prepaid_minor(account.customer_id):
+                raise InvalidInputError("Orders have already used this prepaid credit.")
+            request = AddPrepaidCredit(
+                account.customer_id.hex(), format_amount(abs(change), currency), change < 0, reference
+            )
+            operations.add_credit(self._tx, context, request)
+        return account.customer_id
 
     def list_collective_orders(self, reference: str) -> list[bytes]:
         return self._table.list_collective_orders(reference)

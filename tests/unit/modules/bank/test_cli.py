@@ -32,6 +32,8 @@ def test_buyer_pays_by_file_and_seller_imports_the_statement(market: OrderEnviro
     file.write_bytes(camt(camt_entry(900, parse_valid_pain(file.read_text()).findtext(".//Ref")), balances=(0, 1)))
     assert "--ignore-balances" in anna.run_failing("bank", "import", str(file))
     assert "9.00 EUR: Partly paid" in anna.invoke("bank", "import", str(file), "--ignore-balances").stdout
+    (short,) = anna.run_json("bank", "list", "--status", "matched")["transactions"]
+    assert "granted as a discount" in anna.invoke("bank", "settle", short["id"]).output
     file.write_text("When;What;Total\n14.01.2027;Salt;1,00\n")
     assert "Column 3: Total: 1,00" in anna.invoke("bank", "import", str(file)).output
     assert (
@@ -42,5 +44,6 @@ def test_buyer_pays_by_file_and_seller_imports_the_statement(market: OrderEnviro
     transaction = anna.run_json("bank", "list")["transactions"][0]["id"]
     assert "The order is paid" in anna.invoke("bank", "assign", transaction, second).stdout
     assert anna.run_json("bank", "reopen", transaction)["status"] == "review"
+    assert "no customer 'Cedar'" in anna.run_failing("bank", "credit", transaction, "Cedar")
     assert "Ignored: 1.00 EUR" in anna.invoke("bank", "ignore", transaction).stdout
     assert "no bank transaction 'x'" in anna.run_failing("bank", "ignore", "x")

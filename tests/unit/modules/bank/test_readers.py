@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import io
+import zipfile
 from contextlib import suppress
 from datetime import date
 from pathlib import Path
@@ -145,7 +147,9 @@ def test_common_csv_layouts_are_detected(data: bytes | str) -> None:
         ("Date;Memo;Amount\n02/01/2027;a;-1", "day or the month first", {"date_order": "dmy"}, -100),
         ("Date;Memo;Amount\n2027-01-02;a;1.00", "no amount has a sign", {"columns": {"amount": "3"}}, 100),
         ("Date;Amount;Amount EUR\n2027-01-02;-1;-2", "several columns", {"columns": {"amount": "amount eur"}}, -200),
-        ("02.01.2027;a;-33,87", "choose the columns", {"columns": {"date": "1", "amount": "3"}}, -3_387),
+        ("Date;Memo;Amount\n2027-01-02;a;-950", "in cents", {"decimal": "."}, -95_000),
+        ("02.01.2027;-1,00;EUR;USD", "could be the currency", {"columns": {"currency": "3"}}, -100),
+        ("02.01.2027;a;-33,87;-1,00", "choose the columns", {"columns": {"date": "1", "amount": "3"}}, -3_387),
     ],
 )
 def test_ambiguous_csv_is_asked_about(data: str, question: str, answer: dict[str, Any], expected: int) -> None:
@@ -160,7 +164,9 @@ def test_ambiguous_csv_is_asked_about(data: str, question: str, answer: dict[str
     [
         ("2027-01-02,a,-12,50", "in line 2, there are more values than columns"),
         ("2027-01-02,a,-1\nTotal,,-1", "in line 3, 'Total' is not a date"),
-        ("2027-01-02,a,-1 USD", "in line 2, '1 USD' is not a number"),
+        ("2027-01-02,a,5.00\n2027-01-02,b,+7.00", "no amount has a sign"),
+        ("2027-01-02,DEBIT,5.00\n2027-01-02,CREDIT,-7.00", "a credit has a negative amount"),
+        ("2027-01-02,a,-1 USD\n2027-01-02,a,-1", "in line 2, '1 USD' is not a number"),
     ],
 )
 def test_unreadable_csv_row_stops_the_import(rows: str, message: str) -> None:
@@ -203,3 +209,57 @@ def test_payer_cannot_plant_a_statement_in_the_remittance_text() -> None:
 def test_overlong_amount_is_refused_before_it_is_searched() -> None:
     with pytest.raises(CsvLayoutError, match="not a valid amount"):
         read(bank_csv((950, "Flour")).replace(b"+9,50", b"+9" + b"-" * 1_000 + b"5"))
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        "0012;14.01.2027;Mehl;12,50;SEK\n0012;15.01.2027;b;-7,00;SEK",
+        "Od;01.01.2027;31.01.2027\nKiedy;Co;Ile;Stan\n2027-01-14;Mehl;12,50 SEK;112,50 SEK\n2027-01-15;b;-7,00 SEK;105,50 SEK",
+        "14 Jan 2027,Mehl,,12.50,112.50,SEK\n15 Jan 2027,b,7.00,,105.50,SEK",
+    ],
+    ids=["no header", "running balance", "two columns"],
+)
+def test_columns_are_inferred_from_their_values(data: str) -> None:
+    statement = read(data)
+    assert (get_amounts(statement), statement.currency) == ([1_250, -700], "SEK")
+    assert (statement.entries[0].booked_on, statement.entries[0].text) == (date(2027, 1, 14), "Mehl")
+
+
+@pytest.mark.parametrize(
+    ("name", "message", "tag"), [("camt.052", b"AcctRpt", b"Rpt"), ("camt.054", b"DbtCdtNtfctn", b"Ntfctn")]
+)
+def test_reports_and_notifications_are_read(name: str, message: bytes, tag: bytes) -> None:
+    data = camt(camt_entry(950, "a"), camt_entry(1, "b", status="PDNG"))
+    statement = read(data.replace(b"CstmrStmt", b"Cstmr" + message).replace(b"Stmt", tag))
+    assert (statement.format, get_amounts(statement), statement.pending_count) == (name, [950], 1)
+
+
+def pack(files: dict[str, bytes]) -> bytes:
+    with zipfile.ZipFile(output := io.BytesIO(), "w", zipfile.ZIP_DEFLATED) as archive:
+        for name, data in files.items():
+            archive.writestr(name, data)
+    return output.getvalue()
+
+
+def test_zip_file_is_read_completely_or_not_at_all() -> None:
+    files = {"2.xml": camt(camt_entry(2, "a")), "1.sta": mt940((1, "a")), "1.pdf": b"%PDF", "__MACOSX/._1": b"x"}
+    data = pack(files)
+    assert list(map(get_amounts, read_statements(data, CsvLayout()))) == [[1], [2]]
+    for content, message in ((b"<a", "damaged"), (data, "archive"), (bytes(21 << 20), "larger than 20 MB")):
+        with pytest.raises(InvalidInputError, match=message):
+            read(pack(files | {"3": content}))
+    for index in range(len(data)):
+        with suppress(InvalidInputError):
+            read_statements(data[:index] + b"\xff" + data[index + 1 :], CsvLayout())
+
+
+@pytest.mark.parametrize(("closing", "expected"), [("7,00", [-300]), ("8,00", [1_000, -300, 800])])
+def test_balance_rows_are_left_out_only_if_they_add_up(closing: str, expected: list[int]) -> None:
+    data = f"14.01.2027;Anfangssaldo;10,00\n14.01.2027;a;-3,00\n14.01.2027;Endsaldo;{closing}"
+    assert get_amounts(read(data)) == expected
+
+
+def test_invoice_number_in_an_unknown_column_is_kept() -> None:
+    (entry,) = read("Datum;Buchungstext;VWZ1;Soll/Haben\n14.01.2027;Gutschrift;Rechnung 4711;+9,50").entries
+    assert (entry.text, entry.amount_minor) == ("Gutschrift Rechnung 4711", 950)

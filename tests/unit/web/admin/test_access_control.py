@@ -72,6 +72,7 @@ ACCESS = {
     # Money
     "/admin/payments": ("OMA", "O!"),
     "/admin/bank": ("OMA", "OMA"),
+    "/admin/bank/settle": ("", "OM"),
     "/admin/customers": ("OMA", "OMA"),
     "/admin/taxes": ("OMA", "OMA"),
     "/admin/invoice-settings": ("OMA", "OMA"),

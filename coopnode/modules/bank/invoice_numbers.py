@@ -1,0 +1,104 @@
+"""Find sales by the numbers of their invoices, whatever format these have."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from functools import cached_property
+from itertools import accumulate
+from string import ascii_uppercase
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.modules.bank.duplicates import is_similar_name, normalize_text
+from coopnode.modules.bank.tables import BankTransactionRow
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.customer_accounts import get_accounts
+from coopnode.sales.orders.operations import find_order
+from coopnode.sales.payments import status
+from coopnode.sales.payments.recording import load_sale
+from coopnode.storage.tables.issued_invoices import IssuedInvoiceRow
+from coopnode.storage.tables.orders import OrderFilter, OrderRow
+
+_ALL_ROWS = 2**31 - 1
+_MAX_NUMBER_PARTS = 16
+
+
+class InvoiceIndex:
+    """The issued documents by number, with or without leading letters and punctuation. Loaded on first use."""
+
+    def __init__(self, mailbox: MessageBox) -> None:
+        self._mailbox, self._tx = mailbox, mailbox.tx
+
+    @cached_property
+    def _documents(self) -> dict[str, list[IssuedInvoiceRow]]:
+        documents = defaultdict(list)
+        for row in self._tx.issued_invoices.list_after(-1, "", "", _ALL_ROWS):
+            for key in {number := normalize_text(row.number), number.lstrip(ascii_uppercase)}:
+                documents[key].append(row)
+        return documents
+
+    @cached_property
+    def _unpaid(self) -> list[OrderRow]:
+        return self._tx.orders.search(
+            OrderFilter(OrderSide.SELLER.value, payment_statuses=status.OPEN_STATUSES), _ALL_ROWS
+        )
+
+    def search(self, text: str) -> list[IssuedInvoiceRow]:
+        """Return the invoices that a text names. A part of a longer run of digits does not count."""
+        parts = re.findall("[A-Z]+|[0-9]+", text.upper()) if self._documents else []
+        keys = (key for start in range(len(parts)) for key in accumulate(parts[start : start + _MAX_NUMBER_PARTS]))
+        return list({row: None for key in keys for row in self._documents.get(key, ()) if row.kind == "invoice"})
+
+    def get_owed(self, documents: list[IssuedInvoiceRow]) -> dict[bytes, int]:
+        """Return what each sale on these documents still owes for them. Raises NodeError during a recovery."""
+        numbers, owed = {row.number for row in documents}, {}
+        for thread_id in dict.fromkeys(thread_id for row in documents for thread_id in self._list_sales(row)):
+            order = load_sale(self._mailbox, thread_id)
+            if any(issued.number in numbers for issued in (*order.invoices, *order.credit_notes)):
+                open_minor = sum(minor for item, minor in status.list_open_invoices(order) if item.number in numbers)
+                owed[thread_id] = min(open_minor, status.get_amount_due_minor(order))
+        return owed
+
+    def _list_sales(self, document: IssuedInvoiceRow) -> list[bytes]:
+        """Return the sales that may be on a document. A monthly invoice is indexed under only one of them."""
+        for invoice in load_sale(self._mailbox, document.thread_id).invoices:
+            if invoice.number == document.number and "collective" in invoice.body:
+                sales = get_accounts(self._tx).list_collective_orders(
+                    invoice.body.get("account", {}).get("reference", "")
+                )
+                return sales or [document.thread_id, *(row.thread_id for row in self._unpaid)]
+        return [document.thread_id]
+
+    def resolve(self, text: str) -> dict[bytes, int]:
+        """Return what is owed by sale for comma-separated numbers or IDs that a person entered. Raises NodeError."""
+        documents, owed = [], {}
+        for number in map(str.strip, text.split(",")):
+            if named := self._documents.get(normalize_text(number)):
+                sales = {
+                    row.thread_id for row in self._tx.orders.find_by_reference(number) if row.side == OrderSide.SELLER
+                }
+                sales |= {row.thread_id for row in named}
+                if len(sales) > 1:
+                    ids = ", ".join(sorted(thread_id.hex() for thread_id in sales))
+                    raise InvalidInputError("'{text}' fits several orders. Use an ID: {ids}.", text=number, ids=ids)
+                documents += named
+            else:
+                thread_id = find_order(self._tx, number, OrderSide.SELLER).thread_id
+                owed[thread_id] = status.get_amount_due_minor(load_sale(self._mailbox, thread_id))
+        return self.get_owed(documents) | owed
+
+    def suggests_other_sale(self, row: BankTransactionRow, owed: dict[bytes, int]) -> bool:
+        """Return whether a transfer's text or payer points to a sale outside *owed*.
+
+        Invoice numbers have no check digits, so a typo gives a neighbor's invoice, often for the same amount.
+        """
+        numbers = {
+            *re.findall("[0-9]+(?:-[0-9]+)+", row.remittance),
+            *(item.number for item in self.search(row.remittance)),
+        }
+        if any((sale := self._tx.orders.get_sale_by_number(text)) and sale.thread_id not in owed for text in numbers):
+            return True
+        fitting = (sale for sale in self._unpaid if sale.total_minor == row.amount_minor or sale.thread_id in owed)
+        own = {sale.thread_id for sale in fitting if is_similar_name(row.name, sale.customer)}
+        return bool(own) and own.isdisjoint(owed)
