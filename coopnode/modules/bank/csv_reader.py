@@ -42,7 +42,6 @@ _SIGNS = {
 }
 _UNBOOKED = re.compile("pending|vorgemerkt|offen|en attente|declined|reverted|failed|rejected", re.IGNORECASE)
 _NEGATIVE_MARKS = frozenset({"-", "−", "–", "(", "DR", "D", "S"})
-_BALANCE_LABEL = re.compile(r"\D{0,12}(?:saldo|balance|solde)\D{0,12}", re.IGNORECASE)
 _SIGN_MARK = re.compile(r"[-−–+()]|(?<![A-Za-z])(?:CR|DR|[SHCD])$")
 _DATE = re.compile(r"([0-9]{1,4})([-./ ]) ?([0-9]{1,2}|[A-Za-z]{3})\2 ?([0-9]{1,4})(?![0-9])")
 _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
@@ -203,14 +202,6 @@ class _StatementTable:
         is_whole = entries and all(re.fullmatch("-?[0-9]{3,}", self._get(cells, "amount")) for cells in cell_rows)
         if is_whole and money.currency_exponent(currency) and not self._layout.decimal:
             raise ParseError("the amounts could be in cents; if they are not, choose the decimal separator")
-        # Some banks list the opening and the closing balance like transactions.
-        ends = {index % len(entries) for index in (0, -2, -1) if entries}
-        labeled = sorted(index for index in ends if any(map(_BALANCE_LABEL.fullmatch, cell_rows[index])))
-        if len(labeled) == 2 < len(entries):
-            others = [entry for index, entry in enumerate(entries) if index not in labeled]
-            first, last = (entries[index].amount_minor for index in labeled)
-            if abs(last - first) == abs(sum(entry.amount_minor for entry in others)):
-                entries, balances = others, [None]
         return BankStatement(
             "CSV", "", currency, tuple(entries), *_get_balances(entries, balances), len(rows) - len(booked)
         )

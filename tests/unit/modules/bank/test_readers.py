@@ -254,12 +254,6 @@ def test_zip_file_is_read_completely_or_not_at_all() -> None:
             read_statements(data[:index] + b"\xff" + data[index + 1 :], CsvLayout())
 
 
-@pytest.mark.parametrize(("closing", "expected"), [("7,00", [-300]), ("8,00", [1_000, -300, 800])])
-def test_balance_rows_are_left_out_only_if_they_add_up(closing: str, expected: list[int]) -> None:
-    data = f"14.01.2027;Anfangssaldo;10,00\n14.01.2027;a;-3,00\n14.01.2027;Endsaldo;{closing}"
-    assert get_amounts(read(data)) == expected
-
-
 def test_invoice_number_in_an_unknown_column_is_kept() -> None:
     (entry,) = read("Datum;Buchungstext;VWZ1;Soll/Haben\n14.01.2027;Gutschrift;Rechnung 4711;+9,50").entries
     assert (entry.text, entry.amount_minor) == ("Gutschrift Rechnung 4711", 950)
