@@ -35,7 +35,7 @@ def test_buyer_pays_by_file_and_seller_imports_the_statement(market: OrderEnviro
     (short,) = anna.run_json("bank", "list", "--status", "matched")["transactions"]
     assert "must sync" in anna.run_failing("bank", "settle", short["id"])
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(type(market.net["anna"].context.publisher), "is_up_to_date", True)
+        patch.setattr("coopnode.core.publisher.CatalogPublisher.is_up_to_date", True)
         assert "granted as a discount" in anna.invoke("bank", "settle", short["id"]).output
     file.write_text("When;What;Total\n14.01.2027;Salt;1,00\n")
     assert "Column 3: Total: 1,00" in anna.invoke("bank", "import", str(file)).output

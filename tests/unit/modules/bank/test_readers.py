@@ -215,7 +215,7 @@ def test_overlong_amount_is_refused_before_it_is_searched() -> None:
     "data",
     [
         "0012;14.01.2027;Mehl;12,50;SEK\n0012;15.01.2027;b;-7,00;SEK",
-        "Od;01.01.2027;31.01.2027\nKiedy;Co;Ile;Stan\n2027-01-14;Mehl;12,50 SEK;112,50 SEK\n2027-01-15;b;-7,00 SEK;105,50 SEK",
+        "Od;01.01.2027;31.01.2027\nKiedy;Co;Ile;Stan\n2027-01-14;Mehl;12,50 SEK;22,50\n2027-01-15;b;-7,00 SEK;15,50",
         "14 Jan 2027,Mehl,,12.50,112.50,SEK\n15 Jan 2027,b,7.00,,105.50,SEK",
     ],
     ids=["no header", "running balance", "two columns"],
