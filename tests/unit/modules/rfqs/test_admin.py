@@ -7,11 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.modules.rfqs.rpc_schemas import AddRfq, ListRfqs
+from coopnode.modules.rfqs.rpc_schemas import AddRfq, ListRfqQuotes, ListRfqs
 from coopnode.modules.rfqs.tables import RfqResponseRow, RfqResponseTable
 from coopnode.protocol.goal_rooms import rfq_response
 from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import log_in_admin
+from tests.unit.web.guest_browser import hidden_fields, member_ids
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
 
@@ -75,3 +76,13 @@ async def test_member_asks_chosen_sellers_for_prices(bakery: RunningNode) -> Non
     assert parse_page(await member.get(path)).text.count("Awaiting quote") == 2
     await member.post_form("/admin/rfqs/close", rfq=path.rpartition("/")[2])
     assert "Closed" in parse_page(await member.get("/admin/rfqs/quotes")).text
+
+
+async def test_request_form_posted_twice_sends_one_request(bakery: RunningNode) -> None:
+    member = await log_in_admin(bakery)
+    seller = min(set((await member_ids(bakery)).values()) - {bakery.node.context.member_id.hex()})
+    page_id = hidden_fields(parse_page(await member.get("/admin/rfqs/quotes")))["page_id"]
+    form = {"page_id": page_id, "title": "Spring", "items": "200 kg rye", "members": seller, "days": "7"}
+    for _ in range(2):
+        assert (await member.post_form("/admin/rfqs/send", **form)).status == 303
+    assert len((await bakery.perform(rpc(ListRfqQuotes)))["sent"]) == 1
