@@ -17,6 +17,7 @@ from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.i18n import _
 from coopnode.common.money import format_amount
 from coopnode.common.text import escape_csv_formula
 from coopnode.core.context import NodeContext
@@ -40,7 +41,6 @@ from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
 
 STATEMENT_AMOUNTS = ("sold", "sales_credits", "bought", "purchase_credits", "fee", "balance", "outstanding")
 """The amount columns of the CSV export."""
-SECTIONS = ("sales", "commissions_earned", "purchases", "commissions_owed", "fees", "adjustments")
 DUE_DAY = 14
 """A statement is due on this day of the following month."""
 
@@ -51,6 +51,9 @@ def load_statements(tx: Transaction, context: NodeContext, period: AccountingPer
     ledger = LedgerSnapshot(tx, membership).apply_audits()
     disputed_months = [trade[0] for trade in ledger.list_disputed_trades(AccountingPeriod(0, period.first))]
     accounts = ledger.get_accounts(AccountingPeriod(min([period.first, *disputed_months]), period.last))
+    if period.last >= to_month(context.env.now_ms()) and tx.treasury_sales.list_unpublished_accounts():
+        # An open month shows this member's fees at once, as the treasury report does.
+        ledger = LedgerSnapshot(tx, membership).add_unpublished_sales(context.member_id).apply_audits()
     journal = reports.load_journal(tx, context).valid_entries
     run = statements.build_statements(accounts, ledger.reconcile(period), journal, period.first, period.last)
     by_member, coop_fees = dict(run.statements), Counter(run.coop_fees)
@@ -60,21 +63,26 @@ def load_statements(tx: Transaction, context: NodeContext, period: AccountingPer
     return replace(run, statements=by_member, coop_fees=coop_fees)
 
 
+def get_due_ms(billed_month: int) -> int:
+    """Return when the statement for a month (YYYYMM) is due."""
+    year, month = divmod(billed_month, 100)
+    due = datetime(min(max(1, year + month // 12), 9999), month % 12 + 1, DUE_DAY, 12, tzinfo=UTC)
+    return int(due.timestamp()) * 1_000
+
+
 def build_statement_report(
     tx: Transaction, context: NodeContext, period: AccountingPeriod, member_id: bytes
 ) -> StatementReportView:
     """Return one member's billing statements, item by item, plus every member's totals."""
     run, catalog = load_statements(tx, context, period), CatalogReader(tx, context)
     rows, account = _build_statement_views(run, catalog), reports.load_journal(tx, context).bank_account
-    year, month = divmod(period.last, 100)
-    due = datetime(min(max(1, year + month // 12), 9999), month % 12 + 1, DUE_DAY, 12, tzinfo=UTC)
-    prefix = f"{period.last if period.first == period.last else year}-{member_id.hex()[:8].upper()}"
+    prefix = f"{period.last if period.first == period.last else period.last // 100}-{member_id.hex()[:8].upper()}"
     return StatementReportView(
         first_month=period.first,
         last_month=period.last,
         has_ended=period.last < to_month(context.env.now_ms()),
         is_central_billing_enabled=statements.is_central_billing_enabled(context.require_membership().roster.policy),
-        due_ms=int(due.timestamp()) * 1_000,
+        due_ms=get_due_ms(period.last),
         account=None if account is None else TreasuryBankAccount(account["name"], account["iban"], account["bic"]),
         is_treasurer=reports.is_treasurer(tx, context),
         member=member_id.hex(),
@@ -145,7 +153,7 @@ _Item = tuple[str, int, bytes | None, int | None, str]
 
 
 def _iter_own_items(tx: Transaction, context: NodeContext, period: AccountingPeriod, currency: str) -> Iterator[_Item]:
-    for _, sale in tx.treasury_sales.list_by_period(period.first, period.last, currency):
+    for _key, sale in tx.treasury_sales.list_by_period(period.first, period.last, currency):
         if sale.seller == context.member_id:
             details = None if sale.for_guest else sale.buyer, sale.at_ms, sale.order_number
             yield "commissions_earned" if sale.is_commission else "sales", sale.statement_minor, *details
@@ -172,13 +180,21 @@ def _build_sections(
     price, rows = partial(PriceSchema.from_minor, currency=statement.currency), list(items)
     rows.append(("adjustments", statement.balance.minor - sum(row[1] for row in rows), None, None, ""))
     sections = []
-    for kind in SECTIONS:
+    titles = {
+        "sales": _("Sales"),
+        "commissions_earned": _("Commissions earned"),
+        "purchases": _("Purchases"),
+        "commissions_owed": _("Commissions owed"),
+        "fees": _("Fees"),
+        "adjustments": _("Unconfirmed amounts and fee adjustments"),
+    }
+    for kind, title in titles.items():
         if views := [
             StatementItemView(at_ms, number, catalog.get_member_name(member_id) if member_id else "", price(minor))
             for section, minor, member_id, at_ms, number in rows
             if section == kind and minor
         ]:
-            sections.append(StatementSectionView(kind, price(sum(view.amount.minor for view in views)), views))
+            sections.append(StatementSectionView(kind, title, price(sum(view.amount.minor for view in views)), views))
     return sections
 
 

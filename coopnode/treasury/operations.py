@@ -10,6 +10,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
+from coopnode.common.i18n import _, format_month
 from coopnode.common.inputs import parse_date_ms, parse_last_day_ms
 from coopnode.common.money import format_minor, parse_price_input
 from coopnode.common.schemas import Json
@@ -32,15 +33,17 @@ from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.statements import MemberStatement
 from coopnode.sales.payments.transfers import parse_party
 from coopnode.storage import Transaction
-from coopnode.treasury import audits, billing_statements, journal_export, payouts, reports, views
+from coopnode.treasury import audits, billing_statements, bills, journal_export, payouts, reports, views
 from coopnode.treasury.journal_export import FILE_EXTENSIONS
 from coopnode.treasury.rpc_schemas import (
     ExportJournal,
     ExportStatements,
     GetSpendingCover,
     GetStatement,
+    GetStatementBill,
     GetTreasuryReport,
     MarkStatementPaid,
+    MemberBill,
     ProofRequestResult,
     RecordedJournalEntry,
     RecordJournalEntry,
@@ -54,7 +57,7 @@ from coopnode.treasury.rpc_schemas import (
     TreasuryExport,
     TreasuryReportView,
 )
-from coopnode.treasury.totals import AccountingPeriod
+from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
 
 _PERIOD = re.compile(r"(\d{4})(?:-(\d{2}))?", re.ASCII)
 _MIN_ID_CHARS = 4
@@ -134,7 +137,42 @@ def get_statement(tx: Transaction, context: NodeContext, request: GetStatement) 
     """Return a member's monthly billing statement and every member's balance."""
     member_id = parse_member_id(request.member) if request.member else context.member_id
     period = parse_statement_period(request.period, context.env.now_ms())
-    return billing_statements.build_statement_report(tx, context, period, member_id)
+    report = billing_statements.build_statement_report(tx, context, period, member_id)
+    if request.period or report.statements or (report.is_treasurer and report.currencies):
+        return report
+    # Rather than an empty statement, show the oldest unsettled one of the past year, or the open month's.
+    ledger = LedgerSnapshot(tx, context.require_membership()).add_unpublished_sales(context.member_id)
+    fees = ledger.reconcile(AccountingPeriod(period.last - 100, to_month(context.env.now_ms()))).fees
+    for month in sorted({key[0] for key in fees}):
+        other = billing_statements.build_statement_report(tx, context, AccountingPeriod(month, month), member_id)
+        if any(row.outstanding.minor for row in other.statements):
+            return other
+    return report
+
+
+def get_statement_bill(tx: Transaction, context: NodeContext, request: GetStatementBill) -> MemberBill:
+    """Return a member's billing statement as a document. Raises InvalidInputError unless exactly one matches."""
+    report = get_statement(tx, context, GetStatement(request.period, request.member))
+    matches = [row for row in report.statements if request.currency.upper() in ("", row.currency)]
+    if len(matches) != 1 or report.first_month != report.last_month:
+        raise InvalidInputError("No single statement matches. Specify its month and currency.")
+    return MemberBill(
+        title=_("Statement for {month}", month=format_month(report.last_month)),
+        number=matches[0].number,
+        issuer=[context.require_membership().roster.name],
+        recipient=bills.get_address(tx, context, bytes.fromhex(report.member)),
+        currency=matches[0].currency,
+        items=[
+            (" · ".join(filter(None, (section.title, item.member_name))), item.order_number, -item.amount.minor)
+            for section in matches[0].sections
+            for item in section.items
+        ],
+        due_minor=-matches[0].outstanding.minor,
+        account=report.account,
+        issued_ms=context.env.now_ms(),
+        due_ms=report.due_ms,
+        has_ended=report.has_ended,
+    )
 
 
 def export_statements(tx: Transaction, context: NodeContext, request: ExportStatements) -> TreasuryExport:
@@ -299,6 +337,7 @@ OPERATIONS = (
     mutation(ReverseJournalEntry, reverse_journal_entry),
     mutation(SetTreasuryAccount, set_treasury_account),
     query(GetStatement, get_statement),
+    query(GetStatementBill, get_statement_bill),
     query(ExportStatements, export_statements),
     mutation(MarkStatementPaid, mark_statement_paid),
     mutation(RequestProof, request_proof),

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import click
 
 from coopnode.catalog.schemas import PriceSchema
@@ -67,7 +69,7 @@ def set_account(state: CliContext, iban: str, *, name: str, bic: str) -> None:
 def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool) -> None:
     """Show your monthly statement.
 
-    PERIOD defaults to the last completed month.
+    PERIOD defaults to the last completed month or, if that is empty, to one with an outstanding amount.
     """
     if as_csv:
         click.echo(state.execute(rpc_schemas.ExportStatements(period)).text, nl=False)
@@ -78,6 +80,8 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
     output.print_line(f"Statement for {response.member_name}, {month}")
     if not response.is_central_billing_enabled:
         output.print_line("Central billing is not enabled: new orders are paid individually.")
+    if not response.has_ended:
+        output.print_line("This month is still open, so the amounts may change.")
     if not response.statements:
         output.print_line("The statement is empty.")
     for statement in response.statements:
@@ -85,6 +89,9 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
         _print_statement(statement)
         account = f", to {response.account.name}, {response.account.iban}" if response.account else ""
         output.print_line(f"Statement {statement.number}, due {output.format_time(response.due_ms)[:10]}{account}")
+        output.print_line(f"Payment reference: {statement.number}")
+        if not account:
+            output.print_line("No account yet: ask the treasurer to run `coopnode treasury set-account`.")
     for summary in response.currencies:
         output.print_line()
         rows = [(row.member_name, row.balance.text, row.outstanding.text) for row in summary.members]
@@ -95,6 +102,20 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
             f"{trade.buyer_name}, who reports {_format_report(trade.bought)}. Only amounts that both confirm are "
             "included."
         )
+
+
+@add_command(treasury, "bill", "2026-12 --file bill.pdf")
+@click.argument("period", required=False, default="")
+@click.option("--member", default="", help="Member ID. Default: your own.")
+@click.option("--currency", default="", type=CURRENCY, help="Needed if the month has several currencies.")
+@click.option("--file", required=True, type=click.Path(dir_okay=False, path_type=Path), help="The PDF to write.")
+def save_bill(state: CliContext, /, *, file: Path, **fields: str) -> None:
+    """Save a monthly statement as a PDF."""
+    from coopnode.treasury import bills
+
+    file.write_bytes(bills.render_pdf(bill := state.execute(rpc_schemas.GetStatementBill(**fields))))
+    output.exit_if_json(bill)
+    output.print_line(f"Saved {bill.number} as {file}.")
 
 
 @add_command(treasury, "set-cost", "6.50 --description 'small server and its domain'", "0")

@@ -17,6 +17,7 @@ from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.storefronts.schemas import ListingRefSchema, StorefrontListResponse, StorefrontSchema
 from coopnode.node.https.models import DomainStatus
+from coopnode.treasury.rpc_schemas import MemberBill
 
 ListingT = TypeVar("ListingT")
 MAX_DOMAINS, MAX_EMBED_ORIGINS = 5, 16
@@ -337,10 +338,20 @@ class ListCommissions(RpcRequest[CommissionList], tag="storefront.earnings"):
     permission = Permission.MARKETING_READ
 
 
+class GetCommissionBill(RpcRequest[MemberBill], tag="storefront.bill"):
+    """Return the bill for the commissions that a seller pays directly for one month."""
+
+    permission = Permission.INVOICES_READ
+    member: str
+    period: str
+    currency: str = ""
+
+
 class MarkCommissionsPaid(RpcRequest[CommissionPayment], tag="storefront.mark_paid"):
     """Record that MEMBER has paid all commission due."""
 
     permission = Permission.PAYMENTS_WRITE
     member: str
     owed: Annotated[bool, Option("Record a payment from you to MEMBER instead.")] = False
-    """Mark those due to the member instead."""
+    period: Annotated[str, Option("Only this month, such as 2026-12.")] = ""
+    currency: Annotated[str, Option("Only this currency.", kind="currency")] = ""

@@ -87,17 +87,12 @@ class StorefrontTable(ModuleTable):
             replace(CommissionRow(*row), is_due=bool(row[7]), on_statement=bool(row[10])) for row in rows
         ]  # SQLite stores booleans as integers.
 
-    def mark_commissions_paid(self, seller: bytes, curator: bytes) -> int:
-        """Mark a seller's commissions due to a storefront owner as paid; return the number of orders.
-
-        Commissions that are billed through the co-op's monthly statement are left unchanged.
-        """
-        cursor = self._execute(
-            "UPDATE commissions SET paid_minor = amount_minor"
-            " WHERE seller = ? AND curator = ? AND is_due = 1 AND on_statement = 0 AND paid_minor <> amount_minor",
-            (seller, curator),
+    def mark_commission_paid(self, row: CommissionRow) -> None:
+        """Mark the commission on one order as paid in full."""
+        self._execute(
+            "UPDATE commissions SET paid_minor = amount_minor WHERE seller = ? AND thread = ?",
+            (row.seller, row.thread_id),
         )
-        return cursor.rowcount
 
     # Statistics
 

@@ -91,12 +91,12 @@ def make_payment_qr(invoice: Invoice) -> segno.QRCode | None:
     account = invoice.account
     if invoice.kind is not DocumentKind.INVOICE or account is None:
         return None
-    return _make_transfer_qr(account, invoice.totals.payable_minor, invoice.currency)
+    return make_transfer_qr(account, invoice.totals.payable_minor, invoice.currency)
 
 
 def render_transfer_qr(name: str, iban: str, bic: str, reference: str, amount_minor: int, currency: str) -> str:
     """Return the QR code of a bank transfer as SVG, or "" if it has none."""
-    return render_svg(_make_transfer_qr(BankAccount(name, iban, bic, reference), amount_minor, currency))
+    return render_svg(make_transfer_qr(BankAccount(name, iban, bic, reference), amount_minor, currency))
 
 
 def render_svg(qr: segno.QRCode | None) -> str:
@@ -104,7 +104,7 @@ def render_svg(qr: segno.QRCode | None) -> str:
     return "" if qr is None else str(qr.svg_inline(scale=3, border=4, omitsize=True, light="#fff"))
 
 
-def _make_transfer_qr(account: BankAccount, amount_minor: int, currency: str) -> segno.QRCode | None:
+def make_transfer_qr(account: BankAccount, amount_minor: int, currency: str) -> segno.QRCode | None:
     """Return the EPC069-12 QR code of a bank transfer.
 
     Returns None if nothing is due, the transfer is not SEPA, or the account is invalid (it may come from another node).

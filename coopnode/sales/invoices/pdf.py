@@ -47,13 +47,18 @@ _LOCK = threading.Lock()
 
 def render_pdf(document: OrderDocument) -> bytes:
     """Render a document as PDF/A-3 in the current locale; an invoice or credit note as Factur-X."""
-    layout, output = build_layout(document), io.BytesIO()
+    qr = bank_details.make_payment_qr(document) if isinstance(document, Invoice) else None
     cii = cii_invoice.render_invoice(document).encode() if isinstance(document, Invoice) else None
-    created = i18n.to_datetime(document.issued_ms) or datetime.fromtimestamp(0, UTC)
+    return render_layout(build_layout(document), document.seller.name, document.issued_ms, qr, cii)
+
+
+def render_layout(layout: DocumentLayout, author: str, issued_ms: int, qr: Any, cii: bytes | None = None) -> bytes:
+    """Render a layout as PDF/A-3. *qr* is a payment code from `bank_details`, or None."""
+    output, created = io.BytesIO(), i18n.to_datetime(issued_ms) or datetime.fromtimestamp(0, UTC)
 
     def decorate_page(canvas: Canvas, _template: BaseDocTemplate) -> None:
         if canvas.getPageNumber() == 1:
-            pdf_archive_format.declare_pdf_a(canvas, layout.title, document.seller.name, created, cii)
+            pdf_archive_format.declare_pdf_a(canvas, layout.title, author, created, cii)
         _draw_footer(canvas, layout)
 
     with _LOCK:
@@ -66,11 +71,11 @@ def render_pdf(document: OrderDocument) -> bytes:
             initialFontName=REGULAR,
             invariant=True,
             lang=i18n.get_locale(),
-        ).build(list(_iter_flowables(layout, document)))
+        ).build(list(_iter_flowables(layout, qr)))
     return output.getvalue()
 
 
-def _iter_flowables(layout: DocumentLayout, document: OrderDocument) -> Iterator[Flowable]:
+def _iter_flowables(layout: DocumentLayout, qr: Any) -> Iterator[Flowable]:
     name, *address = layout.seller
     sender = [[_text(name, font=BOLD, size=15), _text("\n".join(address), color=MUTED, align=TA_RIGHT)]]
     yield _table(sender, (100 * mm, 65 * mm), minRowHeights=[29 * mm])
@@ -89,8 +94,8 @@ def _iter_flowables(layout: DocumentLayout, document: OrderDocument) -> Iterator
         yield KeepTogether([_total_table(layout)])
     for note in layout.notes:
         yield from (Spacer(0, 2.5 * mm), _text(note, size=8.5))
-    if layout.payment is not None and isinstance(document, Invoice):
-        yield from (Spacer(0, 7 * mm), _payment_box(layout.payment, document))
+    if layout.payment is not None:
+        yield from (Spacer(0, 7 * mm), _payment_box(layout.payment, qr))
 
 
 def _item_table(layout: DocumentLayout) -> Table:
@@ -119,13 +124,12 @@ def _total_table(layout: DocumentLayout) -> Table:
     return _table(rows, (WIDTH - 96 * mm, 58 * mm, 38 * mm), style, padding=4)
 
 
-def _payment_box(payment: PaymentBlock, invoice: Invoice) -> Flowable:
+def _payment_box(payment: PaymentBlock, qr: Any) -> Flowable:
     if not payment.heading:
         return _text(payment.terms, font=BOLD)
     details = [_text(payment.heading, font=BOLD, size=10.5), Spacer(0, 2 * mm), _fact_table(payment.facts, 115 * mm)]
     if payment.terms:
         details += [Spacer(0, 1.5 * mm), _text(payment.terms)]
-    qr = bank_details.make_payment_qr(invoice)
     caption = _text(_("Scan with your banking app"), size=6.5, color=MUTED, align=TA_CENTER)
     code = "" if qr is None else [_QrCode([list(row) for row in qr.matrix_iter(border=2)]), caption]
     return _table(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pypdf
 import pytest
 
 from coopnode.protocol.treasury.sales_reports import BilledAmounts
@@ -57,7 +58,7 @@ def test_treasury_report_is_shown_and_only_treasurer_can_record(member: NodeCli)
     assert member.invoke("treasury", "export", "--format", "csv").stdout.startswith("date,kind,payee,amount")
 
 
-def test_monthly_statement_shows_amounts_due(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_monthly_statement_shows_amounts_due(member: NodeCli, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert "The statement is empty." in member.invoke("treasury", "statement").stdout
     me, other = bytes.fromhex(member.run_json("treasury", "statement")["member"]), b"o" * 20
     line, mismatch = (
@@ -82,3 +83,7 @@ def test_monthly_statement_shows_amounts_due(member: NodeCli, monkeypatch: pytes
     assert "The co-op owes you: 100.00 EUR" in member.invoke("treasury", "statement", "--member", other.hex()).stdout
     assert ",EUR,0.00,0.00,100.00,0.00,2.00,-102.00,-102.00" in member.invoke("treasury", "statement", "--csv").stdout
     assert "Only the treasurer" in member.run_failing("treasury", "mark-paid", other.hex(), "2026-12")
+    for member_id, expected in ((me, "Amount due €102.00"), (other, "Owed to you €100.00")):
+        member.invoke("treasury", "bill", "--member", member_id.hex(), "--file", str(file := tmp_path / "bill.pdf"))
+        assert expected in " ".join(pypdf.PdfReader(file).pages[0].extract_text().split())
+    assert "No single statement" in member.run_failing("storefront", "bill", "Mill", "2026-12", "--file", str(file))

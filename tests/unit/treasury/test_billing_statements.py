@@ -26,10 +26,12 @@ from coopnode.treasury.rpc_schemas import (
     ExportJournal,
     ExportStatements,
     GetStatement,
+    GetStatementBill,
     GetTreasuryReport,
     MarkStatementPaid,
     RecordJournalEntry,
     SetNodeCost,
+    SetTreasuryAccount,
 )
 from tests.support.dashboard import get_tasks
 from tests.support.members import InMemoryCoop
@@ -243,3 +245,19 @@ def test_unpaid_statement_awaits_its_debtor_and_the_treasurer(transport: FakeTra
         {f"Your unpaid statement for {MONTH}": 1},
         {f"Statements and disputes to settle for {MONTH}": 2},
     ]
+
+
+def test_fee_is_billed_at_once_without_central_billing(transport: FakeTransport) -> None:
+    net, account = transport.net, {"name": "Co-op", "iban": "DE02120300000000202051", "bic": ""}
+    set_policy(net, "central_billing", "no")
+    set_policy(net, "fee_bp", 100)
+    appoint_treasurer(net, "anna")
+    net.run_operation("anna", rpc(SetTreasuryAccount), account=account)
+    complete_order(transport, "anna", "bert", 2)
+    bill = net.run_operation("anna", rpc(GetStatementBill))
+    assert (bill["due_minor"], bill["account"], bill["number"][:7]) == (20, account, "202701-")  # 1 % of 20.00 net
+    assert [item[2] for item in bill["items"]] == [20]
+    publish_all_accounts(transport)
+    assert net.run_operation("anna", rpc(GetStatementBill))["due_minor"] == 20
+    net.run_operation("anna", rpc(MarkStatementPaid), member=net["anna"].member_id.hex(), period=MONTH)
+    assert net.run_operation("anna", rpc(GetStatementBill), period=MONTH)["due_minor"] == 0

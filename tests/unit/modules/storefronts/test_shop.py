@@ -12,6 +12,7 @@ from unittest.mock import AsyncMock
 from urllib.parse import urlencode
 
 import aiohttp
+import pypdf
 import pytest
 from PIL import Image
 
@@ -27,12 +28,14 @@ from coopnode.modules.storefronts.rpc_schemas import (
     SetSection,
     SetStorefront,
 )
-from coopnode.modules.storefronts.tables import LicenseRequestRow, StorefrontTable
+from coopnode.modules.storefronts.tables import CommissionRow, LicenseRequestRow, StorefrontTable
 from coopnode.p2p.image_fetcher import ImageFetcher
 from coopnode.sales.cart.models import decode_cart
+from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.orders.rpc_schemas import (
     ListOrders,
 )
+from coopnode.storage import Transaction
 from coopnode.web.rendering import colors
 from coopnode.web.services import checkout
 from tests.support.rpc import rpc
@@ -443,3 +446,47 @@ def test_any_theme_color_has_sufficient_contrast(color: int) -> None:
 async def test_invalid_theme_color_is_not_found(mill: RunningNode) -> None:
     assert (await mill.get("/theme/12654a.css")).headers["Content-Type"].startswith("text/css")
     assert (await mill.get("/theme/green.css")).status == 404
+
+
+async def test_commission_is_billed_and_paid_by_month(mill: RunningNode, member: AdminSession) -> None:
+    seller, own_id = bytes.fromhex((await member_ids(mill))[CORNER]), mill.node.context.member_id
+    may_ms, june_ms = 1_778_800_000_000, 1_781_500_000_000
+
+    def save(tx: Transaction) -> None:
+        rows = (
+            (94, True, may_ms, False),
+            (20, False, may_ms, False),
+            (30, True, may_ms, True),
+            (50, True, june_ms, False),
+        )
+        for minor, is_due, at_ms, on_statement in rows:
+            tx.table(StorefrontTable).save_commission(
+                CommissionRow(
+                    seller,
+                    bytes([minor]) * 16,
+                    own_id,
+                    "bread",
+                    f"2026-000{minor}",
+                    "EUR",
+                    minor,
+                    is_due,
+                    at_ms,
+                    0,
+                    on_statement,
+                )
+            )
+
+    await mill.node.write(save)
+    links = parse_page(await member.get("/admin/storefronts")).attribute_values("a", "href")
+    june, may = (link for link in links if "/bill?" in link)
+    assert "Ask The Mill for payment details." in parse_page(await member.get(may)).text
+    await mill.perform(rpc(SetInvoiceSettings), iban="DE02120300000000202051")
+    async with aiohttp.request("GET", f"{mill.url}{may}&format=pdf", headers={"Cookie": member.cookie}) as response:
+        pdf = pypdf.PdfReader(BytesIO(await response.read())).pages[0].extract_text()
+    for text in (parse_page(await member.get(may)).text, " ".join(pdf.split())):
+        for expected in (CORNER, "2026-00094", "Amount due €0.94", "DE02 1203 0000 0000 2020 51", "reference C202605-"):
+            assert expected in text
+    await member.post_form("/admin/storefronts/mark-paid", member=seller.hex(), period="2026-05", currency="EUR")
+    assert "IBAN" not in parse_page(await member.get(may)).text
+    assert "Amount due €0.50" in parse_page(await member.get(june)).text
+    assert (await member.get(may.replace("2026-05", ""))).status == 400

@@ -54,6 +54,7 @@ ACCESS = {
     "/admin/price-lists": ("OMA", "OM"),
     "/admin/storefront": ("", "OMCV"),
     "/admin/storefronts": ("OMCAV", "OMCV"),
+    "/admin/storefronts/commissions/bill": ("OMA", ""),
     "/admin/storefronts/items": ("OMCV", "OMCV"),
     "/admin/storefronts/mark-paid": ("", "OMA"),
     # Orders. The form of an order checks a permission for each action; see test_users.py.
