@@ -12,7 +12,7 @@ from urllib.parse import quote, urlsplit
 import pytest
 from playwright.async_api import Browser, expect
 
-from tests.browser.page_checks import check_page
+from tests.browser.page_checks import check_page, expand_details
 from tests.browser.test_tutorial import Person, enter_details, finish_setup
 from tests.e2e import test_https
 from tests.e2e.test_setup import launch_new_node
@@ -90,6 +90,8 @@ async def check_languages(person: Person, name: str) -> None:
     url = urlsplit(person.page.url)
     for language in ("de", "fr", "en"):
         await person.open(f"http://{url.netloc}/language/{language}?to={quote(f'{url.path}?{url.query}')}")
+        if name in ("profile", "sale"):
+            await expand_details(person.page)
         await check_page(person.page, f"first-day-{name}-{language}")
 
 
@@ -132,7 +134,7 @@ async def do_daily_work(baker: Person, buyer: Person, site: str) -> None:
     await baker.open(f"{site}/admin/orders/customers")
     await expect(baker.page.locator("tbody")).to_contain_text("10.28")
     await check_languages(baker, "customers")
-    for name in ("shipping", "invoice-settings"):
+    for name in ("shipping", "invoice-settings", "profile"):
         await baker.open(f"{site}/admin/{name}")
         await check_languages(baker, name)
 

@@ -40,7 +40,7 @@ _VARIANT_FIELDS = ("sku", "quantity", "saved_sku", "saved_quantity", *_MERGED_FI
 def _parse_attributes(text: str) -> dict[str, str]:
     attributes = [line.partition(":") for line in text.splitlines() if line.strip()]
     if not all(colon and name.strip() and value.strip() for name, colon, value in attributes):
-        raise InvalidInputError("Enter one attribute per line, such as “Color: red”.")
+        raise InvalidInputError("Each attribute needs a name and a value.")
     return {name.strip(): value.strip() for name, _colon, value in attributes}
 
 
@@ -165,7 +165,14 @@ class ProductForm:
         options = [get(f"option{option}") for option in range(MAX_OPTIONS)]
         # Checkboxes arrive one per line. Unless they read as saved, they count as edited and overwrite all variants.
         checked = {name: ", ".join(get(name).splitlines()) for name in ("allergens", "allergen_traces")}
-        return cls({name: get(name) for name in _TEXT_FIELDS} | checked, options, rows, images)
+        attributes = "\n".join(
+            f"{get(f'attribute{index}')}: {get(f'attribute_value{index}')}"
+            for index in takewhile(lambda index: f"attribute{index}" in form, count())
+            if get(f"attribute{index}") or get(f"attribute_value{index}")
+        )
+        return cls(
+            {name: get(name) for name in _TEXT_FIELDS} | checked | {"attributes": attributes}, options, rows, images
+        )
 
     def list_fingerprints(self) -> list[str]:
         """Return a short hash of each saved field with its text, by which `keep_newer_values` knows it again."""

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
+from itertools import groupby
 
 import msgspec
 from aiohttp import web
 
 from coopnode.catalog import opening_hours
+from coopnode.catalog.opening_hours import DAYS
 from coopnode.catalog.places.geocoding import DEGREE_E7, parse_coordinates
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import CoordinatesSchema
@@ -20,6 +23,8 @@ from coopnode.web.admin.images import MAX_UPLOAD_BYTES, ImageUploader
 from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
 
+_DAY, _TIME = f"({'|'.join(DAYS)})", r"((?:[01]\d|2[0-3]):\d\d)"
+_WEEKLY_RULE = re.compile(rf"{_DAY}(?:-{_DAY})? {_TIME}-{_TIME}(?:, ?{_TIME}-{_TIME})?")
 TEXT_FIELDS = ("text", "address", "country", "phone", "email", "url", "opening_hours")
 
 
@@ -35,6 +40,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             values = form or _to_form_values(member["profile"])
             return {
                 "profile": {name: values.get(name, "") for name in (*TEXT_FIELDS, "languages", "place")},
+                "form": values,
                 "logo": member["profile"].get("logo"),
                 "shop_name": admin.node.settings.load_saved().name,
             }
@@ -70,15 +76,41 @@ async def update_profile(admin: AdminAuth, request: web.Request, **changes: obje
 def _to_form_values(profile: Json) -> Json:
     values = {field: profile[field] for field in TEXT_FIELDS if field in profile}
     if "opening_hours" in values:
-        values["opening_hours"] = opening_hours.format_opening_hours(values["opening_hours"])
+        values |= _split_hours(values["opening_hours"])
     values["languages"] = " ".join(profile.get("languages", ()))
     if "place" in profile:
         values["place"] = ", ".join(f"{profile['place'][field] / DEGREE_E7:.5f}" for field in ("lat_e7", "lon_e7"))
     return values
 
 
+def _split_hours(hours: str) -> dict[str, str]:
+    """Return each day's times as the fields `hours{day}_{0 to 3}`, and the rules that do not fit them as text."""
+    fields, rules = {}, [rule.strip() for rule in hours.split(";")]
+    while rules and (match := _WEEKLY_RULE.fullmatch(rules[0])):
+        first, last, *times = match.groups("")
+        if not (days := range(DAYS.index(first), DAYS.index(last or first) + 1)):
+            break
+        fields |= {f"hours{day}_{index}": time for day in days for index, time in enumerate(times)}
+        del rules[0]
+    return fields | {"opening_hours": "; ".join(map(opening_hours.format_opening_hours, rules))}
+
+
+def _join_hours(form: Form) -> str:
+    """Reverse `_split_hours`. Raises InvalidInputError."""
+    rules = []
+    for times, group in groupby(range(7), lambda day: [form.get(f"hours{day}_{index}", "") for index in range(4)]):
+        days, periods = list(group), [period for period in (times[:2], times[2:]) if any(period)]
+        if not all(map(all, periods)):
+            raise InvalidInputError("Enter both when you open and when you close.").for_field(f"hours{days[0]}_0")
+        if periods:
+            names = dict.fromkeys((DAYS[days[0]], DAYS[days[-1]]))
+            rules.append(f"{'-'.join(names)} {','.join(map('-'.join, periods))}")
+    return "; ".join(filter(None, (*rules, form.get("opening_hours", "").strip())))
+
+
 def _parse_form(form: Form, shop_name: str) -> ProfileInput:
     """Parse the profile form. Raises InvalidInputError."""
+    form = {**form, "opening_hours": _join_hours(form)}
     texts = {name: text for name in TEXT_FIELDS if (text := form.get(name, "").strip().replace("\r\n", "\n"))}
     languages = form.get("languages", "").replace(",", " ").split()
     return ProfileInput(name=shop_name, languages=languages or None, place=parse_place(form), **texts)

@@ -8,6 +8,7 @@ from io import BytesIO
 from pathlib import Path
 from re import DOTALL, findall
 from typing import Any
+from unittest.mock import ANY
 
 import aiohttp
 import pytest
@@ -78,7 +79,8 @@ def make_png(color: str) -> bytes:
 
 async def test_product_is_created_edited_and_deleted(member: AdminSession) -> None:
     product = {"title": "Rye bread", "price0": "4,20", "quantity0": "12", "text": "Sour.\r\nDark.", "tax": "7"}
-    product |= {"category": "Food > Bread", "attributes": "Flour: rye\nSalt: 1.8 %"}
+    product |= {"category": "Food > Bread", "attribute0": "Flour", "attribute_value0": "rye"}
+    product |= {"attribute1": "Salt", "attribute_value1": "1.8 %"}
     assert "No products yet" in parse_page(await member.get(LIST)).text
     blank = await member.get(EDITOR)
     editor = await submit(member, blank, **product)
@@ -104,7 +106,7 @@ async def test_product_is_created_edited_and_deleted(member: AdminSession) -> No
     }
     rejected = await submit(member, editor, title="Dark rye", **mistakes)
     assert list_invalid_fields(rejected) == set(mistakes)
-    assert read_fields(rejected) == read_fields(editor) | mistakes | {"title": "Dark rye"}
+    assert read_fields(rejected) == read_fields(editor) | mistakes | {"title": "Dark rye", "page_id": ANY}
 
     quick = await member.post_form(f"{LIST}/quantity", {"Accept": "application/json"}, sku="rye-bread", quantity="2,5")
     assert quick.json() == {"saved": True}

@@ -10,6 +10,7 @@ import pytest
 
 import coopnode
 from coopnode.core import keystore
+from coopnode.node.rpc_schemas import GetProfile
 from coopnode.protocol.governance.state import LEFT
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, running_node
@@ -23,6 +24,7 @@ NOT_CALLED_BY_PAGES = {
     "BuyItems": "The cart and checkout pages place orders.",
     "CheckName": "The settings page makes the same check while saving.",
     "ConfirmBallot": "The proposal page shows the ballot's status without waiting for it.",
+    "DuplicateProduct": "The product editor opens the copy as an unsaved form.",
     "ExportOrderDocument": "Order pages download the same documents through `web.shop.invoices`.",
     "ExportVoteCalendar": "The private calendar link on /admin/rooms has the same dates.",
     "GetCoop": "/members, /policy and /admin/membership show the same data.",
@@ -53,6 +55,7 @@ NOT_CALLED_BY_PAGES = {
     "SearchListings": "The shop's search page calls the same service.",
     "SendTestNotification": "The email settings page calls the same function.",
     "SetProductPreference": "The shopping list page saves the preferences of a whole list at once.",
+    "SetSalePrice": "The product editor saves sale prices with the product.",
     "SnapshotDatabase": "One step of `coopnode backup`. The node itself creates the backups of the settings page.",
     "StartSync": "Diagnostics. Nodes sync by themselves, and /admin/health shows the result.",
     "StopNode": "A stopped node could not be started again from the browser.",
@@ -144,3 +147,15 @@ async def test_form_fields_follow_their_declaration(admin: AdminSession) -> None
     assert 'name="fee" inputmode="decimal" required maxlength="20"' in shipping
     assert 'name="minimum" inputmode="decimal" maxlength="20"' in shipping
     assert 'name="expires_days" type="number" min="1" max="3650"' in (await admin.get("/admin/tokens")).text
+
+
+async def test_opening_hours_are_rows(admin: AdminSession) -> None:
+    times = {f"hours{day}_{index}": time for day in (0, 1, 5) for index, time in enumerate(("08:00", "12:00"))}
+    form = times | {"hours5_2": "14:00", "opening_hours": "public holidays closed"}
+    assert 'id="hours5_0-error"' in (await admin.post_form("/admin/profile", **form)).text
+    await admin.post_form("/admin/profile", **form, hours5_3="16:00")
+    assert (
+        await admin.node.node.execute(GetProfile())
+    ).opening_hours == "Mo-Tu 08:00-12:00; Sa 08:00-12:00,14:00-16:00; PH off"
+    shown = {field.get("name"): field.get("value") for _, field in parse_page(await admin.get("/admin/profile")).tags}
+    assert form.items() <= shown.items()
