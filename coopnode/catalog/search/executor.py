@@ -463,10 +463,13 @@ class SearchExecutor:
 
     def _build_product(self, hit: RankedHit, offers: _Offers, variants: _Offers) -> ProductHit:
         is_grouped = self._get_group_id(hit.listing_hash, hit.product_id) != hit.listing_hash
+        kind = product_identity.get_match_kind(hit.product_id) if is_grouped else None
+        if len(offers) == 1 and not variants:
+            return ProductHit(self._build_offer(hit), hit.product_id, kind, 1, offers[0][1])
         return ProductHit(
             self._build_offer(hit),
             hit.product_id,
-            product_identity.get_match_kind(hit.product_id) if is_grouped else None,
+            kind,
             _count_offers(offers),
             min([price for _, price in (*offers, *variants) if price is not None], default=None),
             variant_count=len(variants) or 1,

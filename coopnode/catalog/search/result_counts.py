@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cached_property, lru_cache
-from itertools import chain, compress
-from operator import itemgetter
+from itertools import compress, starmap
+from operator import itemgetter, not_
 from typing import Any
 
 from tantivy import Query, Searcher
@@ -23,6 +23,9 @@ from coopnode.catalog.search.ranking_context import RankingContext
 from coopnode.catalog.search.top_k import RankedHits
 
 _PRICE_RANGE_COUNT = 5
+_SELLER_MASK = 2**documents.SELLER_BITS - 1
+_LISTINGS_PER_TERM = 6
+"""Selecting one product by its term costs as much as aggregating this many listings."""
 _normalize_name = lru_cache(maxsize=16_384)(tokenizer.normalize_code)  # The same few names recur in every query.
 
 
@@ -44,12 +47,13 @@ class ResultCounter:
         context: RankingContext,
         find_stocked: Callable[[set[int]], set[int]],
     ) -> None:
-        self._search, self._context, self._find_stocked, self._match_count = search, context, find_stocked, hits.total
+        self._search, self._context, self._find_stocked, self._hits = search, context, find_stocked, hits
         hashes, products, families = hits.read_ids(large_sample=search.in_stock)
         if search.grouping is not ProductGrouping.SIMILAR:
             products = [get_group_id(search.grouping, *ids) for ids in zip(hashes, products, strict=True)]
-        self._products = dict(zip(hashes, products, strict=True))
-        self._families = dict(compress(zip(hashes, families, strict=True), families)) if search.group_variants else {}
+        self._hashes, self._products = hashes, dict(zip(hashes, products, strict=True))
+        has_families = search.group_variants and any(families)
+        self._families = dict(compress(zip(hashes, families, strict=True), families)) if has_families else {}
         self._offers, self._variants = _find_shared(self._products), _find_shared(self._families)
         self._shared = self._offers | self._variants
         self.is_complete = hits.total <= MAX_COUNTED
@@ -61,49 +65,69 @@ class ResultCounter:
 
     def count_total(self, in_stock: bool) -> int:
         """Return the number of results with or without the stock filter. Unless `is_complete`, it is extrapolated."""
-        listings = self._in_stock if in_stock else self._products.keys()
-        shared = self._shared.keys() & listings
-        return (len(listings) - len(shared) + self._count(shared)) * self._match_count // max(len(self._products), 1)
+        removed = self._out_of_stock if in_stock else set()
+        shared, size = self._shared.keys() - removed, len(self._products)
+        return (size - len(removed) - len(shared) + self._count(shared)) * self._hits.total // max(size, 1)
 
     def count_facets(self, searcher: Searcher, query: Query, names: Sequence[str]) -> dict[str, SearchFacet]:
         """Return the named facets of the matches, which *query* selects. "criterion" comes with "seller"."""
-        counts, listed = facets.count_values(searcher, query, names), {}
-        removed = self._products.keys() - self._in_stock if self._search.in_stock else set()
-        if self.is_complete and (removed or self._shared):
-            products = {self._products[key] for key in removed}
-            if products.isdisjoint(removed):  # Otherwise one has no product term, and all matches must be listed.
-                terms = list(map(documents.product_term, products.union(self._offers.values())))
-                terms += map(documents.family_term, {*self._variants.values()})
-                query = engine.combine([query, engine.match_terms(documents.TERMS, terms)])
-            listed = facets.list_listings(searcher, query, [name for name in names if counts[name]])
-        results = {}
+        counts, results = facets.count_values(searcher, query, names), {}
+        removed = self._out_of_stock if self._search.in_stock else set()
+        is_corrected = self.is_complete and (removed or self._shared)
+        listed = self._list_listings(searcher, query, counts, removed) if is_corrected else {}
         for name in (*names, "criterion") if SELLER in names else names:
-            column, totals = SELLER if name == "criterion" else name, []
-            offers, listings = counts[column], listed.get(column, {})
-            for label, values in self._group_values(name, offers).items() if offers else ():
-                count = offers[values[0]] if len(values) == 1 else sum(map(offers.__getitem__, values))
-                if listings and (affected := listings.keys() & values):
-                    hashes = set(chain.from_iterable(map(listings.__getitem__, affected)))
-                    count += self._count(hashes - removed) - len(hashes)
-                if count:
-                    totals.append((label, count))
+            column = SELLER if name == "criterion" else name
+            if not (offers := counts[column]):
+                results[name] = SearchFacet(name, (), self.is_exact)
+                continue
+            totals, listings = dict(offers), listed.get(column, {})
+            if name != SELLER:
+                groups = self._group_values(name, offers).items()
+                totals = {label: sum(map(offers.__getitem__, values)) for label, values in groups}
+                listings = listings and {
+                    label: [key for value in values for key in listings.get(value, ())] for label, values in groups
+                }
+            for label in listings.keys() & totals.keys():
+                hashes = set(listings[label])
+                totals[label] += (self._count(kept) if (kept := hashes - removed) else 0) - len(hashes)
+            choices = list(filter(itemgetter(1), totals.items()))
             if name != PRICE:
-                totals = _rank_values(totals)[: None if name == ATTRIBUTES else MAX_FACET_VALUES]
-            results[name] = SearchFacet(name, tuple([FacetCount(*entry) for entry in totals]), self.is_exact)
+                choices = _rank_values(choices)[: None if name == ATTRIBUTES else MAX_FACET_VALUES]
+            results[name] = SearchFacet(name, tuple(starmap(FacetCount, choices)), self.is_exact)
         return results
 
+    def _list_listings(
+        self, searcher: Searcher, query: Query, counts: Mapping[str, Mapping[Any, int]], removed: set[int]
+    ) -> dict[str, dict[Any, list[int]]]:
+        """Return at least the shared and the *removed* listings, by facet and value. Aggregating is the last resort."""
+        affected, listed = removed.union(self._shared), dict[str, dict[Any, list[int]]]()
+        sellers = {int(seller[: documents.SELLER_BITS // 4], 16): seller for seller in counts.get(SELLER, ())}
+        if sellers and len(sellers) == len(counts[SELLER]):  # Unless seller bits collide.
+            listed[SELLER] = _group_keys((key, sellers.get(key & _SELLER_MASK)) for key in affected)
+        if PRICE in counts:
+            is_affected = list(map(affected.__contains__, self._hashes))
+            bands = self._hits.read_column(documents.PRICE_BAND, is_affected)
+            listed[PRICE] = _group_keys(zip(compress(self._hashes, is_affected), bands, strict=True))
+        if not (names := [name for name in counts if counts[name] and name not in listed]):
+            return listed
+        products = {self._products[key] for key in removed}
+        # A listing that is its own product has no product term.
+        if len(affected) * _LISTINGS_PER_TERM < len(self._hashes) * len(names) and products.isdisjoint(removed):
+            terms = list(map(documents.product_term, products.union(self._offers.values())))
+            terms += map(documents.family_term, {*self._variants.values()})
+            query = engine.combine([query, engine.match_terms(documents.TERMS, terms)])
+        return listed | facets.list_listings(searcher, query, names)
+
     @cached_property
-    def _in_stock(self) -> set[int]:
-        """The listings that pass the stock filter."""
+    def _out_of_stock(self) -> set[int]:
+        """The listings that the stock filter removes."""
         products = self._products
-        listings = set(compress(products, self._context.stock.look_up(products)))
-        if self.is_complete and (lacking := products.keys() - listings - self._families.keys()):
-            wanted = (
-                {products[key] for key in lacking} - lacking - {products[key] for key in listings & self._offers.keys()}
-            )
-            stocked = self._find_stocked(wanted)
-            listings.update([key for key in lacking if products[key] in stocked])
-        return listings
+        lacking = set(compress(products, map(not_, self._context.stock.look_up(products))))
+        if self.is_complete and (plain := lacking.difference(self._families)):
+            covered = {product for key, product in self._offers.items() if key not in lacking}
+            if stocked := self._find_stocked({products[key] for key in plain} - plain - covered):
+                lacking -= {key for key in plain if products[key] in stocked}
+        return lacking
 
     def _count(self, listings: Collection[int]) -> int:
         if not self._ranks:
@@ -119,22 +143,16 @@ class ResultCounter:
         """Return the choices of a facet, each with the indexed values that it selects."""
         if name == PRICE:
             return _merge_price_bands(counts)
-        if name == SELLER:
-            return {seller: (seller,) for seller in counts}
         groups, spellings = defaultdict(list), dict[str, str]()
         if name == "criterion":
             for seller in counts.keys() & self._context.sellers.keys():
                 for criterion in self._context.sellers[seller].criteria:
                     groups[criterion].append(seller)
             return groups
-        depth, normalize = len(self._search.category), _to_attribute_term if name == ATTRIBUTES else _normalize_name
+        depth = len(self._search.category)
         for value, _ in _rank_values(counts.items()):  # The most frequent spelling stands for all.
-            label = value
-            if name == CATEGORY:
-                if len(path := value.split(CATEGORY_SEPARATOR)) <= depth:
-                    continue
-                label = CATEGORY_SEPARATOR.join(path[: depth + 1])
-            groups[spellings.setdefault(normalize(label), label)].append(value)
+            if choice := _get_choice(name, value, depth):
+                groups[spellings.setdefault(*choice)].append(value)
         return groups
 
 
@@ -148,6 +166,8 @@ def group_attributes(counts: Iterable[FacetCount]) -> defaultdict[str, list[Face
 
 def select_attributes(facet: SearchFacet, selected: Mapping[str, SearchFacet]) -> SearchFacet:
     """Keep the most common attributes that offer a choice. *selected* has the facet without each filter, by name."""
+    if not (facet.counts or selected):
+        return facet
     groups = {name: group for name, group in group_attributes(facet.counts).items() if len(group) > 1}
     chosen = {(key := _normalize_name(name)): group_attributes(own.counts)[key] for name, own in selected.items()}
     common = sorted(groups, key=lambda name: -sum([entry.count for entry in groups[name]]))
@@ -157,8 +177,20 @@ def select_attributes(facet: SearchFacet, selected: Mapping[str, SearchFacet]) -
 
 
 @lru_cache(maxsize=16_384)
-def _to_attribute_term(label: str) -> str:
-    return documents.attribute_term(*label.split(":", 1))
+def _get_choice(name: str, value: str, depth: int) -> tuple[str, str] | None:
+    """Return the (normalized label, label) that a value counts for, or None for a category not below *depth*."""
+    if name == CATEGORY:
+        if len(path := value.split(CATEGORY_SEPARATOR)) <= depth:
+            return None
+        value = CATEGORY_SEPARATOR.join(path[: depth + 1])
+    return documents.attribute_term(*value.split(":", 1)) if name == ATTRIBUTES else _normalize_name(value), value
+
+
+def _group_keys(entries: Iterable[tuple[int, Any]]) -> dict[Any, list[int]]:
+    groups = defaultdict(list)
+    for key, value in entries:
+        groups[value].append(key)
+    return groups
 
 
 def _find_shared(groups: Mapping[int, int]) -> dict[int, int]:
@@ -171,17 +203,17 @@ def _find_shared(groups: Mapping[int, int]) -> dict[int, int]:
 
 def _rank_values(counts: Iterable[tuple[str, int]]) -> list[tuple[str, int]]:
     """Return the most frequent values first, and equally frequent ones in alphabetical order."""
-    return sorted(sorted(counts), key=itemgetter(1), reverse=True)
+    return sorted(sorted(counts, key=itemgetter(0)), key=itemgetter(1), reverse=True)
 
 
 def _merge_price_bands(counts: Mapping[int, int]) -> dict[str, list[int]]:
     """Merge adjacent price bands into a few ranges with similar numbers of offers."""
     range_size, last_band = sum(counts.values()) / _PRICE_RANGE_COUNT, max(counts, default=0)
-    ranges, bands = {}, []
+    ranges, bands, size = {}, [], 0
     for band in sorted(map(int, counts)):
         bands.append(band)
-        if sum(map(counts.__getitem__, bands)) >= range_size or band == last_band:
+        if (size := size + counts[band]) >= range_size or band == last_band:
             low = PRICE_BOUNDS[bands[0] - 1] if bands[0] else 0
             high = PRICE_BOUNDS[band] - 1 if band < len(PRICE_BOUNDS) else ""
-            ranges[f"{low}-{high}"], bands = bands, []
+            ranges[f"{low}-{high}"], bands, size = bands, [], 0
     return ranges

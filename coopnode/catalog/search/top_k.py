@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
-from itertools import accumulate, groupby, takewhile
+from itertools import accumulate, compress, groupby, takewhile
 from operator import itemgetter
 from typing import Any, NamedTuple
 
@@ -104,6 +104,10 @@ class RankedHits:
             addresses = list(map(itemgetter(1), self._hits))
             return [self._searcher.fast_field_values(name, addresses) for name in (LISTING_HASH, PRODUCT, FAMILY)]
         return list(zip(*self._first_window, strict=True))[1:4] or [(), (), ()]
+
+    def read_column(self, name: str, is_wanted: Iterable[bool]) -> Sequence[Any]:
+        """Return an integer column for some of the matches of `read_ids`."""
+        return self._searcher.fast_field_values(name, [address for _, address in compress(self._hits, is_wanted)])
 
     def starts_with_one_seller(self) -> bool:
         """Return whether the first window seems to hold only one seller's matches. Runs no query."""
