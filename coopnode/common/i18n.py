@@ -174,6 +174,7 @@ def format_currency(amount: Decimal, currency: str) -> str:
     return _format_number(str(amount), currency, get_locale())
 
 
+@lru_cache(maxsize=2_048)
 def _format_number(number_text: str, currency: str | None, language: str) -> str:
     """Format a number or currency amount. Babel is slow, so it is asked only once for each arrangement of digits."""
     plain = f"{Decimal(number_text):f}"

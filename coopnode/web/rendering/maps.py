@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
+from functools import partial
 from itertools import count
 
 from msgspec import Struct
@@ -25,6 +26,10 @@ _MAX_SCALE_BAR_PX = 120
 _MAX_LATITUDE = 85.051
 _EQUATOR_M = 40_075_017
 _GOLDEN_ANGLE = math.pi * (3 - math.sqrt(5))
+_SPIRAL = [
+    (round(radius * math.cos(radius / 2 * _GOLDEN_ANGLE)), round(radius * math.sin(radius / 2 * _GOLDEN_ANGLE)))
+    for radius in range(0, _MAX_DISPLACEMENT_PX + 1, 2)
+]
 _SCALE_STEPS_M = [step * 10**power for power in range(8) for step in (1, 2, 5)]
 
 
@@ -100,11 +105,14 @@ def project(lat_e7: int, lon_e7: int) -> tuple[float, float]:
 
 def _find_free_position(anchor: tuple[int, int], placed: Sequence[PlacedMarker]) -> tuple[int, int]:
     """Return the first point on a spiral around `anchor` that covers no other marker, or else `anchor`."""
-    for radius in range(0, _MAX_DISPLACEMENT_PX + 1, 2):
-        angle = radius / 2 * _GOLDEN_ANGLE
-        x, y = round(anchor[0] + radius * math.cos(angle)), round(anchor[1] + radius * math.sin(angle))
-        if all(math.hypot(other.x - x, other.y - y) >= _MIN_MARKER_DISTANCE_PX for other in placed):
-            return x, y
+    others = sorted([(other.x, other.y) for other in placed], key=partial(math.dist, anchor))
+    for offset_x, offset_y in _SPIRAL:
+        point = anchor[0] + offset_x, anchor[1] + offset_y
+        for other in others:
+            if math.dist(point, other) < _MIN_MARKER_DISTANCE_PX:
+                break
+        else:
+            return point
     return anchor
 
 

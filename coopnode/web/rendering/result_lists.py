@@ -6,6 +6,7 @@ not apply here, so every text passes through `_escape`.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from coopnode.web.shop.search_urls import FilterLink
 
 MAX_CARD_ATTESTERS = 3
+_HTML_SYNTAX = re.compile("[&<>'\"]")
 _CURRENT = ' aria-current="true"'
 _PLACEHOLDER = (
     '<svg class="icon" viewBox="0 0 24 24" aria-hidden="true">'
@@ -169,4 +171,4 @@ def _render_score(item: ProductCard) -> str:
 
 
 def _escape(text: str) -> str:
-    return escape(filters.sanitize_text(text))
+    return text if text.isprintable() and not _HTML_SYNTAX.search(text) else escape(filters.sanitize_text(text))

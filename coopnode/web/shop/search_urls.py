@@ -7,7 +7,7 @@ JavaScript and can be bookmarked.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from functools import lru_cache
+from functools import cache, lru_cache
 from urllib.parse import quote_plus, urlencode
 
 from msgspec import Struct
@@ -81,6 +81,7 @@ class SearchParams:
     def __init__(self, query: Mapping[str, str], tree: CategoryTree) -> None:
         """Parse a query string. Raises InvalidInputError if it is invalid."""
         self._params = {name: value for name in SEARCH_PARAMS if (value := query.get(name, ANY).strip())}
+        self._quote = cache(quote_plus)  # Not the shared cache, which must not keep a buyer's location.
         self.cursor = query.get("cursor", "")
         self._tree, self._category = tree, parse_category_id(self._params.get("category", ANY))
         self._attributes = parse_attributes(self._params.get("attributes", ANY))
@@ -147,7 +148,7 @@ class SearchParams:
     def path(self, **changed: str) -> str:
         """Return the URL of the first page of this search with some parameters changed."""
         params = {name: value for name, value in (self._params | changed).items() if value}
-        return "/?" + urlencode({"q": "", **params})
+        return "/?" + "&".join([f"{name}={self._quote(value)}" for name, value in {"q": "", **params}.items()])
 
     def next_page_path(self, cursor: str) -> str:
         """Return the URL of the next page of search results."""
