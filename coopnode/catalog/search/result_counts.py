@@ -99,12 +99,13 @@ class ResultCounter:
     def _list_listings(
         self, searcher: Searcher, query: Query, counts: Mapping[str, Mapping[Any, int]], removed: set[int]
     ) -> dict[str, dict[Any, list[int]]]:
-        """Return at least the shared and the *removed* listings, by facet and value. Aggregating is the last resort."""
+        """Return at least the shared and the *removed* listings, by facet and value."""
         affected, listed = removed.union(self._shared), dict[str, dict[Any, list[int]]]()
-        sellers = {int(seller[: documents.SELLER_BITS // 4], 16): seller for seller in counts.get(SELLER, ())}
-        if sellers and len(sellers) == len(counts[SELLER]):  # Unless seller bits collide.
-            listed[SELLER] = _group_keys((key, sellers.get(key & _SELLER_MASK)) for key in affected)
-        if PRICE in counts:
+        if removed and SELLER in counts:  # Shared listings alone are usually too few for these shortcuts to pay.
+            sellers = {int(seller[: documents.SELLER_BITS // 4], 16): seller for seller in counts[SELLER]}
+            if len(sellers) == len(counts[SELLER]):  # Unless seller bits collide.
+                listed[SELLER] = _group_keys((key, sellers.get(key & _SELLER_MASK)) for key in affected)
+        if removed and PRICE in counts:
             is_affected = list(map(affected.__contains__, self._hashes))
             bands = self._hits.read_column(documents.PRICE_BAND, is_affected)
             listed[PRICE] = _group_keys(zip(compress(self._hashes, is_affected), bands, strict=True))
