@@ -229,12 +229,20 @@ def format_local_datetime(time: datetime) -> str:
 
 
 def format_date(time_ms: int, zone: tzinfo | None = None) -> str:
-    """Format the date of a timestamp, by default in the current zone: "14 Mar 2027".
+    """Format the `to_entered_date` of a timestamp, by default in the current zone: "14 Mar 2027"."""
+    day = to_entered_date(time_ms, zone or get_zone())
+    return _("the far future") if day == date.max else format_calendar_date(day)
 
-    The first or last millisecond of a day in UTC stands for a date that somebody has entered, which has no zone.
-    """
-    time = to_datetime(time_ms, UTC if time_ms % _DAY_MS in (0, _DAY_MS - 1) else zone or get_zone())
-    return _("the far future") if time is None else format_calendar_date(time)
+
+def to_date(time_ms: int, zone: tzinfo) -> date:
+    """Return the date of a timestamp, or `date.max` if it is out of range."""
+    time = to_datetime(time_ms, zone)
+    return date.max if time is None else time.date()
+
+
+def to_entered_date(time_ms: int, zone: tzinfo) -> date:
+    """Like `to_date`, but the first or last millisecond of a day in UTC stands for a date without a zone."""
+    return to_date(time_ms, UTC if time_ms % _DAY_MS in (0, _DAY_MS - 1) else zone)
 
 
 def format_datetime(time_ms: int) -> str:

@@ -102,21 +102,20 @@ def show_pick_list(state: CliContext, *, date: datetime | None) -> None:
         output.print_line("Nothing to pick.")
 
 
-@add_command(order, "export", "orders.csv --status closed", "books.csv --accounting")
+@add_command(order, "export", "orders.csv --status closed")
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False, writable=True))
 @click.option("--purchases", is_flag=True, help="Export purchases instead of sales.")
 @click.option(
     "--status", type=click.Choice(ORDER_FILTERS), default="placed", show_default=True, help="Filter by status."
 )
 @click.option("--search", "query", default="", help="Search by order number, name or product.")
-@click.option("--accounting", is_flag=True, help="Export invoices and credit notes by tax rate, and payments.")
-def export_orders(state: CliContext, file: Path, *, purchases: bool, status: str, query: str, accounting: bool) -> None:
-    """Export orders to FILE as CSV, one row per order line, or for accounting."""
+def export_orders(state: CliContext, file: Path, *, purchases: bool, status: str, query: str) -> None:
+    """Export orders to FILE as CSV, one row per order line. For accounting, use `coopnode books export`."""
     side = "buyer" if purchases else "seller"
     written = 0
     with state.open_client() as client, file.open("w", encoding="utf-8", newline="") as stream:
         while True:
-            batch = client.execute(rpc_schemas.ExportOrders(side, status, query, offset=written, accounting=accounting))
+            batch = client.execute(rpc_schemas.ExportOrders(side, status, query, offset=written))
             stream.write(batch.csv)
             written += batch.order_count
             if not batch.order_count:

@@ -14,6 +14,7 @@ from coopnode.cli.option_types import CURRENCY
 from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import format_month
+from coopnode.common.inputs import parse_date_ms
 from coopnode.common.money import parse_price_input, parse_tax_rate_input
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.sales.invoices.rpc_schemas import (
@@ -130,6 +131,7 @@ def parse_address_options(options: Mapping[str, str], prefix: str) -> PostalAddr
     return address if any(values) else None
 
 
+_date_option = click.option("--date", metavar="YYYY-MM-DD", help="When the money moved. Default: today.")
 _currency_option = click.option("--currency", type=CURRENCY, help="Currency of --amount, if it is not the order's.")
 
 
@@ -195,6 +197,7 @@ def receive_return(state: CliContext, name: str, *, lines: tuple[str, ...], **fi
 @_order_argument
 @_payment_options
 @_currency_option
+@_date_option
 def confirm_payment(state: CliContext, name: str, *, amount: str | None, **fields: object) -> None:
     """Confirm the buyer's payment."""
     _submit_action(state, name, "confirm_payment", SELLER, fields, amount=amount)
@@ -204,6 +207,7 @@ def confirm_payment(state: CliContext, name: str, *, amount: str | None, **field
 @_order_argument
 @_payment_options
 @_currency_option
+@_date_option
 @click.option("--keep-price", is_flag=True, help="Do not lower the price, so that the buyer owes the amount again.")
 def record_refund(state: CliContext, name: str, *, amount: str | None, keep_price: bool, **fields: object) -> None:
     """Record a refund. What exceeds the refund that is due lowers the price.
@@ -255,6 +259,7 @@ def issue_invoice(
 ) -> None:
     """Issue an invoice for all or some uninvoiced items.
 
+    A sale without a billing address gets a receipt. To replace it with an invoice, run this again with the address.
     If anything that an invoice needs is missing, nothing is issued and you are told how to add it.
     """
     data: dict[str, object] = {"text": text} if text else {}
@@ -408,6 +413,8 @@ def _submit_action(
 ) -> None:
     """Submit an action, such as shipping, on an order and print the result. *options* become the action's fields."""
     data = {field: value for field, value in options.items() if value is not None}
+    if "date" in data:
+        data["paid_ms"] = parse_date_ms(str(data.pop("date")))
     ship_unpaid = bool(data.pop("unpaid", False))
     is_new_shipment = action == "shipment" and "shipment" not in data
     if is_new_shipment and not ship_unpaid and state.execute(GetOrder(name, side)).is_awaiting_payment:

@@ -94,8 +94,8 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
 
 @sales_hooks.order_changed.implement
 def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
-    """Tell the approvers of a change that needs them."""
+    """Pass on documents, and tell the approvers of a change that needs them."""
     if row.side == GUEST_SIDE and row.cart_id is not None:
-        notifications.notify_approvers(
+        notifications.notify_company(
             local.mailbox, local.order, row.cart_id, previous.notified_count if previous else 0
         )

@@ -11,6 +11,7 @@ from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.guests import emails
+from coopnode.sales.invoices.emails import BILLING_EVENTS, queue_billing_email
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.notifications import get_access_token
 from coopnode.storage import Transaction
@@ -39,13 +40,17 @@ def notify_administrators(
             queue_email(tx, context, user, subject, text, path)
 
 
-def notify_approvers(mailbox: MessageBox, order: OrderState, checkout_id: bytes | None, seen_count: int) -> None:
-    """Email the approvers if a seller's event after the first *seen_count* asks for more than a purchase covers."""
+def notify_company(mailbox: MessageBox, order: OrderState, checkout_id: bytes | None, seen_count: int) -> None:
+    """Email the billing address and the approvers about a seller's events after the first *seen_count*."""
     tx, purchase = mailbox.tx, mailbox.tx.table(CompanyTable).get_purchase(checkout_id)
     if purchase is None:
         return
     thread_id = order.history[0].message.thread_id
     events = [event for event in order.history if event.side is OrderSide.SELLER][seen_count:]
+    for event in events:
+        company = tx.table(CompanyTable).get(purchase.account_id) if event.kind in BILLING_EVENTS else None
+        if company and company.email not in ("", purchase.requester):  # the requester gets it like any buyer
+            queue_billing_email(mailbox, order, event, company.email)
     if order.status is OrderStatus.QUOTED and any(event.kind is OrderEventKind.QUOTE for event in events):
         limit = tx.orders.get_price_limit(thread_id)
         if limit is not None and buyer_automation.find_authorized_method(order, limit) is not None:

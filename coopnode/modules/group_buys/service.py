@@ -102,7 +102,7 @@ def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bo
     group_buy = queries.get_own_group_buy(mailbox.tx, mailbox.context, key)
     counted = queries.find_counted_request(order, group_buy) if group_buy else None
     if order.status is OrderStatus.ORDERED:
-        number = allocate_number(mailbox.tx, ORDER_SERIES, mailbox.context.env.now_ms())
+        number = allocate_number(mailbox.tx, ORDER_SERIES, mailbox.context.env.now_ms(), mailbox.context.config.zone)
         sending.send_event(mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.ACCEPT.value, "number": number})
         if group_buy is not None:
             advance_group_buy(mailbox, key, group_buy)  # the delivery may have changed since the quote

@@ -10,7 +10,7 @@ import logging
 from collections import defaultdict, deque
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
+from datetime import datetime
 
 from msgspec import Struct
 
@@ -54,13 +54,13 @@ class _Part(Struct, frozen=True):
 
 
 def issue_due_invoices(mailbox: MessageBox) -> None:
-    """Invoice one customer's shipments of past months (UTC). After a failure, that customer is retried the next day.
+    """Invoice one customer's shipments of past months. After a failure, that customer is retried the next day.
 
     One customer per call keeps the write transaction short.
     """
     tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
-    now = datetime.fromtimestamp(now_ms / 1_000, UTC)
-    month_ms = int(datetime(now.year, now.month, 1, tzinfo=UTC).timestamp()) * 1_000
+    now = datetime.fromtimestamp(now_ms / 1_000, context.config.zone)
+    month_ms = int(datetime(now.year, now.month, 1, tzinfo=now.tzinfo).timestamp()) * 1_000
     if not mailbox.can_auto_reply or not context.publisher.is_up_to_date:
         return
     for customer_id in dict.fromkeys(
@@ -113,7 +113,7 @@ def _draft_part(mailbox: MessageBox, thread_id: bytes) -> _Part:
     order = recording.load_sale(mailbox, thread_id)
     if mailbox.load_thread(thread_id).next_numbers[order.seller] >= MAX_MESSAGES_PER_SIDE:
         raise InvalidInputError("This order was changed too often. Place a new one.")
-    fields = issuing.get_uninvoiced_fields(order) or {}
+    fields = (issuing.get_uninvoiced_fields(order) or {}) | {"receipt": False}
     try:
         draft = issuing.draft_invoice(mailbox, thread_id, order, OrderEventKind.INVOICE, fields)
     except ProtocolError as error:
@@ -143,7 +143,7 @@ def _issue(mailbox: MessageBox, parts: Sequence[_Part]) -> str:
     with i18n.use_locale(issuing.get_language(mailbox, first.order)):
         invoice = collective.merge_invoices([part.draft.invoice for part in parts], reference)
         files = issuing.render_files(invoice)
-    allocate_number(mailbox.tx, INVOICE_SERIES, first.draft.drafted_ms)
+    allocate_number(mailbox.tx, INVOICE_SERIES, first.draft.drafted_ms, mailbox.context.config.zone)
     summary: dict[str, object] = {"total_minor": invoice.totals.total_minor}
     for part in parts:
         message = mailbox.send(

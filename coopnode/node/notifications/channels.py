@@ -72,6 +72,8 @@ class OutgoingNotification(Struct, frozen=True):
     attachments: tuple[EmailAttachment, ...] = ()
     error: Exception | None = None
     """Why it could not be built. It is then reported instead of sent."""
+    pdf_files: tuple[tuple[str, bytes], ...] = ()
+    """Further attachments, as name and content."""
 
 
 def isolate(key: str, notifications: Iterable[OutgoingNotification]) -> Iterator[OutgoingNotification]:
@@ -166,6 +168,8 @@ class EmailChannel:
         message["Message-ID"] = f"<{digest}@{sender.rpartition('@')[2]}>"
         message["Auto-Submitted"] = "auto-generated"
         message.set_content(f"{text}\n", cte="quoted-printable")  # accepted by every server
+        for name, content in notification.pdf_files:
+            message.add_attachment(content, "application", "pdf", filename=name)
         for attachment in notification.attachments:
             message.add_attachment(attachment.text, filename=attachment.name, cte="quoted-printable")
         if (

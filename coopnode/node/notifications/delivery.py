@@ -15,6 +15,7 @@ from coopnode.node.notifications.channels import (
     OutgoingNotification,
     publish_webhook,
 )
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.guests import email_quotas, emails
 from coopnode.sales.guests.emails import EMAIL_JOB, SIGN_IN_EMAIL_JOB
 from coopnode.storage import Transaction
@@ -31,6 +32,7 @@ MAX_SMTP_CONNECTIONS = 8
 def build_notification(tx: Transaction, context: NodeContext, job: JobRow, url: str) -> OutgoingNotification | None:
     """Return what a job sends, or None if that no longer applies, as after an erasure or without consent."""
     from coopnode.node.notifications import orders, sign_in_links
+    from coopnode.sales.invoices.emails import iter_attachments
 
     with i18n.use_locale(context.config.language), i18n.use_zone(context.config.zone):
         if job.kind == SIGN_IN_EMAIL_JOB:
@@ -39,7 +41,8 @@ def build_notification(tx: Transaction, context: NodeContext, job: JobRow, url: 
             return orders.build_notification(tx, context, decode_notification(job), url)
     email = emails.decode_email(job)
     text = f"{email.text}\n\n{url}{email.path}" if email.path else email.text
-    notification = OutgoingNotification(job.key, {"text": text}, email.subject)
+    files = tuple(iter_attachments(MessageBox(tx, context), job.subject_id, email.event_id))
+    notification = OutgoingNotification(job.key, {"text": text}, email.subject, pdf_files=files)
     if email.address is None:
         return notification
     with i18n.use_locale(email.language):

@@ -1,7 +1,7 @@
 """Order notifications for the node's operator and for guest buyers.
 
 Notifications pass through third-party servers, so they name neither the products nor the buyer and only link to the
-order. The exception is a guest's order confirmation.
+order. The exceptions are a guest's order confirmation and attached invoices.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.guests import email_limits
 from coopnode.sales.guests.email_consent import CONSENT_REQUEST_EVENT
 from coopnode.sales.guests.email_limits import EmailTopic
+from coopnode.sales.invoices.emails import iter_attachments
 from coopnode.sales.legal.withdrawals import LINK_EVENT, RECEIPT_EVENT_PREFIX
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.orders import loading as order_loading
@@ -96,9 +97,11 @@ def _build_guest_email(
         text, access_token = content.text, order_notifications.get_access_token(tx, context, checkout_id)
         if is_verified and access_token:
             text += f"\n\n{_('Track your order here (do not share this link):')} {url}/order/{access_token}"
-        body = {"text": text, "event": notice.event_kind}
+        kind, _space, event_id = notice.event_kind.partition(" ")
+        files = tuple(iter_attachments(MessageBox(tx, context), notice.thread_id, event_id))
+        body = {"text": text, "event": kind}
         email = OutgoingNotification(
-            get_notification_id(notice), body, content.subject, attachments=content.attachments
+            get_notification_id(notice), body, content.subject, attachments=content.attachments, pdf_files=files
         )
         return guest_email.address_to_guest(
             tx, context, email, checkout_id, customer.email, url, is_confirmation=is_confirmation, sender=notice.sender
@@ -107,7 +110,8 @@ def _build_guest_email(
 
 def _summarize(notice: NotificationRow, order_row: OrderRow, catalog: CatalogReader) -> str:
     side, name = order_notifications.get_order_side(notice.side), catalog.get_member_name(order_row.member_id)
-    return order_descriptions.format_notification(notice.event_kind, side, number=order_row.number, name=name)
+    kind = notice.event_kind.partition(" ")[0]
+    return order_descriptions.format_notification(kind, side, number=order_row.number, name=name)
 
 
 def _build_limit_notification(notice: NotificationRow, url: str) -> OutgoingNotification:

@@ -195,6 +195,7 @@ class QuoteBody(TypedDict, total=False):
     payment_reference: str
     reserved_until_ms: int
     rfq_lines: Rows
+    tax_country: str
     tax_exemption: str
     text: str
     unavailable: Rows
@@ -233,11 +234,13 @@ class EventBody(TypedDict, total=False):
     tracking_number: str
     # Invoices and credit notes
     account: PayeeAccount
+    booked_ms: int
     collective: CollectiveFields
     due_ms: int
     includes_shipping: bool
     invoice: str
     issued_ms: int
+    receipt: bool
     seller: dict[str, str]
     taxes: list[LineTax]
     # Payments

@@ -357,6 +357,7 @@ EVENT_SCHEMAS: dict[
             "emails_payment_details": validation.boolean,
             "payment_reference": validation.text(5, 25),  # ISO 11649
             "text": _TEXT,
+            "tax_country": _COUNTRY,  # whose rates apply to shipped and digital goods
             "tax_exemption": validation.one_of("AE", "K"),  # UNCL 5305 exemption category for a business buyer
         },
     ),
@@ -411,6 +412,8 @@ EVENT_SCHEMAS: dict[
             # The event is this order's part of an invoice for several orders.
             "collective": _map_schema({"total_minor": _MINOR}, {"document": validation.binary(32)}),
             "includes_shipping": validation.boolean,
+            "booked_ms": _MS,  # when the sale took place, if its document is issued late
+            "receipt": validation.boolean,  # a simplified invoice, which names no buyer
             "due_ms": _MS,
             "lines": _LINES,
             "seller": INVOICE_ISSUER,
@@ -421,7 +424,13 @@ EVENT_SCHEMAS: dict[
     ),
     OrderEventKind.CREDIT_NOTE: (
         {"invoice": _SHORT_TEXT, "number": _SHORT_TEXT, "issued_ms": _MS},
-        {"includes_shipping": validation.boolean, "lines": _LINES, "seller": INVOICE_ISSUER, "text": _TEXT},
+        {
+            "booked_ms": _MS,
+            "includes_shipping": validation.boolean,
+            "lines": _LINES,
+            "seller": INVOICE_ISSUER,
+            "text": _TEXT,
+        },
     ),
     OrderEventKind.REPORT_PAYMENT: ({"amount_minor": _AMOUNT_DELTA}, {"method": _SHORT_TEXT}),
     OrderEventKind.CONFIRM_PAYMENT: ({"amount_minor": _AMOUNT_DELTA}, _PAYMENT_FIELDS),

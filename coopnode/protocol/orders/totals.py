@@ -334,6 +334,8 @@ def _split_by_tax_rate(amount_minor: int, tax_included: bool, basis: Sequence[Pr
                     value_minor + tax.compute_tax(value_minor) if tax_included else _round_net(value_minor, tax)
                 )
             values[tax] = values.get(tax, 0) + value_minor
+    if len(values) > 1:  # no invoice could state a fee that is only partly subject to VAT (EN 16931, BR-O-11)
+        values.pop(TaxRate(TaxCategory.OUT_OF_SCOPE), None)
     rates = sorted(values) or [TaxRate(TaxCategory.UNKNOWN)]
     parts = allocate_by_weight(amount_minor, [values.get(tax, 0) for tax in rates])
     return [(tax, part_minor) for tax, part_minor in zip(rates, parts, strict=True) if part_minor]

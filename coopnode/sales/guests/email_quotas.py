@@ -32,6 +32,7 @@ class EmailPurpose(StrEnum):
     ORDER = "order"
     PAYMENT = "payment"
     """Payment details for an order that was placed on another member's site."""
+    BILLING = "billing"
     WITHDRAWAL = "withdrawal"
     WITHDRAWAL_LINK = "withdrawal_link"
     SIGN_IN = "sign_in"
@@ -53,6 +54,7 @@ class EmailQuota(NamedTuple):
 QUOTAS = {
     EmailPurpose.ORDER: EmailQuota(3, 12, 30, 120),  # more than the site takes checkouts
     EmailPurpose.PAYMENT: EmailQuota(5, 12, 60, 300),
+    EmailPurpose.BILLING: EmailQuota(40, 200, 120, 600),
     EmailPurpose.WITHDRAWAL: EmailQuota(7, 12, 20, 120),
     EmailPurpose.WITHDRAWAL_LINK: EmailQuota(5, 5, 20, 60),
     EmailPurpose.SIGN_IN: EmailQuota(3, 3, 30, 60),

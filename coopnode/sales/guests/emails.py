@@ -26,6 +26,8 @@ class QueuedEmail(msgspec.Struct, frozen=True):
     """The quotas that apply. None for an email that the holder of an account expects."""
     sender: str = ""
     """Whose quota it counts toward: a member ID in hex, or a keyed hash."""
+    event_id: str = ""
+    """The order event whose documents are attached, in hex."""
 
 
 def queue_email(

@@ -27,13 +27,16 @@ MAX_FILE_BYTES = 16 * 1024 * 1024
 
 def render_private_part(invoice: Invoice) -> dict[str, bytes]:
     """Render an invoice in all formats, as the private part of its event."""
-    rendered = {file_format.value: files.render_file(invoice, file_format) for file_format in DocumentFormat}
+    formats = [DocumentFormat.PDF] if invoice.is_receipt else list(DocumentFormat)
+    rendered = {file_format.value: files.render_file(invoice, file_format) for file_format in formats}
     return {key: zlib.compress(data) for key, data in {**rendered, MODEL_KEY: msgspec.json.encode(invoice)}.items()}
 
 
 def load_file(mailbox: MessageBox, issued: OrderInvoice, key: str) -> bytes:
     """Return one of the files of an invoice or credit note. Raises NotFoundError if it was erased or never sent."""
     private = _load_private_part(mailbox, issued)
+    if key not in private and private.keys() == {MODEL_KEY, DocumentFormat.PDF}:
+        raise NotFoundError("A receipt exists only as a PDF. For an e-invoice, it must be replaced with an invoice.")
     decompressor = zlib.decompressobj()
     try:
         data = decompressor.decompress(private[key], MAX_FILE_BYTES)
@@ -76,7 +79,7 @@ def list_retained(mailbox: MessageBox, order: OrderState) -> dict[bytes, int]:
     now_ms, years = mailbox.context.env.now_ms(), settings.load_invoice_settings(mailbox.tx).retention_years
     retained = {}
     for issued in (*order.invoices, *order.credit_notes):
-        year = datetime.fromtimestamp(min(issued.issued_ms, now_ms) / 1_000, UTC).year
+        year = datetime.fromtimestamp(min(issued.issued_ms, now_ms) / 1_000, mailbox.context.config.zone).year
         until_ms = int(datetime(year + years + 1, 1, 1, tzinfo=UTC).timestamp()) * 1_000
         if until_ms > now_ms:
             retained[issued.message_id] = until_ms

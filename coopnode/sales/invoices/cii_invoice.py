@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from decimal import Decimal
 
-from coopnode.common.i18n import to_datetime
+from coopnode.common.i18n import get_zone, to_datetime
 from coopnode.common.money import to_decimal
 from coopnode.common.xml import escape_attribute, escape_text
 from coopnode.protocol.orders.totals import TaxCategory
@@ -237,7 +237,7 @@ def _amount(name: str, minor: int | Decimal, currency: str, **attributes: str) -
 
 
 def _date(name: str, time_ms: int, prefix: str = "udt") -> str:
-    time = to_datetime(time_ms)
+    time = to_datetime(time_ms, get_zone())
     if not time_ms or time is None:
         return ""
     return _group(name, f'<{prefix}:DateTimeString format="102">{time:%Y%m%d}</{prefix}:DateTimeString>')

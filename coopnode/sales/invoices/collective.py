@@ -7,7 +7,6 @@ object identifier (BT-128), and both numbers in its note (BT-127).
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterator, Sequence
-from datetime import UTC
 from decimal import ROUND_HALF_UP
 from itertools import chain
 
@@ -109,7 +108,7 @@ def _label_lines(part: Invoice) -> Iterator[DocumentLine]:
     if part.purchase_order_number:
         facts.append(_("Purchase order {number}", number=part.purchase_order_number))
     if part.shipped_ms:
-        facts.append(i18n.format_date(part.shipped_ms, UTC))
+        facts.append(i18n.format_calendar_date(i18n.to_date(part.shipped_ms, part.zone)))
     for line in part.lines:
         yield replace(
             line, note=", ".join(facts), purchase_order_number=part.purchase_order_number, order_line=line.number

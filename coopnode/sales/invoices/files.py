@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
 from coopnode.sales.invoices import cii_invoice, ubl_invoice, ubl_order
 from coopnode.sales.invoices.models import DocumentFormat, DocumentKind, Invoice, OrderDocument
@@ -18,6 +19,11 @@ _SUFFIXES = {DocumentFormat.UBL: ".xml", DocumentFormat.CII: ".cii.xml", Documen
 
 def render_file(document: OrderDocument, file_format: DocumentFormat) -> bytes:
     """Render a document; a PDF in the current locale. Raises InvalidInputError if it has no such format."""
+    with i18n.use_zone(document.zone):
+        return _render(document, file_format)
+
+
+def _render(document: OrderDocument, file_format: DocumentFormat) -> bytes:
     if file_format is DocumentFormat.PDF:
         from coopnode.sales.invoices import pdf  # loads the PDF library and the fonts
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
@@ -13,13 +14,14 @@ from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.decimals import encode_decimal
+from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PRIVATE_BYTES
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders import events, invoices
 from coopnode.protocol.orders import reducer as order_reducer
+from coopnode.protocol.orders.bodies import omit_fields
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.invoices import EMPTY_DOCUMENT
 from coopnode.protocol.orders.models import OrderState
@@ -37,12 +39,14 @@ from coopnode.sales.invoices.rpc_schemas import (
     InvoiceSettings,
 )
 from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings
-from coopnode.sales.orders import sending
+from coopnode.sales.orders import loading, sending
 from coopnode.sales.orders.numbering import INVOICE_SERIES, allocate_number, get_next_number
 from coopnode.sales.payments.methods import build_account
+from coopnode.sales.payments.recording import load_sale
 from coopnode.sales.payments.status import is_invoiced_monthly
 from coopnode.storage import Transaction
 
+DEFAULT_PREFIX = "INV-"
 _PRIVATE_OVERHEAD_BYTES = 100
 
 
@@ -72,7 +76,7 @@ def draft_invoice(
     """
     settings, now_ms = load_invoice_settings(mailbox.tx), mailbox.context.env.now_ms()
     issuer = get_issuer(mailbox.tx, mailbox.context, settings)
-    body = {**_get_default_fields(mailbox.tx, order, kind, settings, issuer, now_ms), **fields, "event": kind.value}
+    body = {**_get_default_fields(mailbox, order, kind, settings, issuer, now_ms), **fields, "event": kind.value}
     try:
         updated = order_reducer.validate_event(order, OrderSide.SELLER, body)
     except ProtocolError as error:
@@ -98,8 +102,42 @@ def draft_invoice(
     document_parties = _get_parties(mailbox, order, seller, issued.credited_invoice, billing)
     with i18n.use_locale(get_language(mailbox, order)):
         invoice = builder.build_invoice(updated, thread_id, issued, document_parties)
+    invoice = replace(invoice, time_zone=mailbox.context.config.time_zone)
+    if kind is OrderEventKind.CREDIT_NOTE:
+        is_receipt = issued.credited_invoice in list_open_receipts(order)
+    else:
+        is_anonymous = not (invoice.buyer.address or _is_entered(billing))
+        if is_receipt := body.pop("receipt", is_anonymous) and requirements.allows_receipt(invoice):
+            body["receipt"] = True
+    if is_receipt:
+        invoice = replace(invoice, is_receipt=True, buyer=DocumentParty(""))
     has_instructions = "text" in (order.payment_method or {})
     return InvoiceDraft(body, invoice, requirements.find_gaps(invoice, has_instructions=has_instructions), now_ms)
+
+
+def draft_first_invoice(
+    mailbox: MessageBox,
+    thread_id: bytes,
+    order: OrderState,
+    kind: OrderEventKind,
+    fields: Mapping[str, Any],
+    billing: BillingDetails | None = None,
+) -> tuple[InvoiceDraft, dict[int, Quantity]]:
+    """Like `draft_invoice`, but leave out and return the lines that need an invoice of their own (BR-O-11)."""
+    draft, rest = draft_invoice(mailbox, thread_id, order, kind, fields, billing), {}
+    if kind is OrderEventKind.INVOICE and len(draft.invoice.taxes) > 1 and "number" not in fields:
+        lines = {line.number - 1: line.quantity for line in draft.invoice.lines if line.sku}
+        rest = {
+            n: lines.pop(n)
+            for n in list(lines)
+            if order.lines[n].quoted.get("tax_category") == TaxCategory.OUT_OF_SCOPE
+        }
+        if rest:
+            has_fee = bool(lines and draft.invoice.charges)
+            lines, rest = (lines, rest) if lines else (rest, {})
+            selected = {"lines": encode_lines(lines), "includes_shipping": has_fee}
+            draft = draft_invoice(mailbox, thread_id, order, kind, {**fields, **selected}, billing)
+    return draft, dict(rest)
 
 
 def issue_invoice(
@@ -113,15 +151,49 @@ def issue_invoice(
     """Issue an invoice or credit note, and send it to the buyer with its files.
 
     Takes the arguments and raises the errors of `draft_invoice`; an InvalidInputError with the code INCOMPLETE_INVOICE
-    names what is missing. After an error, no number has been drawn.
+    names what is missing. After an error, the transaction must be rolled back if receipts were to be replaced.
     """
-    draft = draft_invoice(mailbox, thread_id, order, kind, fields, billing)
+    if (number := fields.get("number")) and (
+        re.fullmatch(r"[0-9]{4}(-[0-9]+)?-[0-9]{5,}", number) or mailbox.tx.issued_invoices.find(number)
+    ):
+        raise InvalidInputError("The number {number} is already in use, or looks like an order number.", number=number)
+    is_whole = kind is OrderEventKind.INVOICE and not fields.keys() & {"lines", "includes_shipping", "receipt"}
+    receipts = list_open_receipts(order) if is_whole else []
+    if receipts and (_is_entered(billing) or parties.load_parties(mailbox, order).buyer.address):
+        for receipt in receipts:
+            issue_invoice(mailbox, thread_id, order, OrderEventKind.CREDIT_NOTE, build_full_credit_note(order, receipt))
+            order = load_sale(mailbox, thread_id)
+    draft, rest = draft_first_invoice(mailbox, thread_id, order, kind, fields, billing)
     requirements.require_complete(draft.gaps)
     with i18n.use_locale(get_language(mailbox, order)):
         private = render_files(draft.invoice)
     if "number" not in fields:
-        allocate_number(mailbox.tx, INVOICE_SERIES, draft.drafted_ms)
-    return sending.send_event(mailbox, order, OrderSide.SELLER, draft.body, private)
+        allocate_number(mailbox.tx, INVOICE_SERIES, draft.drafted_ms, mailbox.context.config.zone)
+    message = sending.send_event(mailbox, order, OrderSide.SELLER, draft.body, private)
+    if rest:
+        order = load_sale(mailbox, thread_id)  # automatic invoicing may have taken some
+        if rows := encode_lines({n: min(quantity, order.lines[n].uninvoiced) for n, quantity in rest.items()}):
+            issue_invoice(
+                mailbox, thread_id, order, kind, {**omit_fields(fields, "taxes", "includes_shipping"), "lines": rows}
+            )
+    return message
+
+
+def encode_lines(quantities: Mapping[int, Quantity]) -> list[list[int | str]]:
+    """Return the `lines` field for the positive quantities, which are given by line number."""
+    return [[number, encode_decimal(quantity)] for number, quantity in quantities.items() if quantity > 0]
+
+
+def list_open_receipts(order: OrderState) -> list[str]:
+    """Return the numbers of the receipts that are not fully credited."""
+    receipts = (issued for issued in order.invoices if issued.body.get("receipt"))
+    return [receipt.number for receipt in receipts if receipt.open_items or receipt.open_shipping]
+
+
+def _is_entered(billing: BillingDetails | None) -> bool:
+    return billing is not None and any(
+        (billing.address.street, billing.address.postcode, billing.address.city, billing.vat_id)
+    )
 
 
 def render_files(invoice: Invoice) -> dict[str, bytes]:
@@ -174,25 +246,26 @@ def get_uninvoiced_fields(order: OrderState) -> Json | None:
             if not invoices.is_repriced(priced.quoted, order.lines[number].quoted):
                 remaining[number] -= quantity
     quantities = (min(quantity, line.uninvoiced) for quantity, line in zip(remaining, order.lines, strict=True))
-    rows = [[number, encode_decimal(quantity)] for number, quantity in enumerate(quantities) if quantity > 0]
+    rows = encode_lines(dict(enumerate(quantities)))
     invoiced_fees = [sum(share.amount_minor for share in invoice.total.shipping) for invoice in order.invoices]
     fee_minor = (order.shipping_method or {}).get("fee_minor")
     includes_shipping = invoices.can_invoice_shipping(order) and fee_minor not in invoiced_fees
     if rows:
         return {"lines": rows, "includes_shipping": includes_shipping}
     is_only_fee_left = includes_shipping and not any(line.uninvoiced for line in order.lines)
-    return {} if is_only_fee_left else None
+    return {"includes_shipping": True} if is_only_fee_left else None
 
 
 def _get_default_fields(
-    tx: Transaction,
+    mailbox: MessageBox,
     order: OrderState,
     kind: OrderEventKind,
     settings: InvoiceSettings,
     issuer: InvoiceIssuer,
     now_ms: int,
 ) -> Json:
-    fields: Json = {"number": settings.prefix + get_next_number(tx, INVOICE_SERIES, now_ms), "issued_ms": now_ms}
+    serial = get_next_number(mailbox.tx, INVOICE_SERIES, now_ms, mailbox.context.config.zone)
+    fields: Json = {"number": (settings.prefix or DEFAULT_PREFIX) + serial, "issued_ms": now_ms}
     if issuer.name:
         fields["seller"] = {name: value for name, value in asdict(issuer).items() if value}
     if kind is OrderEventKind.CREDIT_NOTE:
@@ -255,9 +328,12 @@ def _get_parties(
     The buyer is the one on the credited or else the latest invoice, so that a correction carries over and a credit note
     is possible after the customer data was erased.
     """
-    previous = next((issued for issued in reversed(order.invoices) if credited in ("", issued.number)), None)
+    sources = (issued for issued in reversed(order.invoices) if credited or not issued.body.get("receipt"))
+    previous = next((issued for issued in sources if credited in ("", issued.number)), None)
     source = (previous and archive.find_invoice(mailbox, previous)) or parties.load_parties(mailbox, order)
     buyer, deliver_to = source.buyer, source.deliver_to
+    if previous and previous.total.subtotals[0].tax.category is TaxCategory.OUT_OF_SCOPE:  # it omits VAT IDs
+        buyer = replace(buyer, vat_id=loading.get_buyer_vat_id(mailbox, order))
     # The buyer's node may have checked nothing. What the seller cannot correct must not block the invoice.
     buyer = replace(
         buyer,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from datetime import UTC
 from decimal import Decimal
 
 from msgspec import Struct
@@ -97,8 +96,10 @@ def build_layout(document: OrderDocument) -> DocumentLayout:
         columns = (_("Product"), _("Quantity"), _("Price excl. tax") if is_net else _("Price"), _("Tax"), _("Amount"))
         items = [] if document.is_rejected else list(_iter_priced_rows(document, is_net))
     has_number = document.kind is not DocumentKind.ORDER or document.order_number
+    is_receipt = document.is_receipt and document.kind is DocumentKind.INVOICE
     return DocumentLayout(
-        title=get_kind_label(document.kind) + (f" {document.number}" if has_number else ""),
+        title=(_("Receipt") if is_receipt else get_kind_label(document.kind))
+        + (f" {document.number}" if has_number else ""),
         seller=_format_party(seller, document.buyer),
         buyer=buyer,
         deliver_to=[] if deliver_to == buyer else deliver_to,
@@ -114,7 +115,7 @@ def build_layout(document: OrderDocument) -> DocumentLayout:
 
 
 def _format_party(party: DocumentParty, other: DocumentParty) -> list[str]:
-    country = i18n.get_country_name(party.country) if party.country != other.country else ""
+    country = i18n.get_country_name(party.country) if party.country not in ("", other.country) else ""
     return list(
         filter(
             None, (party.name, *party.address_lines, f"{party.postcode} {party.city} {party.region}".strip(), country)
@@ -123,17 +124,21 @@ def _format_party(party: DocumentParty, other: DocumentParty) -> list[str]:
 
 
 def _iter_facts(document: OrderDocument) -> Iterator[LabeledText]:
-    yield _("Date"), _format_date(document.issued_ms)
+    yield _("Date"), _format_date(document, document.issued_ms)
     if document.kind not in (DocumentKind.ORDER, DocumentKind.CONFIRMATION):
         yield _("Order"), document.order_number
     yield _("Purchase order"), document.purchase_order_number
     if document.kind is DocumentKind.INVOICE:
-        yield _("Shipping date"), _format_date(document.shipped_ms)
+        yield _("Shipping date"), _format_date(document, document.shipped_ms)
     if isinstance(document, Invoice) and document.orders:
-        yield _("Delivery period"), " – ".join(dict.fromkeys(map(_format_date, document.period_ms)))
+        yield (
+            _("Delivery period"),
+            " – ".join(dict.fromkeys(_format_date(document, time_ms) for time_ms in document.period_ms)),
+        )
     if isinstance(document, Invoice) and document.credited_invoice:
-        original = _("Invoice {number}", number=document.credited_invoice)
-        yield _("Credit for"), f"{original}, {_format_date(document.credited_invoice_ms)}"
+        number = document.credited_invoice
+        original = _("Receipt {number}", number=number) if document.is_receipt else _("Invoice {number}", number=number)
+        yield _("Credit for"), f"{original}, {_format_date(document, document.credited_invoice_ms)}"
     yield _("Your VAT ID"), document.buyer.vat_id
     if not isinstance(document, Invoice):
         yield _("Delivery day"), format_day(document.delivery_day)
@@ -246,7 +251,7 @@ def _build_payment(invoice: Invoice) -> PaymentBlock:
             ("BIC", account.bic),
             (_("Payment reference"), bank_details.format_payment_reference(account.reference)),
         ]
-    heading = _("Payment due by {day}", day=_format_date(invoice.due_ms)) if invoice.due_ms else _("Payment")
+    heading = _("Payment due by {day}", day=_format_date(invoice, invoice.due_ms)) if invoice.due_ms else _("Payment")
     return PaymentBlock(heading, _drop_empty(facts), invoice.payment_terms)
 
 
@@ -270,9 +275,9 @@ def _format_rate(tax: DocumentTax) -> str:
     return "" if tax.category is TaxCategory.UNKNOWN else f"{format_number(tax.percent)} %"
 
 
-def _format_date(time_ms: int) -> str:
-    """Format a date as it appears in the XML, without time zone conversion."""
-    return i18n.format_date(time_ms, UTC) if time_ms else ""
+def _format_date(document: OrderDocument, time_ms: int) -> str:
+    """Format a date as it appears in the XML."""
+    return i18n.format_calendar_date(i18n.to_date(time_ms, document.zone)) if time_ms else ""
 
 
 def _drop_empty(facts: Iterable[LabeledText]) -> list[LabeledText]:

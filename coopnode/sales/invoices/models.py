@@ -6,12 +6,14 @@ stored invoice does not depend on the code that calculated it. Amounts are in mi
 
 from __future__ import annotations
 
+from datetime import UTC, tzinfo
 from decimal import Decimal
 from enum import StrEnum
 
 from msgspec import Struct
 from msgspec.structs import astuple
 
+from coopnode.common.i18n import find_zone
 from coopnode.protocol.orders.totals import TaxCategory
 
 _MAX_EXPONENT = 30
@@ -236,6 +238,14 @@ class OrderDocument(Struct, frozen=True, kw_only=True):
     tracking_number: str = ""
     is_rejected: bool = False
     """Whether a confirmation rejects the order."""
+    is_receipt: bool = False
+    """Whether it is a simplified invoice (Directive 2006/112/EC, Article 226b) or corrects one. These have no XML."""
+    time_zone: str = ""
+
+    @property
+    def zone(self) -> tzinfo:
+        """The time zone of its dates."""
+        return find_zone(self.time_zone) or UTC
 
     @property
     def buyer_reference(self) -> str:

@@ -5,7 +5,7 @@ Documents are visible only to an order's two parties.
 
 from __future__ import annotations
 
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.schemas import Json
@@ -14,6 +14,7 @@ from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderInvoice, OrderState
+from coopnode.protocol.orders.reducer import validate_event
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.invoices import archive, builder, files, issuing, parties, peppol, requirements
 from coopnode.sales.invoices.models import DocumentFormat, DocumentKind, Invoice, OrderDocument
@@ -68,7 +69,12 @@ def check_invoice(tx: Transaction, context: NodeContext, request: CheckInvoice) 
     mailbox = MessageBox(tx, context)
     order = order_operations.load_order(mailbox, thread_id)
     with sending.checking_event():
-        draft = issuing.draft_invoice(mailbox, thread_id, order, OrderEventKind.INVOICE, {})
+        for number in issuing.list_open_receipts(order):  # which the invoice would replace
+            void = {"event": OrderEventKind.CREDIT_NOTE.value, "number": f"-{number}", "issued_ms": 0}
+            order = validate_event(order, OrderSide.SELLER, void | issuing.build_full_credit_note(order, number))
+        draft, _rest = issuing.draft_first_invoice(
+            mailbox, thread_id, order, OrderEventKind.INVOICE, {"receipt": False}
+        )
     buyer = draft.invoice.buyer
     billing = BillingDetails(parties.to_postal_address(buyer), buyer.vat_id)
     return InvoiceCheck(draft.gaps, requirements.describe_gaps(draft.gaps), billing)
@@ -135,7 +141,8 @@ def load_document(mailbox: MessageBox, thread_id: bytes, kind_name: str, number:
     if issued is not None:
         return archive.load_invoice(mailbox, issued)
     document_parties = parties.name_anonymous_buyer(parties.load_parties(mailbox, order))
-    return builder.build_document(order, thread_id, kind, number, document_parties)
+    document = builder.build_document(order, thread_id, kind, number, document_parties)
+    return replace(document, time_zone=mailbox.context.config.time_zone)
 
 
 def load_document_file(

@@ -48,7 +48,11 @@ _LOCK = threading.Lock()
 def render_pdf(document: OrderDocument) -> bytes:
     """Render a document as PDF/A-3 in the current locale; an invoice or credit note as Factur-X."""
     layout, output = build_layout(document), io.BytesIO()
-    cii = cii_invoice.render_invoice(document).encode() if isinstance(document, Invoice) else None
+    cii = (
+        cii_invoice.render_invoice(document).encode()
+        if isinstance(document, Invoice) and not document.is_receipt
+        else None
+    )
     created = i18n.to_datetime(document.issued_ms) or datetime.fromtimestamp(0, UTC)
 
     def decorate_page(canvas: Canvas, _template: BaseDocTemplate) -> None:

@@ -35,6 +35,11 @@ def list_missing_settings(issuer: InvoiceIssuer) -> list[str]:
     return _list_missing_seller_fields(seller, needs_tax_id=not issuer.exemption_reason)
 
 
+def allows_receipt(invoice: Invoice) -> bool:
+    """Return whether the buyer need not be named, because they do not owe the tax (2006/112/EC, Article 220a(2))."""
+    return not any(breakdown.tax.category in _NEEDS_BUYER_VAT_ID for breakdown in invoice.taxes)
+
+
 def find_gaps(invoice: Invoice, *, has_instructions: bool) -> InvoiceGaps:
     """Return what is missing or wrong. *has_instructions* says that the seller has described how to pay in words."""
     categories, seller, buyer = {breakdown.tax.category for breakdown in invoice.taxes}, invoice.seller, invoice.buyer
@@ -42,9 +47,9 @@ def find_gaps(invoice: Invoice, *, has_instructions: bool) -> InvoiceGaps:
     if categories & _NEEDS_SELLER_VAT_ID and not seller.vat_id:  # BR-IC-02, BR-G-02
         settings.append("vat_id")
     is_due = invoice.kind is DocumentKind.INVOICE and invoice.totals.payable_minor > 0
-    if is_due and invoice.payment_means is PaymentMeans.UNDEFINED and not has_instructions:
+    if is_due and not invoice.is_receipt and invoice.payment_means is PaymentMeans.UNDEFINED and not has_instructions:
         settings.append("iban")
-    buyer_fields = addresses.list_missing_fields(parties.to_postal_address(buyer))
+    buyer_fields = [] if invoice.is_receipt else addresses.list_missing_fields(parties.to_postal_address(buyer))
     if categories & _NEEDS_BUYER_VAT_ID and not buyer.vat_id:  # BR-IC-02, BR-AE-02
         buyer_fields.append("vat_id")
     untaxed = [line for line in invoice.lines if line.amounts and line.amounts.tax.category is TaxCategory.UNKNOWN]

@@ -61,7 +61,7 @@ class InvoiceSettings(InvoiceIssuer, frozen=True):
     note: str = ""
     """Printed on every invoice."""
     prefix: str = ""
-    """Invoice number prefix, to avoid clashes with other software."""
+    """Invoice number prefix, to avoid clashes with other software. Empty for "INV-"."""
     automatic: bool = False
     """Issue an invoice on shipment and a credit note on return."""
     retention_years: int = 10
@@ -171,7 +171,10 @@ class CheckInvoice(RpcRequest[InvoiceCheck], tag="invoice.check"):
 
 
 class IssueInvoice(RpcRequest[OrderView], tag="invoice.issue"):
-    """Issue an invoice, supplying details that the order lacks. Later invoices and credit notes reuse them."""
+    """Issue an invoice, supplying details that the order lacks. Later invoices and credit notes reuse them.
+
+    Without a billing address, a receipt is issued. With one and without `lines`, the order's receipts are replaced.
+    """
 
     permission = Permission.INVOICES_WRITE
     order: str

@@ -36,7 +36,7 @@ STANDARD_RATES_BP = {
 """Standard VAT rates as of August 2025. They are shown as a hint, and never applied."""
 _SETTINGS_KEY = "invoice_settings"
 _ISSUER_FIELDS = InvoiceIssuer.__struct_fields__
-_PREFIX_PATTERN = re.compile(r"[A-Za-z0-9-]{0,12}")
+_PREFIX_PATTERN = re.compile(r"([A-Za-z][A-Za-z0-9-]{0,11})?")
 
 
 def load_invoice_settings(tx: Transaction) -> InvoiceSettings:
@@ -122,7 +122,9 @@ def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
     if not 0 <= settings.payment_days <= MAX_PAYMENT_DAYS:
         raise InvalidInputError("Payment terms must be between 0 and {limit} days.", limit=MAX_PAYMENT_DAYS)
     if not _PREFIX_PATTERN.fullmatch(settings.prefix):
-        raise InvalidInputError("The invoice prefix can have up to 12 letters, digits and hyphens.")
+        raise InvalidInputError(
+            "The invoice prefix must start with a letter and can have up to 12 letters, digits and hyphens."
+        )
     issuer = {name: getattr(settings, name) for name in _ISSUER_FIELDS if getattr(settings, name)}
     probe = {"event": OrderEventKind.INVOICE.value, "number": "-", "issued_ms": 0, "seller": {"name": "-"} | issuer}
     try:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from decimal import Decimal
 
-from coopnode.common.i18n import to_datetime
+from coopnode.common.i18n import get_zone, to_datetime
 from coopnode.common.ubl import aggregate_element, amount_element, basic_element
 from coopnode.protocol.orders.totals import TaxCategory
 from coopnode.sales.invoices import peppol
@@ -138,15 +138,15 @@ def render_totals(name: str, document: OrderDocument) -> str:
 
 
 def render_date(name: str, time_ms: int) -> str:
-    """Render a UTC date element; "" if the timestamp is 0 or out of range."""
-    time = to_datetime(time_ms)
+    """Render a date element in the current zone; "" if the timestamp is 0 or out of range."""
+    time = to_datetime(time_ms, get_zone())
     return basic_element(name, f"{time:%Y-%m-%d}") if time_ms and time else ""
 
 
 def render_time(name: str, time_ms: int) -> str:
-    """Render a UTC time element."""
-    time = to_datetime(time_ms)
-    return basic_element(name, f"{time:%H:%M:%SZ}") if time_ms and time else ""
+    """Render a time element in the current zone."""
+    time = to_datetime(time_ms, get_zone())
+    return basic_element(name, time.isoformat("T", "seconds")[11:].replace("+00:00", "Z")) if time_ms and time else ""
 
 
 def _render_allowance_charge(code: str, reason: str, minor: int, currency: str, tax: DocumentTax | None = None) -> str:

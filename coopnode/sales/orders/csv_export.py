@@ -1,11 +1,11 @@
-"""Export orders as CSV, with one row for each order line and one for shipping at each tax rate, or for accounting."""
+"""Export orders as CSV, with one row for each order line and one for shipping at each tax rate."""
 
 from __future__ import annotations
 
 import csv
 import io
 from collections.abc import Iterator
-from datetime import UTC, datetime
+from datetime import datetime, tzinfo
 from fractions import Fraction
 
 from msgspec import convert
@@ -19,9 +19,7 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import PRICE_PLACES, round_to_places
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import TaxCategory, TaxRate, is_tax_included
-from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.sales import customer_accounts
-from coopnode.sales.invoices import accounting_export
+from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.orders.operations import MAX_ORDER_ROWS, build_order_filter, load_order
 from coopnode.sales.orders.rpc_schemas import (
     ExportOrders,
@@ -54,27 +52,22 @@ def export_orders(tx: Transaction, context: NodeContext, request: ExportOrders) 
     writer = csv.writer(output, lineterminator="\r\n")
     if not request.offset:
         output.write(UTF8_BOM)
-        writer.writerow(accounting_export.COLUMNS if request.accounting else EXPORT_COLUMNS)
-        if request.accounting and request.side == OrderSide.SELLER and not request.query:
-            for entry in customer_accounts.get_accounts(tx).list_prepaid_entries(context, catalog):
-                if entry.at_ms >= (request.created_since_ms or 0):
-                    writer.writerow(accounting_export.format_credit_row(entry))
+        writer.writerow(EXPORT_COLUMNS)
     for order_row in order_rows:
         order = load_order(mailbox, order_row.thread_id)
-        if request.accounting:
-            party = order_row.customer or catalog.get_member_name(order_row.member_id)
-            writer.writerows(
-                accounting_export.iter_rows(mailbox, order, party, is_seller=request.side == OrderSide.SELLER)
-            )
-        else:
-            numbers = escape_csv_formula(" ".join(issued.number for issued in (*order.invoices, *order.credit_notes)))
-            purchase_order = escape_csv_formula(order.purchase_order_number)
-            writer.writerows((*cells, numbers, purchase_order) for cells in _iter_csv_rows(order_row, order, catalog))
+        numbers = escape_csv_formula(" ".join(issued.number for issued in (*order.invoices, *order.credit_notes)))
+        purchase_order = escape_csv_formula(order.purchase_order_number)
+        writer.writerows(
+            (*cells, numbers, purchase_order)
+            for cells in _iter_csv_rows(order_row, order, catalog, context.config.zone)
+        )
     return OrderCsvBatch(len(order_rows), output.getvalue())
 
 
-def _iter_csv_rows(order_row: OrderRow, order: OrderState, catalog: CatalogReader) -> Iterator[tuple[str, ...]]:
-    date = datetime.fromtimestamp(order_row.created_at_ms / 1_000, UTC).strftime("%Y-%m-%d")
+def _iter_csv_rows(
+    order_row: OrderRow, order: OrderState, catalog: CatalogReader, zone: tzinfo
+) -> Iterator[tuple[str, ...]]:
+    date = datetime.fromtimestamp(order_row.created_at_ms / 1_000, zone).strftime("%Y-%m-%d")
     member = catalog.get_member_name(order_row.member_id)
     order_cells = (
         order_row.number,

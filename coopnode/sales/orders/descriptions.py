@@ -140,6 +140,8 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
             return _("Withdrawn from the contract") + _format_partial_suffix(order, body)
         case OrderEventKind.RECEIVE_RETURN:
             return _("Return received") + _format_partial_suffix(order, body)
+        case OrderEventKind.INVOICE if body.get("receipt"):
+            return _("Receipt {number}", number=body["number"])
         case OrderEventKind.INVOICE:
             return _("Invoice {number}", number=body["number"])
         case OrderEventKind.CREDIT_NOTE:
@@ -269,6 +271,7 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
                 "{name} corrected your details in {order}.", name=name, order=order_label
             ),
             OrderEventKind.REFUND: _("{name} issued a refund for {order}.", name=name, order=order_label),
+            OrderEventKind.CREDIT_NOTE: _("{name} issued a credit note for {order}.", name=name, order=order_label),
             OrderEventKind.INVOICE: _("{name} issued an invoice for {order}.", name=name, order=order_label),
             OrderEventKind.COMMENT: _("{name} sent you a message about {order}.", name=name, order=order_label),
         }

@@ -14,6 +14,8 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.guests import email_consent, expiry
 from coopnode.sales.guests.email_limits import EmailTopic, limit_email
+from coopnode.sales.invoices import emails as invoice_emails
+from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.sales.orders import loading
 from coopnode.sales.payments.status import is_entered_by_seller, iter_events
 from coopnode.storage import Transaction
@@ -47,6 +49,7 @@ NOTIFIABLE_EVENTS = {
         OrderEventKind.REFUND,
         OrderEventKind.PAYMENT_REMINDER,
         OrderEventKind.INVOICE,
+        OrderEventKind.CREDIT_NOTE,
         OrderEventKind.CORRECT_CUSTOMER,
     },
 }
@@ -105,6 +108,13 @@ def queue_order_notifications(
                     mailbox.tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, event.message.member_id
                 )
             kind = EXPIRY_EVENT if side is OrderSide.BUYER and expiry.is_expiry_event(event) else event.kind.value
+            if event.kind in invoice_emails.BILLING_EVENTS and recipient == GUEST_SIDE:
+                kind += f" {event.message.message_id.hex()}"  # says which documents to attach
+            elif event.kind in invoice_emails.BILLING_EVENTS and DeliveryChannel.EMAIL in channels:
+                address, channels = load_invoice_settings(mailbox.tx).email or None, channels - _EMAIL_ONLY
+                invoice_emails.queue_billing_email(
+                    mailbox, order, event, address, f"/admin/orders/{thread_id.hex()}?side=buyer"
+                )
             notices.add(thread_id, recipient, PROPOSAL_EVENT if event.is_proposal else kind, now_ms, channels)
     if side is OrderSide.BUYER and order.status is OrderStatus.ORDERED:  # the node may have ordered automatically
         notices.withdraw(thread_id, recipient, OrderEventKind.QUOTE.value)

@@ -1,5 +1,7 @@
 """Gapless order and invoice numbers. Credit notes share the invoices' sequence.
 
+An invoice number has a two-digit year, so that it is no order number even if a payer leaves out its prefix.
+
 Numbers are allocated inside the caller's transaction. After a restore from backup the counter may be stale, so a new
 series starts whose numbers identify the restore, like the 3 in "2027-3-00001". Messages recovered from peers advance
 the old series' counter.
@@ -8,32 +10,32 @@ the old series' counter.
 from __future__ import annotations
 
 import re
-from datetime import UTC, datetime
+from datetime import datetime, tzinfo
 
 from coopnode.core.publisher import NUMBER_SERIES_KEY
 from coopnode.protocol.orders.models import OrderState
 from coopnode.storage import Transaction
 
 ORDER_SERIES, INVOICE_SERIES = "order", "invoice"
-_NUMBER_PATTERN = re.compile(r"([0-9]{4})-([0-9]{5,12})$")
+_NUMBER_PATTERN = re.compile(r"([0-9]{2})-([0-9]{5,12})$")
 
 
-def get_next_number(tx: Transaction, series: str, now_ms: int) -> str:
+def get_next_number(tx: Transaction, series: str, now_ms: int, zone: tzinfo) -> str:
     """Return the number that `allocate_number` would return, without using it up."""
-    return _find_next(tx, series, now_ms)[0]
+    return _find_next(tx, series, now_ms, zone)[0]
 
 
-def allocate_number(tx: Transaction, series: str, now_ms: int) -> str:
-    """Allocate the next order or invoice number, such as "2027-00001"."""
-    number, key, count = _find_next(tx, series, now_ms)
+def allocate_number(tx: Transaction, series: str, now_ms: int, zone: tzinfo) -> str:
+    """Allocate the next order number, such as "2027-00001", or invoice number without its prefix: "27-00001"."""
+    number, key, count = _find_next(tx, series, now_ms, zone)
     tx.meta.set_int(key, count)
     return number
 
 
-def _find_next(tx: Transaction, series: str, now_ms: int) -> tuple[str, str, int]:
+def _find_next(tx: Transaction, series: str, now_ms: int, zone: tzinfo) -> tuple[str, str, int]:
     """Return a series' next number, the key of its current counter, and that counter's next value."""
-    year, generation = datetime.fromtimestamp(now_ms / 1_000, UTC).year, tx.meta.get_int(NUMBER_SERIES_KEY)
-    key, prefix = _counter_key(series, year), f"{year}"
+    year, generation = datetime.fromtimestamp(now_ms / 1_000, zone).year, tx.meta.get_int(NUMBER_SERIES_KEY)
+    key, prefix = _counter_key(series, year), f"{year if series == ORDER_SERIES else year % 100:02}"
     if generation:
         key, prefix = f"{key} {generation}", f"{prefix}-{generation}"
     count = tx.meta.get_int(key) + 1
@@ -53,4 +55,4 @@ def advance_counters(tx: Transaction, order: OrderState) -> None:
 
 
 def _counter_key(series: str, year: int) -> str:
-    return f"number {series} {year}"
+    return f"number {series} {year % 100}"

@@ -12,6 +12,7 @@ import msgspec
 from coopnode.catalog import member_names
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
+from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
@@ -20,6 +21,7 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
 from coopnode.protocol.decimals import decode_decimal, encode_decimal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.messaging.messages import decode_direct_message
 from coopnode.protocol.orders import events, transitions
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
@@ -263,8 +265,13 @@ def list_outbox(tx: Transaction, context: NodeContext, _: ListOutbox) -> OutboxV
 
 
 def find_order(tx: Transaction, text: str, side: str) -> OrderRow:
-    """Find an order by number or ID prefix. Raises NotFoundError, or InvalidInputError if ambiguous."""
+    """Find an order by number, invoice number or ID prefix. Raises NotFoundError, or InvalidInputError if ambiguous."""
     matches = [row for row in tx.orders.find_by_reference(text.strip()) if side in ("", row.side)]
+    if not matches and side != OrderSide.BUYER and (issued := tx.issued_invoices.find(text.strip())):
+        bodies = (decode_direct_message(data).body for data in tx.messages.list_thread(issued.thread_id))
+        if any("collective" in body and body.get("number") == issued.number for body in bodies):
+            raise InvalidInputError("{number} is a monthly invoice. Enter an order number.", number=issued.number)
+        return find_order(tx, issued.thread_id.hex(), OrderSide.SELLER)
     if not matches:
         raise NotFoundError("Order '{order}' does not exist.", order=truncate_input(text))
     if len({row.thread_id for row in matches}) > 1:
@@ -333,6 +340,7 @@ def send_order_event(
     if "amendment" in fields:
         fields = {**fields, "amendment": parse_message_id(fields["amendment"])}
     _validate_event(order, side, kind, fields)
+    _check_payment_date(mailbox.context, fields)
     if side is OrderSide.SELLER and kind is OrderEventKind.ACCEPT and order.status is OrderStatus.ORDERED:
         seller_automation.check_can_accept(
             mailbox, thread_id, order, {line: decode_decimal(quantity) for line, quantity in fields.get("lines", ())}
@@ -364,6 +372,13 @@ def send_order_event(
             detail=event.detail,
             code=event.reason.value,
         )
+
+
+def _check_payment_date(context: NodeContext, fields: Mapping[str, Any]) -> None:
+    if "paid_ms" in fields:
+        zone = context.config.zone
+        if i18n.to_entered_date(fields["paid_ms"], zone) > i18n.to_date(context.env.now_ms(), zone):
+            raise InvalidInputError("The payment date must not be in the future.")
 
 
 def parse_message_id(text: object) -> bytes:
@@ -414,7 +429,7 @@ def _get_default_fields(
     now_ms = mailbox.context.env.now_ms()
     match kind:
         case OrderEventKind.ACCEPT:
-            return {"number": allocate_number(mailbox.tx, ORDER_SERIES, now_ms)}
+            return {"number": allocate_number(mailbox.tx, ORDER_SERIES, now_ms, mailbox.context.config.zone)}
         case OrderEventKind.SHIPMENT:
             return {"shipment": len(order.shipments) + 1, "status": events.ShipmentStatus.SHIPPED.value}
         case OrderEventKind.REPORT_PAYMENT | OrderEventKind.CONFIRM_PAYMENT | OrderEventKind.REFUND if (

@@ -171,11 +171,12 @@ class InvoiceSummary(Struct):
     account: PaymentAccount | None
 
 
-class DocumentRef(Struct):
+class DocumentRef(Struct, omit_defaults=True):
     """Identifies one of an order's documents. `number` is empty for the order and its confirmation."""
 
     kind: str
     number: str
+    is_receipt: bool = False
 
 
 class OrderEventView(OrderEventSchema, frozen=True, kw_only=True):
@@ -556,8 +557,6 @@ class ExportOrders(RpcRequest[OrderCsvBatch], tag="order.export"):
     query: str = ""
     limit: int = 200
     offset: int = 0
-    accounting: bool = False
-    """Export invoices and credit notes by tax rate, payments and refunds, instead of order lines."""
     needs_action: bool = False
     payment: str = ""
     created_since_ms: int | None = None

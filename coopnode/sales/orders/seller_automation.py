@@ -92,7 +92,7 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         elif not can_hold:
             _explain_review(mailbox, order, automatic_texts.NOT_RESERVED)
         elif context.config.auto_accept_orders and not _needs_vat_id_check(mailbox, order):
-            number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms())
+            number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms(), context.config.zone)
             sending.send_event(
                 mailbox, order, OrderSide.SELLER, {"event": events.OrderEventKind.ACCEPT.value, "number": number}
             )

@@ -152,7 +152,7 @@ def build_order_view(
         shipments=[_build_shipment(shipment) for shipment in order.shipments],
         invoices=[_build_invoice(invoice, currency) for invoice in order.invoices],
         credit_notes=[_build_invoice(credit_note, currency) for credit_note in order.credit_notes],
-        documents=[DocumentRef(kind.value, number) for kind, number in builder.list_documents(order)],
+        documents=_list_documents(order),
         legal_texts=legal_texts.list_order_versions(order),
         withdrawals=withdrawals.list_withdrawals(mailbox, order),
         dispute=_load_dispute(mailbox, order),
@@ -389,6 +389,13 @@ def _build_quote(order: OrderState, now_ms: int) -> QuoteSchema | None:
         ),
         payment_methods=tuple(map(payment_views.build_payment_option, order.quote.get("payment_methods", ()))),
     )
+
+
+def _list_documents(order: OrderState) -> list[DocumentRef]:
+    receipts = {("invoice", issued.number) for issued in order.invoices if issued.body.get("receipt")}
+    return [
+        DocumentRef(kind.value, number, (kind, number) in receipts) for kind, number in builder.list_documents(order)
+    ]
 
 
 def _build_invoice(invoice: OrderInvoice, currency: str) -> InvoiceSummary:

@@ -28,6 +28,11 @@ class IssuedInvoiceTable(Table):
         """Index a document, unless it is indexed already."""
         self._execute("INSERT OR IGNORE INTO issued_invoices VALUES (?, ?, ?, ?, ?, ?, ?, ?)", astuple(invoice))
 
+    def find(self, number: str) -> IssuedInvoiceRow | None:
+        """Return the document with a number, in any letter case."""
+        sql = "SELECT * FROM issued_invoices WHERE lower(number) = ? ORDER BY issued_ms LIMIT 1"
+        return next(iter(self._list(IssuedInvoiceRow, sql, (number.lower(),))), None)
+
     def list_after(self, issued_ms: int, number: str, kind: str, limit: int) -> list[IssuedInvoiceRow]:
         """Return the documents that follow a position in the order of issue time, number and kind."""
         return self._list(

@@ -10,6 +10,7 @@ from aiohttp import web
 
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.inputs import parse_date_ms
 from coopnode.common.money import parse_price_input
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
@@ -45,6 +46,8 @@ def parse_event_data(form: Form) -> Json:
     data |= {name: _parse_int(form[name]) for name in NUMBER_FIELDS if form.get(name)}
     if form.get("amount", "").strip():
         data["amount_minor"] = parse_price_input(form["amount"], form.get("currency", ""), "amount", is_signed=True)
+    if form.get("paid_on"):
+        data["paid_ms"] = parse_date_ms(form["paid_on"])
     if "restock" in form:
         data["restock"] = form["restock"] == "yes"
     if form.get("foreign_currency"):

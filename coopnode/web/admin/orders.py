@@ -109,7 +109,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/pick_list.html", {"pick_list": pick_list, "selected_date": day})
 
     async def export_orders(request: web.Request) -> web.StreamResponse:
-        """Download orders as CSV, one row per line item. Takes the list's filters and `accounting`."""
+        """Download orders as CSV, one row per line item. Takes the list's filters."""
         filters, offset = await _parse_filters(admin, request), 0
         headers = {
             "Content-Type": "text/csv; charset=utf-8",
@@ -121,7 +121,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             filters.status,
             filters.query,
             EXPORT_BATCH_SIZE,
-            accounting="accounting" in request.query,
             needs_action=filters.needs_action,
             payment=filters.payment,
             created_since_ms=filters.created_since_ms,

@@ -203,6 +203,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "emails_payment_details": boolean,
             "payment_reference": text_field(5, 25),
             "text": TEXT,
+            "tax_country": COUNTRY,
             "tax_exemption": one_of("AE", "K"),
         },
     ),
@@ -252,6 +253,8 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "account": ACCOUNT,
             "collective": open_map({"total_minor": MINOR}, {"document": binary(32)}),
             "includes_shipping": boolean,
+            "booked_ms": MS,
+            "receipt": boolean,
             "due_ms": MS,
             "lines": LINES,
             "seller": SELLER_DETAILS,
@@ -261,7 +264,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
     ),
     "credit_note": (
         {"invoice": SHORT_TEXT, "number": SHORT_TEXT, "issued_ms": MS},
-        {"includes_shipping": boolean, "lines": LINES, "seller": SELLER_DETAILS, "text": TEXT},
+        {"booked_ms": MS, "includes_shipping": boolean, "lines": LINES, "seller": SELLER_DETAILS, "text": TEXT},
     ),
     "report_payment": ({"amount_minor": AMOUNT}, {"method": SHORT_TEXT}),
     "confirm_payment": ({"amount_minor": AMOUNT}, PAYMENT_DETAILS),
@@ -353,6 +356,7 @@ def split_pro_rata(amount: int, is_gross: bool, basis: PricedItems) -> list[tupl
             if line.get("tax_included", True) != is_gross:
                 value = round_half_up(value * (1 + tax[1]) if is_gross else value / (1 + tax[1]))
             values[tax] = values.get(tax, 0) + value
+    values = {tax: value for tax, value in values.items() if tax[0] != "O"} or values
     if not any(values.values()):
         values = dict.fromkeys(values or [("", Fraction(0))], 1)
     parts = round_largest_remainder([Fraction(amount * values[tax], sum(values.values())) for tax in sorted(values)])

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import NodeError
+from coopnode.modules.books import operations as book_operations
 from coopnode.modules.group_buys import operations as group_buy_operations
 from coopnode.modules.pickup_routes import operations as pickup_route_operations
 from coopnode.modules.trade_accounts import operations as customer_operations
@@ -39,6 +40,7 @@ PACKAGES = tuple(
     module.__name__.rpartition(".")[0]
     for module in (
         pick_list,
+        book_operations,
         delivery_day_operations,
         amendment_operations,
         customer_operations,
@@ -75,6 +77,10 @@ INVOICE_SETTING_NAMES = (
 )
 VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "shipping.list": {},
+    "books.show": {"period": "2027"},
+    "books.close": {"period": "2020"},
+    "books.complete": {"order": "2027-00001", "period": "2027"},
+    "books.export": {"period": "2027", "format": "datev", "consultant": 1001, "client": 1, "accounts": ["a=1"]},
     "legal.list": {},
     "legal.set": {"kind": "terms", "language": "de", "text": "Text"},
     "legal.template": {"kind": "terms", "language": "de"},

@@ -233,10 +233,12 @@ def test_prepaid_credit_pays_orders_and_appears_in_the_accounting_export(env: Or
         ("credit_repayment", "-2.00"),
         ("credit_top_up", "15.00"),
         ("credit_top_up", "5.00"),
-        *(("credit_use", amount) for amount in ("-9.50", "-9.50", "2.00")),
     ]
-    assert sum(Decimal(row["paid"]) for row in rows) == 18, "the money that has moved"
-    assert rows[0]["payment_id"] == "'=transfer 1"
+    assert sorted(row["paid"] for row in rows if row["payment_method"] == "prepaid_credit") == ["-2.00", "9.50", "9.50"]
+    journal = export_accounting(env, file_format="journal")
+    for account, amount in (("assets:money:transfer", 18), ("liabilities:prepaid", -1)):
+        assert sum(Decimal(row["amount"]) for row in journal if row["account"] == account) == amount
+    assert "'=transfer 1" in [row["payment_id"] for row in rows]
 
 
 def test_exempt_customer_pays_net_prices_with_the_reason_on_the_invoice(env: OrderEnvironment) -> None:

@@ -6,13 +6,14 @@ import csv
 from typing import Any
 
 from coopnode.core.context import NodeContext
+from coopnode.modules.books.operations import export_books
+from coopnode.modules.books.rpc_schemas import ExportBooks
 from coopnode.modules.trade_accounts import accounts
 from coopnode.modules.trade_accounts.accounts import CompanyCredentials
 from coopnode.modules.trade_accounts.rpc_schemas import GetCustomer, ListSuppliers, SetCustomerTerms
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.invoices.operations import load_document_file
-from coopnode.sales.orders.rpc_schemas import ExportOrders
 from coopnode.storage import Transaction
 from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import ADDRESS, OrderEnvironment
@@ -66,10 +67,11 @@ def get_balances(env: OrderEnvironment) -> dict[str, int]:
     return {name: terms[name]["minor"] for name in ("balance", "overdue", "prepaid", "available")}
 
 
-def export_accounting(env: OrderEnvironment) -> list[dict[str, str]]:
-    """Return the rows of anna's accounting export."""
-    content = env.net.run_operation("anna", rpc(ExportOrders), accounting=True)["csv"]
-    return list(csv.DictReader(content.removeprefix("\ufeff").splitlines()))
+def export_accounting(env: OrderEnvironment, name: str = "anna", file_format: str = "sales") -> list[dict[str, str]]:
+    """Return the rows of a member's accounting export."""
+    context = env.net[name].context
+    file = context.database.read(export_books, context, ExportBooks("2027", file_format))
+    return list(csv.DictReader(file.content.decode("utf-8-sig").splitlines()))
 
 
 def ship_orders(env: OrderEnvironment, *carts: list[tuple[str, int]]) -> list[str]:

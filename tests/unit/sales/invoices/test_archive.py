@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import csv
 import io
 import subprocess
 import sys
@@ -25,8 +24,9 @@ from coopnode.sales.invoices import archive, files, operations
 from coopnode.sales.invoices.models import DocumentTax
 from coopnode.sales.invoices.rpc_schemas import CheckInvoice, IssueInvoice, SetInvoiceSettings, VoidInvoice
 from coopnode.sales.orders import handlers
-from coopnode.sales.orders.rpc_schemas import EraseCustomerData, ExportOrders
+from coopnode.sales.orders.rpc_schemas import EraseCustomerData
 from tests.support.rpc import rpc
+from tests.unit.modules.trade_accounts.trade_environment import export_accounting
 from tests.unit.sales.invoices.test_issuing import export_file, update_settings
 from tests.unit.sales.order_environment import INVOICE_SETTINGS, OrderEnvironment, create_environment
 
@@ -197,8 +197,7 @@ def test_accounting_export_has_numbers_tax_by_rate_and_payments(shop: OrderEnvir
     shop.send_event("anna", order, "credit_note")
     shop.send_event("anna", order, "refund")
     for name, side, party in (("anna", "seller", "Cedar GmbH"), ("bert", "buyer", "Anna's Mill")):
-        text = shop.net.run_operation(name, rpc(ExportOrders), side=side, accounting=True)["csv"]
-        rows = list(csv.DictReader(io.StringIO(text.removeprefix("\ufeff"))))
+        rows = export_accounting(shop, name, "sales" if side == "seller" else "purchases")
         columns = ("type", "number", "invoice", "tax_percent", "net", "tax", "gross", "paid")
         assert [tuple(row[column] for column in columns) for row in rows] == [
             ("invoice", "2027-00001", "2027-00001", "7", "7.01", "0.49", "7.50", ""),

@@ -148,7 +148,11 @@ def test_restored_database_does_not_reuse_numbers(order_env: OrderEnvironment) -
     context.write(lambda tx: tx.meta.set_int("number invoice 2027", 0))  # Simulate an old backup.
     order_env.send_event("bert", order, "comment", text="Thanks!")
     assert (
-        context.write(lambda tx: numbering.allocate_number(tx, numbering.INVOICE_SERIES, context.env.now_ms()))
+        context.write(
+            lambda tx: numbering.allocate_number(
+                tx, numbering.INVOICE_SERIES, context.env.now_ms(), context.config.zone
+            )
+        )
         == "2027-00002"
     )
 

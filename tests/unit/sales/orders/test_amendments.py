@@ -20,6 +20,7 @@ from coopnode.sales.orders import descriptions
 from coopnode.sales.orders.rpc_schemas import ExportOrders, SubmitOrderAction
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support.rpc import rpc
+from tests.unit.modules.trade_accounts.trade_environment import export_accounting
 from tests.unit.sales.order_environment import ADDRESS, OrderEnvironment, create_environment
 
 LISTINGS: dict[str, dict[str, Any]] = {
@@ -76,8 +77,9 @@ def list_totals(documents: list[Any]) -> list[int]:
 
 
 def export(shop: OrderEnvironment, *columns: str, accounting: bool) -> list[tuple[str, ...]]:
-    text = shop.net.run_operation("anna", rpc(ExportOrders), accounting=accounting)["csv"]
-    return [tuple(row[name] for name in columns) for row in csv.DictReader(io.StringIO(text))]
+    text = shop.net.run_operation("anna", rpc(ExportOrders))["csv"]
+    rows = export_accounting(shop) if accounting else csv.DictReader(io.StringIO(text))
+    return [tuple(row[name] for name in columns) for row in rows]
 
 
 def test_refunding_an_amount_lowers_the_price_and_is_credited(shop: OrderEnvironment) -> None:

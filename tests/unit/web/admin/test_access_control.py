@@ -72,6 +72,7 @@ ACCESS = {
     # Money
     "/admin/payments": ("OMA", "O!"),
     "/admin/bank": ("OMA", "OMA"),
+    "/admin/books": ("OMA", "OMA"),
     "/admin/customers": ("OMA", "OMA"),
     "/admin/taxes": ("OMA", "OMA"),
     "/admin/invoice-settings": ("OMA", "OMA"),
@@ -220,7 +221,7 @@ async def test_fulfillment_sees_neither_purchases_nor_the_accounting_export(tmp_
     market = create_environment(tmp_path)
     order = f"/admin/orders/{market.buy()}"
     paths = (order, f"{order}/order", "/admin/orders?side=buyer")
-    exports = ("/admin/orders/export?side=buyer", "/admin/orders/export?accounting=1")
+    exports = ("/admin/orders/export?side=buyer", "/admin/books")
     async with serve_member(market.net, "bert") as node:
         for role, status in ((Role.FULFILLMENT, 403), (Role.ACCOUNTANT, 200)):
             await node.node.execute(AddUser(role, role))

@@ -254,4 +254,4 @@ async def test_missing_details_are_asked_for(member: AdminSession, monkeypatch: 
     number = await latest_document_number(member.node, order, "invoice")
     text = parse_page(await member.get(f"/admin/orders/{order}/invoice/{number}")).text
     assert (number[-5:], "1010 Wien" in text, "€1.90 tax (19 % on €10.00)" in text) == ("00001", True, True)
-    assert number in (await member.get("/admin/orders/export?accounting=1")).text
+    assert number in (await member.post_form("/admin/books/export", period="2020-01-01..2099-12-31")).text

@@ -1,0 +1,15 @@
+"""Month end: reports on a period's sales, tax and payments, exports for a bookkeeper, and closing."""
+
+from coopnode.common.features import Command, MenuEntry, Module
+from coopnode.common.i18n import Message
+
+MODULE = Module(
+    __name__,
+    title=Message("Month end"),
+    description=Message("Report sales, tax and payments, export them for accounting, and close periods."),
+    operations={"operations": ["books"]},
+    commands={"books": Command("cli:books", "Selling", "Report, export and close accounting periods.")},
+    admin_routes={"admin": ["/admin/books"]},
+    menu=[MenuEntry("finance", Message("Month end"), "/admin/books", "invoices:read")],
+    entry_panels=["order_exports"],
+)

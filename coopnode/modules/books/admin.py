@@ -1,0 +1,50 @@
+"""The month-end page."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.modules.books.rpc_schemas import CloseBooks, ExportBooks, GetBookReport, IssueMissingDocuments
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import parse_form
+from coopnode.web.admin.pages import AdminPage, PageValues
+from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.flash import SAVED
+from coopnode.web.rendering.headers import download_response
+
+PATH = "/admin/books"
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the month-end routes."""
+
+    async def load(request: web.Request, form: Form) -> PageValues:
+        """Show the report for the days from `first` to `last`, by default last month."""
+        days = "..".join(filter(None, map(request.query.get, ("first", "last"))))
+        return {"report": await admin.execute(request, GetBookReport(form.get("period", days)))}
+
+    async def download(request: web.Request, form: Form) -> web.StreamResponse:
+        """Download a period in a `format`."""
+        file = await admin.execute(request, parse_form(ExportBooks, form, accounts=form.get("accounts", "").split()))
+        return download_response(file.content, file.filename, "application/octet-stream")
+
+    async def complete(request: web.Request, form: Form) -> web.StreamResponse:
+        """Issue the missing documents, in one transaction for each order."""
+        report, problems = await admin.execute(request, GetBookReport(period := form.get("period", ""))), []
+        for order in report.undocumented:
+            try:
+                await admin.execute(request, IssueMissingDocuments(order, period))
+            except NodeError as error:
+                problems.append(InvalidInputError("Order {number}: {reason}", number=order, reason=error.message))
+        if problems:
+            raise problems[0]
+        return see_other(PATH, first=report.first_day, last=report.last_day, done=SAVED)
+
+    page = AdminPage(admin, PATH, "admin/books.html", load)
+    yield page.route(GetBookReport)
+    yield page.form("/export", download, ExportBooks)
+    yield page.form("/complete", complete, IssueMissingDocuments)
+    yield page.action("/close", CloseBooks, SAVED, to=PATH + "?first={result.first_day}&last={result.last_day}")

@@ -1,0 +1,141 @@
+"""RPC operations on the books."""
+
+from __future__ import annotations
+
+import io
+import re
+from calendar import monthrange
+from contextlib import suppress
+from datetime import date, datetime, timedelta
+from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
+
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.i18n import Message, to_date
+from coopnode.core.context import NodeContext
+from coopnode.core.publisher import RESTORED_AT_KEY
+from coopnode.core.rpc import mutation, query
+from coopnode.modules.books import exports, reports, service
+from coopnode.modules.books import rpc_schemas as schemas
+from coopnode.modules.books.tables import BookTable
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.invoices import issuing
+from coopnode.sales.invoices.operations import load_document_file
+from coopnode.sales.invoices.settings import load_invoice_settings
+from coopnode.sales.orders import operations as orders
+from coopnode.sales.orders import seller_automation, sending
+from coopnode.storage import Transaction
+
+_CLOSED_AT_KEY = "books_closed_at_ms"
+
+
+def get_report(tx: Transaction, context: NodeContext, request: schemas.GetBookReport) -> schemas.BookReport:
+    """Return the figures of a period."""
+    first, last = _parse_period(context, request.period)
+    books, ordinal = service.load_books(MessageBox(tx, context), last), tx.meta.get_int(service.CLOSED_DAY_KEY)
+    closed, tables = str(date.fromordinal(ordinal)) if ordinal else "", reports.build_tables(books.entries, first)
+    return schemas.BookReport(str(first), str(last), closed, books.undocumented, _list_warnings(tx, books), tables)
+
+
+def export_books(tx: Transaction, context: NodeContext, request: schemas.ExportBooks) -> schemas.BookFile:
+    """Return a period's entries or documents as a file."""
+    if request.format not in schemas.EXPORT_FORMATS:
+        name, choices = truncate_input(request.format), ", ".join(schemas.EXPORT_FORMATS)
+        raise InvalidInputError("Unknown file format '{name}'. Choose one of: {choices}.", name=name, choices=choices)
+    mailbox, (first, last) = MessageBox(tx, context), _parse_period(context, request.period)
+    books = service.load_books(mailbox, last, OrderSide.BUYER if request.format == "purchases" else OrderSide.SELLER)
+    entries = [entry for entry in books.entries if entry.day >= first and request.currency in ("", entry.currency)]
+    warnings, stem = _list_warnings(tx, books), f"{first}_{last}"
+    if request.format == "zip":
+        return schemas.BookFile(f"documents_{stem}.zip", _write_zip(mailbox, entries, warnings), warnings)
+    if request.format == "datev":
+        now = datetime.fromtimestamp(context.env.now_ms() / 1_000, context.config.zone)
+        return schemas.BookFile(f"EXTF_{stem}.csv", exports.write_datev(entries, request, first, last, now), warnings)
+    write = exports.write_journal if request.format == "journal" else exports.write_list
+    return schemas.BookFile(f"{request.format}_{stem}.csv", write(entries), warnings)
+
+
+def issue_missing(
+    tx: Transaction, context: NodeContext, request: schemas.IssueMissingDocuments
+) -> schemas.IssuedDocuments:
+    """Issue an order's missing documents. A consumer whose address is incomplete gets a receipt."""
+    mailbox, last = MessageBox(tx, context), _parse_period(context, request.period)[1]
+    thread_id = orders.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    before = order = orders.load_order(mailbox, thread_id)
+    while missing := service.find_missing_document(mailbox, order, last):
+        kind, fields = missing
+        with sending.checking_event():
+            draft = issuing.draft_invoice(mailbox, thread_id, order, kind, fields)
+        if kind is OrderEventKind.INVOICE and draft.gaps.buyer and not draft.invoice.buyer.vat_id:
+            fields["receipt"] = True
+        orders.send_order_event(mailbox, thread_id, OrderSide.SELLER, kind, fields)
+        order = orders.load_order(mailbox, thread_id)
+    documents = order.invoices[len(before.invoices) :] + order.credit_notes[len(before.credit_notes) :]
+    return schemas.IssuedDocuments([issued.number for issued in documents])
+
+
+def close_books(tx: Transaction, context: NodeContext, request: schemas.CloseBooks) -> schemas.BookReport:
+    """Store all entries up to the end of a period. Closing it again changes nothing."""
+    mailbox, last = MessageBox(tx, context), _parse_period(context, request.period)[1]
+    if last >= (today := to_date(context.env.now_ms(), context.config.zone)):
+        raise InvalidInputError("A period can be closed only after its last day.")
+    seller_automation.require_current_stock(mailbox)
+    if (books := service.load_books(mailbox, last)).undocumented:
+        raise InvalidInputError("{reason}", reason=_list_warnings(tx, books)[0])
+    tx.table(BookTable).add(books.entries, books.event_counts)
+    tx.table(BookTable).erase_names(date(today.year - load_invoice_settings(tx).retention_years, 1, 1))
+    tx.meta.set_int(service.CLOSED_DAY_KEY, max(last.toordinal(), tx.meta.get_int(service.CLOSED_DAY_KEY)))
+    tx.meta.set_int(_CLOSED_AT_KEY, context.env.now_ms())
+    return get_report(tx, context, schemas.GetBookReport(request.period))
+
+
+def _parse_period(context: NodeContext, text: str) -> tuple[date, date]:
+    """Return the first and last day of a year, quarter, month or range of days; for "", of last month."""
+    text = text or f"{to_date(context.env.now_ms(), context.config.zone).replace(day=1) - timedelta(days=1):%Y-%m}"
+    with suppress(ValueError):
+        if match := re.fullmatch(r"(\d{4})(?:-(\d\d)|-Q([1-4]))?", text):
+            end, count = (int(match[2]), 1) if match[2] else (3 * int(match[3]), 3) if match[3] else (12, 12)
+            return date(year := int(match[1]), end - count + 1, 1), date(year, end, monthrange(year, end)[1])
+        first, last = map(date.fromisoformat, text.split(".."))
+        if first <= last:
+            return first, last
+    raise InvalidInputError("Enter a period such as 2027-01, 2027-Q1, 2027 or 2027-01-01..2027-01-15.")
+
+
+def _list_warnings(tx: Transaction, books: service.Books) -> list[Message]:
+    warnings = []
+    if count := len(books.undocumented):
+        warnings.append(
+            Message("Orders that are not fully in the books: {count}. Issue their missing documents.", count=count)
+        )
+    if tx.meta.get_int(RESTORED_AT_KEY) > tx.meta.get_int(_CLOSED_AT_KEY):
+        warnings.append(
+            Message("A backup was restored. Later sales and closings may be lost: compare with your last export.")
+        )
+    return warnings
+
+
+def _write_zip(mailbox: MessageBox, entries: list[schemas.BookEntry], warnings: list[Message]) -> bytes:
+    """Return the files as they were issued, and the entries. Adds a warning for each document that is gone."""
+    with ZipFile(output := io.BytesIO(), "w") as archive:
+        for entry in {entry.number: entry for entry in entries if entry.number}.values():
+            kind = "credit-note" if entry.type == "credit_note" else "invoice"
+            for name in ("pdf", "ubl"):
+                try:
+                    file = load_document_file(mailbox, bytes.fromhex(entry.order_id), kind, entry.number, name)
+                    archive.writestr(ZipInfo(file.filename), file.content, ZIP_DEFLATED)
+                except NotFoundError as error:
+                    warnings += [error.message] if name == "pdf" else []  # a receipt has no XML
+        archive.writestr(ZipInfo("sales.csv"), exports.write_list(entries), ZIP_DEFLATED)
+        if warnings:
+            archive.writestr(ZipInfo("warnings.txt"), "\n".join(map(str, warnings)))
+    return output.getvalue()
+
+
+OPERATIONS = (
+    query(schemas.GetBookReport, get_report),
+    query(schemas.ExportBooks, export_books),
+    mutation(schemas.IssueMissingDocuments, issue_missing),
+    mutation(schemas.CloseBooks, close_books),
+)

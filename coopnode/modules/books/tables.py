@@ -1,0 +1,35 @@
+"""The entries of closed periods."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from datetime import date
+
+from msgspec import json
+from msgspec.structs import replace
+
+from coopnode.modules.books.rpc_schemas import BookEntry
+from coopnode.storage.module_table import ModuleTable
+
+
+class BookTable(ModuleTable):
+    """Access to the `book_entries` and `book_orders` tables."""
+
+    def add(self, entries: Iterable[BookEntry], event_counts: Mapping[bytes, int]) -> None:
+        """Store the entries that are new, and the event counts of the sales that have no others."""
+        rows = [(entry.id, str(entry.day), entry.party, json.encode(replace(entry, party=""))) for entry in entries]
+        self._execute_many("INSERT OR IGNORE INTO book_entries VALUES (?, ?, ?, ?)", rows)
+        self._execute_many("INSERT OR REPLACE INTO book_orders VALUES (?, ?)", list(event_counts.items()))
+
+    def list_entries(self) -> list[BookEntry]:
+        """Return all entries."""
+        rows = self._execute("SELECT party, entry FROM book_entries ORDER BY id")
+        return [replace(json.decode(entry, type=BookEntry), party=party) for party, entry in rows]
+
+    def get_event_counts(self) -> dict[bytes, int]:
+        """Return the event counts by order ID."""
+        return {row[0]: row[1] for row in self._execute("SELECT thread, event_count FROM book_orders")}
+
+    def erase_names(self, before: date) -> None:
+        """Erase the customers' names from old entries."""
+        self._execute("UPDATE book_entries SET party = '' WHERE booked_on < ? AND party <> ''", (str(before),))
