@@ -58,6 +58,7 @@ nav:
       - sellers/payments.md
       - sellers/bank-statements.md
       - sellers/invoices.md
+      - sellers/month-end.md
       - sellers/legal.md
       - sellers/storefronts.md
   - Buyers:

@@ -136,6 +136,7 @@ BATCH_PATHS = (
     "conformance/test_model_check.py",
     "faults/consensus",
     "faults/orders",
+    "system/test_month_end.py",
     "unit/core",
     "unit/governance",
     "unit/modules/bank/direct_debits/test_operations.py",

@@ -115,7 +115,9 @@ def _draft_part(mailbox: MessageBox, thread_id: bytes) -> _Part:
         raise InvalidInputError("This order was changed too often. Place a new one.")
     fields = (issuing.get_uninvoiced_fields(order) or {}) | {"receipt": False}
     try:
-        draft = issuing.draft_invoice(mailbox, thread_id, order, OrderEventKind.INVOICE, fields)
+        draft, _left_for_next_run = issuing.draft_first_invoice(
+            mailbox, thread_id, order, OrderEventKind.INVOICE, fields
+        )
     except ProtocolError as error:
         raise InvalidInputError("This action is not possible now: {detail}.", detail=error.detail) from error
     requirements.require_complete(draft.gaps)

@@ -49,6 +49,7 @@ from coopnode.sales.payments import details_email, providers
 from coopnode.sales.payments import methods as payment_methods
 from coopnode.sales.payments.status import is_on_account
 from coopnode.sales.shipping import delivery_days
+from coopnode.sales.taxes.decision import find_tax_country
 
 QUOTE_TTL_MS = 24 * 3600 * 1000
 MAX_QUOTES_PER_ORDER = 50
@@ -185,6 +186,8 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
             body["on_statement"] = True
         if draft.commission is not None:  # commissions are between members, even if the buyer is a guest
             body["commission"] = {**draft.commission, "on_statement": True}
+    if tax_country := find_tax_country(terms.tax_table, order.request):  # for the books, since the table can change
+        body["tax_country"] = tax_country
     body |= delivery_days.build_quote_fields(tx, terms, draft.shipping_methods)
     body |= payment_methods.build_quote_fields(mailbox, thread_id, order, body)
     texts = legal_texts.archive_current_texts(tx, context, context.member_id, order.request.get("language", ""))

@@ -77,6 +77,13 @@ def decide_tax(situation: TaxSituation, line: QuoteLine, listing: ListingDetails
     return own if fields is None else fields
 
 
+def find_tax_country(table: TaxTable, destination: RequestBody) -> str:
+    """Return the country whose tax the seller's table charges at a destination, or "" if it has no rates for there."""
+    if _find_destination_rate(TaxSituation(VatOptions(), table, destination, is_shipped=True), {}) is None:
+        return ""
+    return get_vat_territory(destination["country"], destination.get("postcode", "")) or destination["country"]
+
+
 def _decide_for_goods(situation: TaxSituation, listing: ListingDetails) -> QuoteLine | None:
     seller, destination = situation.seller, situation.destination
     territory = get_vat_territory(country := destination.get("country", ""), destination.get("postcode", ""))

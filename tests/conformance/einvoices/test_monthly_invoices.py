@@ -20,7 +20,7 @@ def test_monthly_invoice_with_mixed_rates_shipping_and_prepaid_credit(tmp_path: 
     orders = ship_orders(env, *([("flour", count), ("salt", 7 - count)] for count in range(1, 6)))
     set_terms(env, exemption_reason="Diplomatic mission")
     orders += ship_orders(env, [("salt", 3)])
-    assert env.post.execute("anna", rpc(IssueMonthlyInvoice), customer="bert")["numbers"] == ["2027-00001"]
+    assert env.post.execute("anna", rpc(IssueMonthlyInvoice), customer="bert")["numbers"] == ["INV-27-00001"]
     env.send_event("anna", orders[3], "receive_return", lines=[[0, 1]])
     env.send_event("anna", orders[3], "credit_note")
     for kind in ("invoice", "credit-note"):

@@ -228,3 +228,17 @@ def test_daily_work_in_the_terminal(tmp_path: Path) -> None:
     assert "cafe@example.org" in shop.invoke("order", "customers").output
     assert "not paid yet" in shop.invoke("order", "ship", order["number"], stdin="n\n").output
     assert len(shop.run_json("order", "ship", order["number"], "--unpaid")["shipments"]) == 1
+
+
+@pytest.mark.usefixtures("assume_synced")
+def test_month_end_books_a_sale_without_an_address(market: OrderEnvironment, tmp_path: Path) -> None:
+    market.send_event("anna", order := market.buy(customer={}), "accept")
+    market.send_event("anna", order, "shipment")
+    anna, file = open_offline_cli(market, "anna"), tmp_path / "journal.csv"
+    anna.run_json("order", "confirm-payment", order, "--date", "2020-05-31", "--method", "Cash")
+    assert "coopnode books complete" in anna.invoke("books", "show", "2027").output
+    assert len(anna.run_json("books", "complete", "2027")["numbers"]) == 1
+    assert anna.run_json("books", "close", "2020-05")["closed_until"] == "2020-05-31"
+    assert anna.run_json("books", "export", str(file), "2020-Q2")["warnings"] == []
+    assert "1,2020-05-31,payment,,2027-00001,,assets:money:cash,9.50,EUR" in file.read_text()
+    assert "Enter a period" in anna.run_failing("books", "show", "2027-13")

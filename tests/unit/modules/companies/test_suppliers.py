@@ -109,7 +109,9 @@ def test_monthly_invoice_names_the_company_and_its_purchase_orders(env: CompanyE
     env.shop.post.execute("anna", rpc(IssueMonthlyInvoice), customer=ADDRESS.name)
     invoice = load_invoice_file(env.shop, "bert", orders[1]).decode()
     assert all(f">{text}<" in invoice for text in (ADDRESS.name, "K-17", "K-18"))
-    assert [(row.number, row.amount.minor) for row in list_suppliers(env)[0].terms.invoices] == [("2027-00001", 1_000)]
+    assert [(row.number, row.amount.minor) for row in list_suppliers(env)[0].terms.invoices] == [
+        ("INV-27-00001", 1_000)
+    ]
 
 
 @pytest.mark.parametrize("new_home", ["cora", "anna"])

@@ -94,7 +94,7 @@ def test_incomplete_settings_draw_no_number_and_are_retried(env: OrderEnvironmen
         env.post.execute("anna", rpc(IssueMonthlyInvoice), customer="bert")
     env.net.run_operation("anna", rpc(SetInvoiceSettings), tax_number="181/815/08155")
     start_next_month(env)
-    assert [invoice["number"] for invoice in env.view_order("bert", order)["invoices"]] == ["2027-00001"]
+    assert [invoice["number"] for invoice in env.view_order("bert", order)["invoices"]] == ["INV-27-00001"]
 
 
 def test_order_paid_from_prepaid_credit_is_listed_until_it_is_invoiced(env: OrderEnvironment) -> None:
@@ -112,4 +112,4 @@ def test_invoice_that_is_too_large_to_send_is_split(env: OrderEnvironment, monke
     set_terms(env, credit_limit="100", monthly_invoice=True)
     ship_orders(env, *[[("flour", 1)]] * 3)
     run = env.post.execute("anna", rpc(IssueMonthlyInvoice), customer="bert")
-    assert (run["numbers"], run["problems"]) == (["2027-00001", "2027-00002"], [])
+    assert (run["numbers"], run["problems"]) == (["INV-27-00001", "INV-27-00002"], [])

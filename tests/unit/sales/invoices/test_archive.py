@@ -87,7 +87,7 @@ def test_member_is_the_buyer_and_the_site_is_the_recipient(shop: OrderEnvironmen
         .pages[0]
         .extract_text()
     )
-    for expected in ("Invoice 2027-00001", "Cedar GmbH", "Site foreman", "€9.50", "DE89 3704 0044 0532 0130 00"):
+    for expected in ("Invoice INV-27-00001", "Cedar GmbH", "Site foreman", "€9.50", "DE89 3704 0044 0532 0130 00"):
         assert expected in text
 
 
@@ -108,7 +108,7 @@ def test_missing_seller_data_is_asked_for_and_draws_no_number(shop: OrderEnviron
     with pytest.raises(InvalidInputError, match=expected):
         shop.send_event("anna", order, "invoice")
     update_settings(shop, **INVOICE_SETTINGS)
-    assert shop.send_event("anna", order, "invoice")["invoices"][0]["number"] == "2027-00001"
+    assert shop.send_event("anna", order, "invoice")["invoices"][0]["number"] == "INV-27-00001"
 
 
 @pytest.mark.parametrize(
@@ -200,11 +200,11 @@ def test_accounting_export_has_numbers_tax_by_rate_and_payments(shop: OrderEnvir
         rows = export_accounting(shop, name, "sales" if side == "seller" else "purchases")
         columns = ("type", "number", "invoice", "tax_percent", "net", "tax", "gross", "paid")
         assert [tuple(row[column] for column in columns) for row in rows] == [
-            ("invoice", "2027-00001", "2027-00001", "7", "7.01", "0.49", "7.50", ""),
-            ("invoice", "2027-00001", "2027-00001", "19", "1.68", "0.32", "2.00", ""),
-            ("payment", "", "2027-00001", "", "", "", "", "9.50"),
-            ("credit_note", "2027-00002", "2027-00001", "19", "-0.84", "-0.16", "-1.00", ""),
-            ("refund", "", "2027-00001", "", "", "", "", "-1.00"),
+            ("invoice", "INV-27-00001", "INV-27-00001", "7", "7.01", "0.49", "7.50", ""),
+            ("invoice", "INV-27-00001", "INV-27-00001", "19", "1.68", "0.32", "2.00", ""),
+            ("payment", "", "INV-27-00001", "", "", "", "", "9.50"),
+            ("credit_note", "INV-27-00002", "INV-27-00001", "19", "-0.84", "-0.16", "-1.00", ""),
+            ("refund", "", "INV-27-00001", "", "", "", "", "-1.00"),
         ]
         assert {row["party"] for row in rows} == {party}
 

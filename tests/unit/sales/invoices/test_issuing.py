@@ -91,7 +91,7 @@ def test_both_sides_generate_identical_documents(order_env: OrderEnvironment) ->
         ("order", ""),
         ("confirmation", ""),
         ("packing-slip", "1"),
-        ("invoice", "2027-00001"),
+        ("invoice", "INV-27-00001"),
     ]
     for kind, number in list_documents(order_env, order):
         assert export_document(order_env, "anna", order, kind, number) == export_document(
@@ -138,7 +138,7 @@ def test_rejected_invoice_leaves_no_gap_in_numbering(order_env: OrderEnvironment
         item["number"]
         for item in (*order_env.view_order("anna", order)["invoices"], *order_env.view_order("anna", other)["invoices"])
     ]
-    assert sorted(numbers) == ["2027-00001", "2027-00002", "2027-00003"]
+    assert sorted(numbers) == ["INV-27-00001", "INV-27-00002", "INV-27-00003"]
 
 
 def test_restored_database_does_not_reuse_numbers(order_env: OrderEnvironment) -> None:
@@ -153,7 +153,7 @@ def test_restored_database_does_not_reuse_numbers(order_env: OrderEnvironment) -
                 tx, numbering.INVOICE_SERIES, context.env.now_ms(), context.config.zone
             )
         )
-        == "2027-00002"
+        == "27-00002"
     )
 
 
@@ -172,7 +172,7 @@ def test_invalid_profile_does_not_consume_a_number(order_env: OrderEnvironment) 
     update_settings(order_env, automatic=True)
     order = order_env.buy()
     order_env.send_event("anna", order, "shipment")
-    assert list_documents(order_env, order)[-1] == ("invoice", "2027-00001")
+    assert list_documents(order_env, order)[-1] == ("invoice", "INV-27-00001")
 
 
 def test_invoice_is_issued_automatically_on_shipment(order_env: OrderEnvironment) -> None:
@@ -183,11 +183,11 @@ def test_invoice_is_issued_automatically_on_shipment(order_env: OrderEnvironment
     order_env.send_event("anna", order, "shipment")
     invoices = order_env.view_order("bert", order)["invoices"]
     assert [(item["number"], item["total"]["minor"]) for item in invoices] == [
-        ("A-2027-00001", 500),
-        ("A-2027-00002", 450),
+        ("A-27-00001", 500),
+        ("A-27-00002", 450),
     ]
     order_env.send_event("anna", order, "receive_return", lines=[[1, 1]])
-    assert list_documents(order_env, order)[-1] == ("credit-note", "A-2027-00003")
+    assert list_documents(order_env, order)[-1] == ("credit-note", "A-27-00003")
 
 
 def test_manually_credited_items_are_not_invoiced_again(order_env: OrderEnvironment) -> None:
@@ -335,7 +335,7 @@ def test_peppol_needs_are_asked_for_before_a_number_is_drawn(order_env: OrderEnv
         order_env.send_event("anna", order, "invoice")
     update_settings(order_env, email="anna@example.org", phone="+49 30 0000000")
     order_env.send_event("anna", order, "invoice")
-    xml = export_file(order_env, "bert", order, "invoice", "2027-00001", "peppol")
+    xml = export_file(order_env, "bert", order, "invoice", "INV-27-00001", "peppol")
     assert b'<cbc:EndpointID schemeID="9930">DE123456788<' in xml
 
 

@@ -255,3 +255,28 @@ async def test_missing_details_are_asked_for(member: AdminSession, monkeypatch: 
     text = parse_page(await member.get(f"/admin/orders/{order}/invoice/{number}")).text
     assert (number[-5:], "1010 Wien" in text, "€1.90 tax (19 % on €10.00)" in text) == ("00001", True, True)
     assert number in (await member.post_form("/admin/books/export", period="2020-01-01..2099-12-31")).text
+
+
+async def test_month_end_issues_a_receipt_that_an_invoice_replaces(
+    member: AdminSession, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delitem(CUSTOMER, "billing_address")
+    path, period = f"/admin/orders/{await create_order(member.node)}", "2020-01-01..2099-12-31"
+    assert "Nothing is booked" in parse_page(await member.get("/admin/books")).text
+    await member.post_form(path, action="confirm_payment", side="seller", paid_on="2020-01-31")
+    await member.post_form(path, action="shipment", side="seller")
+    assert (
+        "Issue missing documents" in parse_page(await member.post_form("/admin/books/close", period=period), 400).text
+    )
+    location = (await member.post_form("/admin/books/complete", period=period)).headers["Location"]
+    assert "Tax by rate and country" in parse_page(await member.get(location)).text
+    location = (await member.post_form("/admin/books/close", period="2020-01")).headers["Location"]
+    text = parse_page(await member.get(location)).text
+    assert ("Closed until" in text, "Cash" in text) == (True, True)
+    form = {"period": "2020", "format": "datev", "consultant": "1001", "client": "1", "chart": "04", "currency": ""}
+    assert (await member.post_form("/admin/books/export", **form, accounts="a=1 b=2")).status == 200
+    assert "Replace receipt with invoice" in (await member.get(path)).text
+    assert (await member.get(f"{path}/new-invoice")).status == 200
+    address = {"billing_street": "Elm 3", "billing_postcode": "1010", "billing_city": "Wien", "billing_country": "AT"}
+    assert (await member.post_form(f"{path}/new-invoice", **address)).status == 303
+    assert "Replace receipt with invoice" not in (await member.get(path)).text
