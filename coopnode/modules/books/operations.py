@@ -84,7 +84,7 @@ def close_books(tx: Transaction, context: NodeContext, request: schemas.CloseBoo
     if (books := service.load_books(mailbox, last)).undocumented:
         raise InvalidInputError("{reason}", reason=_list_warnings(tx, books)[0])
     tx.table(BookTable).add(books.entries, books.event_counts)
-    tx.table(BookTable).erase_names(date(today.year - load_invoice_settings(tx).retention_years, 1, 1))
+    tx.table(BookTable).erase_names(f"{today.year - load_invoice_settings(tx).retention_years}-01-01")
     tx.meta.set_int(service.CLOSED_DAY_KEY, max(last.toordinal(), tx.meta.get_int(service.CLOSED_DAY_KEY)))
     tx.meta.set_int(_CLOSED_AT_KEY, context.env.now_ms())
     return get_report(tx, context, schemas.GetBookReport(request.period))

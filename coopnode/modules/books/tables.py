@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from datetime import date
 
 from msgspec import json
 from msgspec.structs import replace
@@ -30,6 +29,6 @@ class BookTable(ModuleTable):
         """Return the event counts by order ID."""
         return {row[0]: row[1] for row in self._execute("SELECT thread, event_count FROM book_orders")}
 
-    def erase_names(self, before: date) -> None:
-        """Erase the customers' names from old entries."""
-        self._execute("UPDATE book_entries SET party = '' WHERE booked_on < ? AND party <> ''", (str(before),))
+    def erase_names(self, before_day: str) -> None:
+        """Erase the customers' names from the entries before an ISO 8601 date."""
+        self._execute("UPDATE book_entries SET party = '' WHERE booked_on < ? AND party <> ''", (before_day,))

@@ -16,7 +16,7 @@ from coopnode.sales.guests import emails
 from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.sales.invoices import archive, files, issuing
 from coopnode.sales.invoices.models import DocumentFormat, DocumentKind
-from coopnode.sales.orders import loading
+from coopnode.sales.orders import descriptions, loading
 from coopnode.sales.payments.status import list_open_invoices
 
 BILLING_EVENTS = (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE, OrderEventKind.PAYMENT_REMINDER)
@@ -27,8 +27,6 @@ def queue_billing_email(
     mailbox: MessageBox, order: OrderState, event: OrderEvent, address: str | None, path: str = ""
 ) -> None:
     """Queue the email for a seller's event, if it concerns billing. The *address* None is the operator's."""
-    from coopnode.sales.orders import descriptions  # it imports this module
-
     if event.reason is not None or event.kind is None or event.kind not in BILLING_EVENTS:
         return
     if event.kind is OrderEventKind.INVOICE and "document" in event.body.get("collective", ()):

@@ -18,7 +18,6 @@ from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, Ship
 from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.orders import automatic_texts
-from coopnode.sales.orders.notifications import EXPIRY_EVENT, PROPOSAL_EVENT
 from coopnode.sales.orders.quotes import (
     LIMITED_STOCK,
     MINIMUM_QUANTITY,
@@ -30,6 +29,10 @@ from coopnode.sales.orders.quotes import (
 )
 from coopnode.storage.tables.messages import DeliveryFailure, OutboxEntry
 
+EXPIRY_EVENT = "expiry"
+"""Pseudo event for an order that the seller's node has ended."""
+PROPOSAL_EVENT = "amendment_proposal"
+"""Pseudo event for an amendment that needs the buyer's consent."""
 _ = i18n._
 ngettext = i18n.ngettext
 _MAX_TITLES = 3

@@ -17,6 +17,7 @@ from coopnode.sales.guests.email_limits import EmailTopic, limit_email
 from coopnode.sales.invoices import emails as invoice_emails
 from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.sales.orders import loading
+from coopnode.sales.orders.descriptions import EXPIRY_EVENT, PROPOSAL_EVENT
 from coopnode.sales.payments.status import is_entered_by_seller, iter_events
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
@@ -56,10 +57,6 @@ NOTIFIABLE_EVENTS = {
 """The counterparty's events that trigger a notification, by recipient side."""
 
 NOTIFICATION_RETENTION_MS = 90 * 24 * 3600 * 1000
-EXPIRY_EVENT = "expiry"
-"""Pseudo event for an order that the seller's node has ended."""
-PROPOSAL_EVENT = "amendment_proposal"
-"""Pseudo event for an amendment that needs the buyer's consent."""
 CHECKOUT_EVENT = "checkout"
 """Pseudo event for the first email about a checkout whose address is already verified."""
 FIRST_EMAIL_WAIT_MS = 30_000

@@ -323,6 +323,7 @@ class _Scenario:
 
     def _issue(self, order: str, **data: Any) -> None:
         """Issue an invoice. If a tax rate is asked for, supply it half of the time."""
+        data["receipt"] = False  # a receipt has no XML to check
         try:
             self._call(IssueInvoice, order=order, data=data)
         except InvalidInputError as error:

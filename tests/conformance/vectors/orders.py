@@ -417,6 +417,8 @@ def build_order_vectors() -> list[Vector]:
         [SOAP | {"tax_bp": "887.5"}, exempt],
         SHIPPING | {"tax_included": False},
     )
+    gift = {"quantity": 1, "unit_price_minor": 2_000, "tax_category": "O"}
+    add_total("fee beside category O", "the taxed goods take all of it", [SOAP, gift], SHIPPING)
 
     def add_split(name: str, description: str, **inputs: Any) -> None:
         vectors.append(make_vector(name, description, "order_split", **inputs))

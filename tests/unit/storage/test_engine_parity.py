@@ -13,6 +13,7 @@ import typing
 from collections import Counter
 from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import fields, is_dataclass
+from datetime import date
 from enum import Enum
 from pathlib import Path
 from typing import Any
@@ -90,6 +91,8 @@ def list_table_methods(tx: Transaction) -> dict[str, Callable[..., Any]]:
 def random_value(kind: Any, rng: random.Random) -> Any:
     """Return a random value of the given type."""
     origin, type_args = typing.get_origin(kind), typing.get_args(kind)
+    if kind is date:
+        return date(2027, 1, rng.randint(1, 3))
     if origin in (typing.Union, types.UnionType):
         return random_value(rng.choice(type_args), rng)
     if origin is tuple:

@@ -41,7 +41,7 @@ def take_attachments(env: CompanyEnvironment) -> list[tuple[str, bytes]]:
 @pytest.mark.parametrize("recipients", [[BILLING, RITA], [BILLING]], ids=["company", "member"])
 def test_billing_address_gets_each_document(env: CompanyEnvironment, recipients: list[str]) -> None:
     if RITA in recipients:
-        env.call(lambda tx, _: tx.table(CompanyTable).save(env.company._replace(email=BILLING)))
+        env.call(lambda tx, _: tx.table(CompanyTable).save(replace(env.company, email=BILLING)))
         env.buy_flour(RITA, 4)
     else:
         env.shop.net.run_operation("bert", rpc(SetInvoiceSettings), email=BILLING)
