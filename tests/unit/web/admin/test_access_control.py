@@ -73,6 +73,7 @@ ACCESS = {
     "/admin/payments": ("OMA", "O!"),
     "/admin/bank": ("OMA", "OMA"),
     "/admin/books": ("OMA", "OMA"),
+    "/admin/bank/settle": ("", "OM"),
     "/admin/customers": ("OMA", "OMA"),
     "/admin/taxes": ("OMA", "OMA"),
     "/admin/invoice-settings": ("OMA", "OMA"),
