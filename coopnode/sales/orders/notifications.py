@@ -14,7 +14,10 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.guests import email_consent, expiry
 from coopnode.sales.guests.email_limits import EmailTopic, limit_email
+from coopnode.sales.invoices import emails as invoice_emails
+from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.sales.orders import loading
+from coopnode.sales.orders.descriptions import EXPIRY_EVENT, PROPOSAL_EVENT
 from coopnode.sales.payments.status import is_entered_by_seller, iter_events
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
@@ -47,16 +50,13 @@ NOTIFIABLE_EVENTS = {
         OrderEventKind.REFUND,
         OrderEventKind.PAYMENT_REMINDER,
         OrderEventKind.INVOICE,
+        OrderEventKind.CREDIT_NOTE,
         OrderEventKind.CORRECT_CUSTOMER,
     },
 }
 """The counterparty's events that trigger a notification, by recipient side."""
 
 NOTIFICATION_RETENTION_MS = 90 * 24 * 3600 * 1000
-EXPIRY_EVENT = "expiry"
-"""Pseudo event for an order that the seller's node has ended."""
-PROPOSAL_EVENT = "amendment_proposal"
-"""Pseudo event for an amendment that needs the buyer's consent."""
 CHECKOUT_EVENT = "checkout"
 """Pseudo event for the first email about a checkout whose address is already verified."""
 FIRST_EMAIL_WAIT_MS = 30_000
@@ -105,6 +105,13 @@ def queue_order_notifications(
                     mailbox.tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, event.message.member_id
                 )
             kind = EXPIRY_EVENT if side is OrderSide.BUYER and expiry.is_expiry_event(event) else event.kind.value
+            if event.kind in invoice_emails.BILLING_EVENTS and recipient == GUEST_SIDE:
+                kind += f" {event.message.message_id.hex()}"  # says which documents to attach
+            elif event.kind in invoice_emails.BILLING_EVENTS and DeliveryChannel.EMAIL in channels:
+                address, channels = load_invoice_settings(mailbox.tx).email or None, channels - _EMAIL_ONLY
+                invoice_emails.queue_billing_email(
+                    mailbox, order, event, address, f"/admin/orders/{thread_id.hex()}?side=buyer"
+                )
             notices.add(
                 thread_id,
                 recipient,
