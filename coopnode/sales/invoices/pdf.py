@@ -48,7 +48,11 @@ _LOCK = threading.Lock()
 def render_pdf(document: OrderDocument) -> bytes:
     """Render a document as PDF/A-3 in the current locale; an invoice or credit note as Factur-X."""
     qr = bank_details.make_payment_qr(document) if isinstance(document, Invoice) else None
-    cii = cii_invoice.render_invoice(document).encode() if isinstance(document, Invoice) else None
+    cii = (
+        cii_invoice.render_invoice(document).encode()
+        if isinstance(document, Invoice) and not document.is_receipt
+        else None
+    )
     return render_layout(build_layout(document), document.seller.name, document.issued_ms, qr, cii)
 
 

@@ -18,7 +18,6 @@ from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, Ship
 from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.orders import automatic_texts
-from coopnode.sales.orders.notifications import EXPIRY_EVENT, PROPOSAL_EVENT
 from coopnode.sales.orders.quotes import (
     LIMITED_STOCK,
     MINIMUM_QUANTITY,
@@ -30,6 +29,10 @@ from coopnode.sales.orders.quotes import (
 )
 from coopnode.storage.tables.messages import DeliveryFailure, OutboxEntry
 
+EXPIRY_EVENT = "expiry"
+"""Pseudo event for an order that the seller's node has ended."""
+PROPOSAL_EVENT = "amendment_proposal"
+"""Pseudo event for an amendment that needs the buyer's consent."""
 _ = i18n._
 ngettext = i18n.ngettext
 _MAX_TITLES = 3
@@ -140,6 +143,8 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
             return _("Withdrawn from the contract") + _format_partial_suffix(order, body)
         case OrderEventKind.RECEIVE_RETURN:
             return _("Return received") + _format_partial_suffix(order, body)
+        case OrderEventKind.INVOICE if body.get("receipt"):
+            return _("Receipt {number}", number=body["number"])
         case OrderEventKind.INVOICE:
             return _("Invoice {number}", number=body["number"])
         case OrderEventKind.CREDIT_NOTE:
@@ -269,6 +274,7 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
                 "{name} corrected your details in {order}.", name=name, order=order_label
             ),
             OrderEventKind.REFUND: _("{name} issued a refund for {order}.", name=name, order=order_label),
+            OrderEventKind.CREDIT_NOTE: _("{name} issued a credit note for {order}.", name=name, order=order_label),
             OrderEventKind.INVOICE: _("{name} issued an invoice for {order}.", name=name, order=order_label),
             OrderEventKind.COMMENT: _("{name} sent you a message about {order}.", name=name, order=order_label),
         }

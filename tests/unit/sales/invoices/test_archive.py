@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import csv
 import io
 import subprocess
 import sys
@@ -25,8 +24,9 @@ from coopnode.sales.invoices import archive, files, operations
 from coopnode.sales.invoices.models import DocumentTax
 from coopnode.sales.invoices.rpc_schemas import CheckInvoice, IssueInvoice, SetInvoiceSettings, VoidInvoice
 from coopnode.sales.orders import handlers
-from coopnode.sales.orders.rpc_schemas import EraseCustomerData, ExportOrders
+from coopnode.sales.orders.rpc_schemas import EraseCustomerData
 from tests.support.rpc import rpc
+from tests.unit.modules.trade_accounts.trade_environment import export_accounting
 from tests.unit.sales.invoices.test_issuing import export_file, update_settings
 from tests.unit.sales.order_environment import INVOICE_SETTINGS, OrderEnvironment, create_environment
 
@@ -87,7 +87,7 @@ def test_member_is_the_buyer_and_the_site_is_the_recipient(shop: OrderEnvironmen
         .pages[0]
         .extract_text()
     )
-    for expected in ("Invoice 2027-00001", "Cedar GmbH", "Site foreman", "€9.50", "DE89 3704 0044 0532 0130 00"):
+    for expected in ("Invoice INV-27-00001", "Cedar GmbH", "Site foreman", "€9.50", "DE89 3704 0044 0532 0130 00"):
         assert expected in text
 
 
@@ -108,7 +108,7 @@ def test_missing_seller_data_is_asked_for_and_draws_no_number(shop: OrderEnviron
     with pytest.raises(InvalidInputError, match=expected):
         shop.send_event("anna", order, "invoice")
     update_settings(shop, **INVOICE_SETTINGS)
-    assert shop.send_event("anna", order, "invoice")["invoices"][0]["number"] == "2027-00001"
+    assert shop.send_event("anna", order, "invoice")["invoices"][0]["number"] == "INV-27-00001"
 
 
 @pytest.mark.parametrize(
@@ -197,15 +197,14 @@ def test_accounting_export_has_numbers_tax_by_rate_and_payments(shop: OrderEnvir
     shop.send_event("anna", order, "credit_note")
     shop.send_event("anna", order, "refund")
     for name, side, party in (("anna", "seller", "Cedar GmbH"), ("bert", "buyer", "Anna's Mill")):
-        text = shop.net.run_operation(name, rpc(ExportOrders), side=side, accounting=True)["csv"]
-        rows = list(csv.DictReader(io.StringIO(text.removeprefix("\ufeff"))))
+        rows = export_accounting(shop, name, "sales" if side == "seller" else "purchases")
         columns = ("type", "number", "invoice", "tax_percent", "net", "tax", "gross", "paid")
         assert [tuple(row[column] for column in columns) for row in rows] == [
-            ("invoice", "2027-00001", "2027-00001", "7", "7.01", "0.49", "7.50", ""),
-            ("invoice", "2027-00001", "2027-00001", "19", "1.68", "0.32", "2.00", ""),
-            ("payment", "", "2027-00001", "", "", "", "", "9.50"),
-            ("credit_note", "2027-00002", "2027-00001", "19", "-0.84", "-0.16", "-1.00", ""),
-            ("refund", "", "2027-00001", "", "", "", "", "-1.00"),
+            ("invoice", "INV-27-00001", "INV-27-00001", "7", "7.01", "0.49", "7.50", ""),
+            ("invoice", "INV-27-00001", "INV-27-00001", "19", "1.68", "0.32", "2.00", ""),
+            ("payment", "", "INV-27-00001", "", "", "", "", "9.50"),
+            ("credit_note", "INV-27-00002", "INV-27-00001", "19", "-0.84", "-0.16", "-1.00", ""),
+            ("refund", "", "INV-27-00001", "", "", "", "", "-1.00"),
         ]
         assert {row["party"] for row in rows} == {party}
 
