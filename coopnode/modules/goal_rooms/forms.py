@@ -133,8 +133,8 @@ async def read_upload(request: web.Request, session_token: str | None = None) ->
     with suppress(InvalidInputError):
         body = MultipartBody(request, 2 * MAX_FILE_BYTES)
         while (part := await body.next_part()) is not None:
-            if part.name == csrf.CSRF_FIELD:
-                form[csrf.CSRF_FIELD] = (await body.read_part(8 * KIB)).decode(errors="replace")
+            if part.name != "file":
+                form[part.name or ""] = (await body.read_part(8 * KIB)).decode(errors="replace")
                 continue
             if session_token is not None:
                 csrf.check_csrf_token(session_token, form)
