@@ -52,7 +52,7 @@ async def test_seller_fulfills_an_order_on_a_phone(browser: Browser, market: Ord
         await expect(page.get_by_text("completed").first).to_be_visible()
         await page.get_by_role("link", name="← All orders").click()
         await page.get_by_role("link", name="Needs attention").click()
-        await expect(page.get_by_text("No sales need your attention.")).to_be_visible()
+        await expect(page.get_by_text("No orders need your attention.")).to_be_visible()
     await context.close()
 
 

@@ -63,7 +63,7 @@ async def test_guest_buys_licensed_products_from_two_sellers(browser: Browser, n
     await curator.goto(f"{corner.url}/admin/storefronts/items?member={ids[0]}&sku=w1")
     await curator.get_by_role("button", name="Request license").click()
     await reload_until_shown(seller, f"{mill.url}/admin", "Requests to list your products")
-    await seller.get_by_role("link", name="Respond").click()
+    await seller.get_by_role("link", name="Requests to list your products").click()
     await seller.get_by_role("textbox", name="Commission (%)").fill("10")
     await seller.get_by_role("button", name="Grant license").first.click()
     for member, sku, expected in ((ids[0], "w1", "You earn 10 %"), (ids[1], "soap", "You earn 20 %")):

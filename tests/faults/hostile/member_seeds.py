@@ -120,6 +120,7 @@ def load_order_events() -> dict[str, Fields]:
         return body["event"], body
 
     without_vectors: dict[str, Fields] = {
+        "correct_customer": {},
         "dispute": {"text": "Late"},
         "payment_link": {"amount_minor": 200, "payment_id": "1", "until_ms": 1, "url": "https://m.example"},
         "payment_reminder": {"text": "Due"},

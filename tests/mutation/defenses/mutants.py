@@ -1489,7 +1489,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "unit/integrations/test_api_access.py::test_token_revoked_in_mid_request_changes_nothing",
         ),
         (
-            "None if isinstance(result, AdminOrder) else body",
+            "result.id.encode() if isinstance(result, AdminOrder) else body",
             "body",
             "unit/integrations/test_api_operations.py::test_replay_does_not_outlive_erasure",
         ),

@@ -222,7 +222,7 @@ async def test_invalid_invoice_settings_show_errors(member: AdminSession) -> Non
 
 async def test_settings_page_lists_missing_fields(member: AdminSession) -> None:
     assert (
-        "also enter: Legal business name, Address, Postal code, City, Country, Tax number"
+        "also enter: Address, Postal code, City, Country, Tax number"
         in parse_page(await member.get("/admin/invoice-settings")).text
     )
     await save_invoice_settings(member)

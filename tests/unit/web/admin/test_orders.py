@@ -92,7 +92,7 @@ async def test_member_buys_a_quotes_products_again_at_todays_prices(market: Orde
     async with serve_member(market.net, "bert") as node:
         bert = await log_in_admin(node)
         page = html.fromstring((await bert.get(f"{ORDERS}/{order}?side=buyer")).text)
-        (item,) = page.xpath("//form[button='Buy again']/input/@value")
+        (item,) = page.xpath("//form[button='Buy again']/input[@name='add']/@value")
         assert item == f"{market.net['anna'].member_id.hex()}:10:flour"
         cookie = (await bert.post_form("/cart", add=item)).headers["Set-Cookie"].partition(";")[0]
         cart = await node.request("GET", "/cart", headers={"Cookie": f"{bert.cookie}; {cookie}"})

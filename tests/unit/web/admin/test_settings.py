@@ -246,15 +246,15 @@ async def test_failed_backup_is_emailed(node: RunningNode, smtp: FakeSmtpServer,
 
 
 async def test_checklist_follows_the_state(member: AdminSession, node: RunningNode) -> None:
-    assert "0 of 8 done" in (await member.get("/admin")).text
+    assert "0 of 10 done" in (await member.get("/admin")).text
     await node.publish(listing_record("rye", "Rye flour"))
     for kind in ("imprint", "terms", "privacy", "withdrawal"):
         await member.post_form("/admin/legal", kind=kind, language="de", text="Text")
-    assert "2 of 8 done" in (await member.get("/admin")).text
+    assert "2 of 10 done" in (await member.get("/admin")).text
     await member.post_form("/admin/legal", kind="privacy", language="de", text="")
-    assert "1 of 8 done" in (await member.get("/admin")).text
+    assert "1 of 10 done" in (await member.get("/admin")).text
     await member.post_form("/admin/checklist/hide")
-    assert "of 8 done" not in (await member.get("/admin")).text
+    assert "of 10 done" not in (await member.get("/admin")).text
 
 
 @pytest.mark.self_hosted
@@ -265,7 +265,7 @@ async def test_node_on_loopback_says_who_cannot_reach_it_and_since_when(
     assert (await member.get("/admin/health")).text.count("This has been the case since") == 2
     assert "works only on this computer" in (await member.get("/admin")).text
     assert "leads to this shop when" in (await member.post_form("/admin/settings/address/test")).text
-    assert "0 of 8 done" in (await member.get("/admin")).text
+    assert "0 of 10 done" in (await member.get("/admin")).text
 
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))

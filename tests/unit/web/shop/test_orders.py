@@ -60,7 +60,9 @@ async def list_orders(shop: RunningNode, side: str = "seller") -> list[dict[str,
 
 async def seller_action(shop: RunningNode, action: str, **data: Any) -> None:
     (order,) = await list_orders(shop)
-    await shop.perform(rpc(SubmitOrderAction), order=order["id"], action=action, side="seller", data=data)
+    await shop.perform(
+        rpc(SubmitOrderAction), order=order["id"], action=action, side="seller", data=data, ship_unpaid=True
+    )
 
 
 async def test_order_page_requires_the_access_token(shop: RunningNode) -> None:
