@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import csv
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import islice
@@ -94,7 +94,7 @@ def parse_text(text: str) -> list[QuickOrderLine]:
 
 def read_file(path: Path) -> list[QuickOrderLine]:
     """Read the lines of a CSV file or spreadsheet, with or without a header. Raises InvalidInputError."""
-    rows: list[tuple[int, list[str]]] = []
+    rows: dict[int, tuple[str, ...]] = {}
     size_chars = 0
     with path.open("rb") as file:
         head = file.read(4)
@@ -108,10 +108,11 @@ def read_file(path: Path) -> list[QuickOrderLine]:
             size_chars += len(row.cells) + sum(map(len, row.cells))
             if len(rows) >= _MAX_FILE_ROWS or size_chars > _MAX_FILE_CHARS:
                 raise _too_many_lines_error()
-            rows.append((row.number, [cell[:_MAX_LINE_CHARS] for cell in row.cells[:_MAX_COLUMNS]]))
-    if all(len(cells) <= 1 for _, cells in rows):  # a text file
-        rows = [(number, _split_line(cells[0])) for number, cells in rows if cells]
-    return _parse_rows(rows)
+            # The garbage collector stops tracking tuples of strings. This many lists would cause a full collection.
+            rows[row.number] = tuple(cell[:_MAX_LINE_CHARS] for cell in row.cells[:_MAX_COLUMNS])
+    if all(len(cells) <= 1 for cells in rows.values()):  # a text file
+        rows = {number: tuple(_split_line(cells[0])) for number, cells in rows.items() if cells}
+    return _parse_rows(rows.items())
 
 
 def _split_line(text: str) -> list[str]:
@@ -126,9 +127,9 @@ def _is_header(cells: Iterable[str]) -> bool:
     return not code_tables.match_columns(cells, _COLUMN_NAMES).keys().isdisjoint(_CODE_COLUMNS)
 
 
-def _parse_rows(rows: Sequence[tuple[int, list[str]]]) -> list[QuickOrderLine]:
+def _parse_rows(rows: Collection[tuple[int, Sequence[str]]]) -> list[QuickOrderLine]:
     code_indexes, quantity_index, seller_index, first = [0], 1, 2, 0
-    for position, (_, cells) in enumerate(rows[:MAX_HEADER_ROW]):
+    for position, (_, cells) in enumerate(islice(rows, MAX_HEADER_ROW)):
         if _is_header(cells) and not any(cell.strip().isdigit() for cell in cells):
             columns = {
                 name: cells.index(names[0]) for name, names in code_tables.match_columns(cells, _COLUMN_NAMES).items()
@@ -139,7 +140,7 @@ def _parse_rows(rows: Sequence[tuple[int, list[str]]]) -> list[QuickOrderLine]:
             quantity_index, seller_index, first = columns["quantity"], columns.get("seller", -1), position + 1
             break
     lines = []
-    for number, cells in rows[first:]:
+    for number, cells in islice(rows, first, None):
         values = {
             index: unescape_formula(" ".join(cell.split()))[:_MAX_CELL_CHARS]
             for index, cell in enumerate(cells)
