@@ -85,7 +85,8 @@ def _to_form_values(profile: Json) -> Json:
 
 def _split_hours(hours: str) -> dict[str, str]:
     """Return each day's times as the fields `hours{day}_{0 to 3}`, and the rules that do not fit them as text."""
-    fields, rules = {}, [rule.strip() for rule in hours.split(";")]
+    fields: dict[str, str] = {}
+    rules = [rule.strip() for rule in hours.split(";")]
     while rules and (match := _WEEKLY_RULE.fullmatch(rules[0])):
         first, last, *times = match.groups("")
         if not (days := range(DAYS.index(first), DAYS.index(last or first) + 1)):
