@@ -211,7 +211,7 @@ async def test_company_buys_from_two_sellers_and_moves(browser: Browser, nodes: 
     for remaining in (1, 0):
         await press(rita, "Mark as received")
         await expect(rita.get_by_role("button", name="Mark as received")).to_have_count(remaining)
-    await reload_until(ada, "Received", 2)
+    await reload_until(ada, "received", 2)
     await reload_until(ada, re.compile("^Invoices:"), 2)
     await check_page(ada, "company-order")
     await ada.get_by_role("main").get_by_role("link", name="Orders", exact=True).click()

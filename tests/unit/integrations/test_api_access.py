@@ -85,7 +85,7 @@ async def test_every_operation_as_every_role_and_as_a_stranger(market: OrderEnvi
                     order=order,
                     other=other,
                     shipment=1,
-                    number=f"2027-{count:05}",
+                    number=f"INV-27-{count:05}",
                 )
                 for stranger in strangers if role is Role.OWNER else ():
                     denied = await shop.call(route, body, token=stranger)
