@@ -29,7 +29,7 @@ async def test_company_applies_gets_terms_and_buys_on_account(shop: RunningNode)
     (application,) = (await shop.node.execute(ListCustomers())).accounts
     path = f"/admin/customers/{application.customer}"
     assert path in (await admin.get("/admin/customers?status=pending")).text
-    assert "Trade account applications" in (await admin.get("/admin")).text
+    assert "Trade account applications 1" in parse_page(await admin.get("/admin")).text
     assert "0 to 365 days" in parse_page(await admin.post_form(path, **TERMS | {"payment_days": "x"}), 400).text
     await take_emails(shop)
     assert (await admin.post_form(path, status="approved", **TERMS)).status == 303
