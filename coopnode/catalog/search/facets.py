@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Sequence
 from itertools import chain, zip_longest
 from operator import itemgetter
 from typing import Any
@@ -41,10 +41,10 @@ _AGGREGATIONS = {
 }
 
 
-def count_values(searcher: tantivy.Searcher, query: Query, names: Iterable[str]) -> dict[str, dict[Any, int]]:
+def count_values(searcher: tantivy.Searcher, query: Query, names: Collection[str]) -> dict[str, dict[Any, int]]:
     """Count the matches of *query* by the values of each named facet, in one pass."""
     check_deadline()
-    results = searcher.aggregate(query, {name: _AGGREGATIONS[name] for name in names})
+    results = searcher.aggregate(query, {name: _AGGREGATIONS[name] for name in names}) if names else {}
     return {
         name: {bucket["key"]: bucket["doc_count"] for bucket in result["buckets"]} for name, result in results.items()
     }
@@ -77,14 +77,12 @@ def choose_by_sellers(searcher: tantivy.Searcher, options: Sequence[Query], own_
     return votes.index(max(votes))
 
 
-def list_listings(searcher: tantivy.Searcher, query: Query, names: Iterable[str]) -> dict[str, dict[Any, list[int]]]:
+def list_listings(searcher: tantivy.Searcher, query: Query, names: Collection[str]) -> dict[str, dict[Any, list[int]]]:
     """Like `count_values`, with the listing hashes instead of their number. For up to MAX_COUNTED matches."""
     check_deadline()
     nested = {"aggs": {"hashes": {"terms": {"field": LISTING_HASH, "size": MAX_COUNTED}}}}
-    results, get_key = (
-        searcher.aggregate(query, {name: _AGGREGATIONS[name] | nested for name in names}),
-        itemgetter("key"),
-    )
+    results = searcher.aggregate(query, {name: _AGGREGATIONS[name] | nested for name in names}) if names else {}
+    get_key = itemgetter("key")
     return {
         name: {bucket["key"]: list(map(get_key, bucket["hashes"]["buckets"])) for bucket in result["buckets"]}
         for name, result in results.items()

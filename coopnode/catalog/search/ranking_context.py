@@ -6,11 +6,12 @@ These are plain values, filled in by `seller_ranking_factors` and `search_servic
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from msgspec import Struct, field
 
 from coopnode.catalog.search import ranking
+from coopnode.catalog.search.documents import SELLER_BITS
 from coopnode.catalog.search.ranking import RankingWeights
 from coopnode.catalog.search.stock_bitmap import StockBitmap
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -34,6 +35,8 @@ class RankingContext(Struct, frozen=True):
     sellers: Mapping[str, SellerSignals] = field(default_factory=dict)
     sellers_by_score: Mapping[int, Sequence[str]] | None = None
     """Sellers grouped by their score bonus for attested criteria and catalog freshness, if precomputed."""
+    sellers_by_bits: Mapping[int, str] = field(default_factory=dict)
+    """The result of `index_seller_bits`, if precomputed."""
     hidden: frozenset[str] = frozenset()
     """Sellers that this site does not show."""
     hidden_listings: frozenset[ModerationTarget] = frozenset()
@@ -52,3 +55,12 @@ def group_sellers_by_score(
     for seller, features in sellers.items():
         groups[sum(ranking.score_seller(weights, *features))].append(seller)
     return groups
+
+
+def index_seller_bits(sellers: Iterable[str]) -> dict[int, str]:
+    """Map the seller bits of listing hashes to their seller, or to "" if several sellers have the same bits."""
+    index: dict[int, str] = {}
+    for seller in sellers:
+        bits = int(seller[: SELLER_BITS // 4], 16)
+        index[bits] = "" if bits in index else seller
+    return index

@@ -26,6 +26,8 @@ _PRICE_RANGE_COUNT = 5
 _SELLER_MASK = 2**documents.SELLER_BITS - 1
 _LISTINGS_PER_TERM = 6
 """Selecting one product by its term costs as much as aggregating this many listings."""
+_LISTINGS_PER_QUERY = 150
+"""Running the query once more costs as much as listing this many matches."""
 _normalize_name = lru_cache(maxsize=16_384)(tokenizer.normalize_code)  # The same few names recur in every query.
 
 
@@ -71,10 +73,11 @@ class ResultCounter:
 
     def count_facets(self, searcher: Searcher, query: Query, names: Sequence[str]) -> dict[str, SearchFacet]:
         """Return the named facets of the matches, which *query* selects. "criterion" comes with "seller"."""
-        counts, results = facets.count_values(searcher, query, names), {}
-        removed = self._out_of_stock if self._search.in_stock else set()
-        is_corrected = self.is_complete and (removed or self._shared)
-        listed = self._list_listings(searcher, query, counts, removed) if is_corrected else {}
+        removed, results = self._out_of_stock if self._search.in_stock else set(), {}
+        if self.is_complete:
+            counts, listed = self._count_listings(searcher, query, names, removed)
+        else:
+            counts, listed = facets.count_values(searcher, query, names), {}
         for name in (*names, "criterion") if SELLER in names else names:
             column = SELLER if name == "criterion" else name
             if not (offers := counts[column]):
@@ -88,36 +91,51 @@ class ResultCounter:
                     label: [key for value in values for key in listings.get(value, ())] for label, values in groups
                 }
             for label in listings.keys() & totals.keys():
-                hashes = set(listings[label])
-                totals[label] += (self._count(kept) if (kept := hashes - removed) else 0) - len(hashes)
+                if hashes := set(listings[label]):
+                    totals[label] += (self._count(kept) if (kept := hashes - removed) else 0) - len(hashes)
             choices = list(filter(itemgetter(1), totals.items()))
             if name != PRICE:
                 choices = _rank_values(choices)[: None if name == ATTRIBUTES else MAX_FACET_VALUES]
             results[name] = SearchFacet(name, tuple(starmap(FacetCount, choices)), self.is_exact)
         return results
 
-    def _list_listings(
-        self, searcher: Searcher, query: Query, counts: Mapping[str, Mapping[Any, int]], removed: set[int]
-    ) -> dict[str, dict[Any, list[int]]]:
-        """Return at least the shared and the *removed* listings, by facet and value."""
-        affected, listed = removed.union(self._shared), dict[str, dict[Any, list[int]]]()
-        if removed and SELLER in counts:  # Shared listings alone are usually too few for these shortcuts to pay.
-            sellers = {int(seller[: documents.SELLER_BITS // 4], 16): seller for seller in counts[SELLER]}
-            if len(sellers) == len(counts[SELLER]):  # Unless seller bits collide.
-                listed[SELLER] = _group_keys((key, sellers.get(key & _SELLER_MASK)) for key in affected)
-        if removed and PRICE in counts:
-            is_affected = list(map(affected.__contains__, self._hashes))
-            bands = self._hits.read_column(documents.PRICE_BAND, is_affected)
-            listed[PRICE] = _group_keys(zip(compress(self._hashes, is_affected), bands, strict=True))
-        if not (names := [name for name in counts if counts[name] and name not in listed]):
-            return listed
-        products = {self._products[key] for key in removed}
+    def _count_listings(
+        self, searcher: Searcher, query: Query, names: Sequence[str], removed: set[int]
+    ) -> tuple[dict[str, dict[Any, int]], dict[str, dict[Any, list[int]]]]:
+        """Return, by facet and value, the number of listings, and at least the shared and the *removed* ones."""
+        affected, columns = removed.union(self._shared), self._read_columns(names)
+        counts: dict[str, dict[Any, int]] = {name: Counter(values) for name, values in columns.items()}
+        counts.get(PRICE, {}).pop(None, 0)
+        if not affected:
+            return counts | facets.count_values(searcher, query, set(names) - counts.keys()), {}
+        is_affected = list(map(affected.__contains__, self._hashes))
+        listed = {
+            name: _group_keys(compress(zip(self._hashes, values, strict=True), is_affected))
+            for name, values in columns.items()
+        }
+        names = [name for name in names if name not in columns]
+        if len(self._hashes) <= _LISTINGS_PER_QUERY:
+            for name, groups in facets.list_listings(searcher, query, names).items():
+                counts[name] = {value: len(keys) for value, keys in groups.items()}
+                listed[name] = {value: [*affected.intersection(keys)] for value, keys in groups.items()}
+            return counts, listed
+        counts |= facets.count_values(searcher, query, names)
+        names, products = [name for name in names if counts[name]], {self._products[key] for key in removed}
         # A listing that is its own product has no product term.
         if len(affected) * _LISTINGS_PER_TERM < len(self._hashes) * len(names) and products.isdisjoint(removed):
             terms = list(map(documents.product_term, products.union(self._offers.values())))
             terms += map(documents.family_term, {*self._variants.values()})
             query = engine.combine([query, engine.match_terms(documents.TERMS, terms)])
-        return listed | facets.list_listings(searcher, query, names)
+        return counts, listed | facets.list_listings(searcher, query, names)
+
+    def _read_columns(self, names: Sequence[str]) -> dict[str, Sequence[Any]]:
+        """Return each match's value for those facets that need no aggregation."""
+        columns = {PRICE: self._hits.read_column(documents.PRICE_BAND)} if PRICE in names else {}
+        if SELLER in names:
+            sellers = list(map(self._context.sellers_by_bits.get, map(_SELLER_MASK.__and__, self._hashes)))
+            if all(sellers):
+                columns[SELLER] = sellers
+        return columns
 
     @cached_property
     def _out_of_stock(self) -> set[int]:

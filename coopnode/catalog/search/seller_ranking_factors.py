@@ -12,7 +12,12 @@ from dataclasses import dataclass
 
 from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.search import ranking
-from coopnode.catalog.search.ranking_context import RankingContext, SellerSignals, group_sellers_by_score
+from coopnode.catalog.search.ranking_context import (
+    RankingContext,
+    SellerSignals,
+    group_sellers_by_score,
+    index_seller_bits,
+)
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import parameters
@@ -38,6 +43,8 @@ class _SignalsSnapshot:
     sellers: dict[bytes, SellerSignals]
     by_hex: dict[str, SellerSignals]
     sellers_by_score: Mapping[int, Sequence[str]]
+
+    sellers_by_bits: Mapping[int, str]
 
 
 class SellerSignalsCache:
@@ -76,6 +83,7 @@ class SellerSignalsCache:
             seed=ranking.derive_daily_seed(state.block_id, now_ms // DAY_MS),
             sellers=sellers,
             sellers_by_score=snapshot.sellers_by_score,
+            sellers_by_bits=snapshot.sellers_by_bits,
         )
 
 
@@ -114,4 +122,5 @@ def _load_signals(tx: Transaction, state: CoopState, now_ms: int) -> _SignalsSna
     by_hex = {member_id.hex(): signals for member_id, signals in sellers.items()}
     features = {seller: (len(signals.criteria), signals.age_ms, None, 0) for seller, signals in by_hex.items()}
     weights = ranking.get_weights(state.policy)
-    return _SignalsSnapshot(now_ms, state.block_id, weights, sellers, by_hex, group_sellers_by_score(weights, features))
+    by_score = group_sellers_by_score(weights, features)
+    return _SignalsSnapshot(now_ms, state.block_id, weights, sellers, by_hex, by_score, index_seller_bits(by_hex))

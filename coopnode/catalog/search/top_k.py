@@ -8,9 +8,10 @@ end only after ties are broken, so that no listing's position depends on the sto
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
-from itertools import accumulate, compress, groupby, takewhile
+from itertools import accumulate, groupby, takewhile
 from operator import itemgetter
 from typing import Any, NamedTuple
 
@@ -32,6 +33,7 @@ SOLD_OUT_OFFSET = 2**66
 _WINDOW_GROWTH, _MAX_INLINE_WINDOW = 4, 4_000
 _CODE_VALUE = 1 - ranking.CODE_MATCH_SCORE
 _SELLER_MASK = 2**SELLER_BITS - 1
+_ID_COLUMNS = LISTING_HASH, PRODUCT, FAMILY
 _Match = tuple[int, int, int, int | None, tantivy.DocAddress]
 """(sort value, listing hash, product ID, family ID, address)"""
 
@@ -85,13 +87,14 @@ class RankedHits:
         # Fetching more hits costs far less than repeating the query. Their columns are read only when needed.
         result = self._search(query, max(window, facets.MAX_COUNTED))
         self._hits = result.hits
+        self._columns: dict[str, Sequence[Any]] = {}
         self.total: int = result.count  # type: ignore[attr-defined]  # Missing from the type stubs.
         self.first_page_total = self.total
         """Determines the size of rounds, which must not change between pages."""
 
     @cached_property
     def _first_window(self) -> list[_Match]:
-        return self._read(self._hits[: self._window])
+        return self._read(self._hits[: self._window], 0)
 
     def exclude_sellers(self, member_ids: Iterable[bytes]) -> RankedHits:
         """Run the query again without these sellers."""
@@ -100,14 +103,15 @@ class RankedHits:
 
     def read_ids(self, *, large_sample: bool) -> Sequence[Sequence[Any]]:
         """Return the listing hashes, product IDs and family IDs of the matches, or of a sample if there are many."""
-        if self._window < self.total and (large_sample or self.total <= facets.MAX_COUNTED):
-            addresses = list(map(itemgetter(1), self._hits))
-            return [self._searcher.fast_field_values(name, addresses) for name in (LISTING_HASH, PRODUCT, FAMILY)]
-        return list(zip(*self._first_window, strict=True))[1:4] or [(), (), ()]
+        if large_sample or self.total <= facets.MAX_COUNTED:
+            return list(map(self.read_column, _ID_COLUMNS))
+        return list(zip(*self._first_window, strict=True))[1:4]
 
-    def read_column(self, name: str, is_wanted: Iterable[bool]) -> Sequence[Any]:
-        """Return an integer column for some of the matches of `read_ids`."""
-        return self._searcher.fast_field_values(name, [address for _, address in compress(self._hits, is_wanted)])
+    def read_column(self, name: str) -> Sequence[Any]:
+        """Return an integer column of the first MAX_COUNTED matches or more."""
+        if name not in self._columns:
+            self._columns[name] = self._searcher.fast_field_values(name, list(map(itemgetter(1), self._hits)))
+        return self._columns[name]
 
     def starts_with_one_seller(self) -> bool:
         """Return whether the first window seems to hold only one seller's matches. Runs no query."""
@@ -115,11 +119,17 @@ class RankedHits:
 
     def __iter__(self) -> Iterator[RankedHit]:
         stock, sold_out = self._order.stock, []
-        by_code = [match[1] for match in takewhile(lambda match: match[0] < _CODE_VALUE, self._first_window)]
-        # The product that a code names stays first even if nobody has it.
-        kept = set(by_code) if stock is not None and set(stock.look_up(by_code)) == {False} else ()
+        if stock is None:
+            yield from self._iter_ranked()
+            return
+        hashes = list(map(itemgetter(1), self._first_window))
+        states = dict(zip(hashes, stock.look_up(hashes), strict=True))
+        by_code = hashes[: bisect_left(self._first_window, _CODE_VALUE, key=itemgetter(0))]
+        if set(map(states.get, by_code)) == {False}:  # The product that a code names stays first even if nobody has it.
+            states |= dict.fromkeys(by_code)
         for hit in self._iter_ranked():
-            if stock is not None and stock.look_up([hit.listing_hash])[0] is False and hit.listing_hash not in kept:
+            key = hit.listing_hash
+            if (states[key] if key in states else stock.look_up([key])[0]) is False:
                 sold_out.append(hit)
             else:
                 yield hit
@@ -147,7 +157,7 @@ class RankedHits:
                 return
             if window < len(self._hits):
                 start, window = window, min(window * 3 // 2, len(self._hits))
-                matches = matches + self._read(self._hits[start:window])
+                matches = matches + self._read(self._hits[start:window], start)
                 continue
             if (window := min(window * _WINDOW_GROWTH, MAX_HITS)) > _MAX_INLINE_WINDOW:
                 require_thread()
@@ -159,19 +169,28 @@ class RankedHits:
             return self._searcher.search(query, limit, order_by_field=self._order.column, order=Order.Asc)
         return self._searcher.search(query, limit, weight_by_field=self._order.weight_column)
 
-    def _read(self, hits: Sequence[tuple[Any, tantivy.DocAddress]]) -> list[_Match]:
+    def _read(self, hits: Sequence[tuple[Any, tantivy.DocAddress]], start: int | None = None) -> list[_Match]:
+        """Add the IDs to some hits. *start* is their position in the first result, if they are from it."""
         if not hits:
             return []
         values, addresses = zip(*hits, strict=True)
         if not self._order.column:
             offset = self._order.score_offset
             values = tuple([offset - round(score) for score in values])
-        read_column: Any = self._searcher.fast_field_values
-        columns = (read_column(name, addresses) for name in (LISTING_HASH, PRODUCT, FAMILY))
+        if start is not None and self._columns:
+            columns = [self.read_column(name)[start : start + len(hits)] for name in _ID_COLUMNS]
+        else:
+            columns = [self._searcher.fast_field_values(name, list(addresses)) for name in _ID_COLUMNS]
         return list(zip(values, *columns, addresses, strict=True))
 
     def _break_tie(self, tie: Sequence[_Match], *, in_rounds: bool) -> Iterator[RankedHit]:
         multiplier, offset, prime = self._multiplier, self._offset, self._prime
+        if len(tie) == 1 and not in_rounds:
+            value, listing_hash, product, family, address = tie[0]
+            seller_key = ((listing_hash & _SELLER_MASK) * multiplier + offset) % prime
+            listing_key = (listing_hash * multiplier + offset) % prime
+            yield RankedHit(value, 0, 0, seller_key, listing_key, listing_hash, product, family, address)
+            return
         keyed = [
             (
                 self._get_round(match[1]) if in_rounds else 0,
