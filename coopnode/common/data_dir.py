@@ -58,6 +58,7 @@ class DataDirectory:
         self.index = path / "index"
         self.images = path / "images"
         self.columns = path / "columns.json"
+        self.layouts = path / "confirmed-layouts"
         self.runtime_file = path / "control.json"
         self.database_copy = path / "snapshot.db"
         self.incoming = path / "incoming"

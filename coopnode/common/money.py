@@ -131,6 +131,13 @@ def parse_money(text: str, default_currency: str = "") -> tuple[int, str]:
         return _to_price_minor(parse_figure(match["amount"]), currency, text), currency
 
 
+def find_currencies(price: str) -> tuple[str, ...]:
+    """Return the currencies that the symbol or code in a price may stand for, the most common first."""
+    symbol = _NUMERIC_PART.sub("", price.translate(_SPACES)).strip(" .,-")
+    is_code = len(symbol) == 3 and i18n.is_current_currency(symbol.upper())
+    return _CURRENCY_SYMBOLS.get(symbol.casefold(), (symbol.upper(),) if is_code else ())
+
+
 def parse_amount(text: str, currency: str) -> int:
     """Parse a payment amount into minor units. It may be negative, to reverse an earlier payment."""
     digits = text.strip().removeprefix("-")

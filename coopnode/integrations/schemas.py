@@ -184,7 +184,17 @@ class ImportInput(AdminInput, frozen=True, kw_only=True):
     complete: Annotated[bool, describe_field("The file is the complete range: withdraw the other products.")] = False
     dry_run: Annotated[bool, describe_field("Only report what would change.")] = False
     ignored_columns: Annotated[tuple[str, ...], describe_field("Unread columns that need no confirmation.")] = ()
+    allow_free: Annotated[bool, describe_field("A price of 0 means free of charge, instead of no price.")] = False
     confirm: Annotated[bool, describe_field("Import despite warnings, instead of failing with status 409.")] = False
+
+
+class ImportedSample(ApiResponse, frozen=True, kw_only=True):
+    """A product with its price, unit, tax and stock as buyers will see them, and its cells in the file."""
+
+    sku: str
+    title: str
+    terms: list[str]
+    cells: dict[str, str]
 
 
 class ImportResult(ApiResponse, frozen=True, kw_only=True):
@@ -196,7 +206,9 @@ class ImportResult(ApiResponse, frozen=True, kw_only=True):
     unchanged: int
     unknown_skus: Annotated[int, describe_field("Skipped: the product does not exist and its row has no title.")]
     unread_columns: list[str]
-    warnings: Annotated[list[str], describe_field("Unread columns that look important, and implausible changes.")]
+    warnings: Annotated[list[str], describe_field("What is new about the layout, and implausible changes.")]
+    remarks: Annotated[list[str], describe_field("Which rows and cells were skipped, and why.")]
+    samples: Annotated[list[ImportedSample], describe_field("For a dry run, or if there are warnings.")]
 
 
 class UndoneImport(ApiResponse, frozen=True, kw_only=True):

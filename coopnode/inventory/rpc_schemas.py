@@ -294,6 +294,17 @@ class ListingChange(Struct, omit_defaults=True):
     quantity_before: str | None = None
 
 
+class ImportSample(Struct):
+    """A product as buyers will see it, and its row in the file."""
+
+    sku: str
+    title: str
+    terms: list[Message]
+    """Price, unit, tax and stock."""
+    position: Message
+    cells: dict[str, str] = {}
+
+
 class ImportReport(Struct):
     """What was read from a file: row counts, the first invalid rows and the columns that were not used."""
 
@@ -303,6 +314,8 @@ class ImportReport(Struct):
     invalid: int = 0
     bad_rows: list[Message] = []
     unread_columns: list[str] = []
+    remarks: list[Message] = []
+    """Which sheets, rows and cells were skipped, and why."""
 
     def add_bad_row(self, message: Message) -> None:
         """Count a bad row and keep its message, up to the limit."""

@@ -32,7 +32,8 @@ from coopnode.inventory.rpc_schemas import GetLastImport, ImportPreview, Listing
 @click.option("--keep-going", is_flag=True, help="Import the valid rows even if some are invalid.")
 @click.option("--complete", is_flag=True, help="The file is your complete range: withdraw the products that it lacks.")
 @click.option("--ignore-column", "ignored", multiple=True, metavar="NAME", help="Do not ask about this unread column.")
-@click.option("--yes", is_flag=True, help="Confirm unread columns and implausible changes without asking.")
+@click.option("--allow-free", is_flag=True, help="A price of 0 means free of charge. Default: it means no price.")
+@click.option("--yes", is_flag=True, help="Confirm a new layout and implausible changes without asking.")
 @click.option("--dry-run", is_flag=True, help="Show what would change for each product, without changing it.")
 def import_inventory(
     state: CliContext,
@@ -44,6 +45,7 @@ def import_inventory(
     *,
     interactive: bool,
     complete: bool,
+    allow_free: bool,
     yes: bool,
     keep_going: bool,
     dry_run: bool,
@@ -51,10 +53,10 @@ def import_inventory(
     """Import products from a file, creating, updating or withdrawing them by SKU.
 
     Only the fields that the file has are changed, and products that are not in it stay as they are. If any row is
-    invalid, nothing is imported unless you use --keep-going. If an unread column looks important, or prices or stock
+    invalid, nothing is imported unless you use --keep-going. If the layout is new, or prices or stock
     change implausibly, you are asked first. `coopnode stock undo-import` reverses the import.
 
-    The column mapping is saved for future files with the same header.
+    A confirmed layout is saved for future files with the same header.
     """
     from coopnode.cli.commands import inventory_columns
 
@@ -66,7 +68,7 @@ def import_inventory(
     with import_pipeline.acquire_import_lock(state.data_dir), state.open_client() as client:
         if interactive or changes:
             inventory_columns.choose_column_mapping(state.data_dir, file, changes, interactive=interactive)
-        options = ImportOptions(currency_code, format_name, keep_going, complete, dry_run, ignored)
+        options = ImportOptions(currency_code, format_name, keep_going, complete, dry_run, ignored, allow_free)
         with ExitStack() as display:
             display.callback(sys.setswitchinterval, sys.getswitchinterval())
             sys.setswitchinterval(0.0005)  # The thread that sends a batch waits for the GIL several times.
@@ -142,6 +144,9 @@ def _prompt(outcome: ImportOutcome) -> bool:
 
 
 def _print_questions(outcome: ImportOutcome) -> None:
+    for sample in outcome.samples:
+        output.print_note(f"{sample.title} ({sample.sku}): {'; '.join(map(str, sample.terms))}")
+        output.print_note(" | ".join([f"    from {sample.position}", *map(": ".join, sample.cells.items())]))
     for question in outcome.questions:
         output.print_note(str(question))
 
@@ -153,12 +158,13 @@ def _print_outcome(outcome: ImportOutcome, options: ImportOptions) -> None:
         rows = {"listing_count" if name == "imported" else name: value for name, value in asdict(report).items()}
         changes = {name: value for name, value in asdict(preview or ImportPreview()).items() if name != "plan_id"}
         result = {"imported": outcome.is_imported, "publication": outcome.status and outcome.status.publication}
-        output.print_json({**rows, **changes, "questions": outcome.questions, **result})
+        output.print_json({**rows, **changes, "questions": outcome.questions, "samples": outcome.samples, **result})
     for message in report.bad_rows:
         output.print_note(str(message))
     if report.invalid > len(report.bad_rows):
         output.print_note(f"... and {output.pluralize(report.invalid - len(report.bad_rows), 'more invalid row')}.")
     if preview is None:
+        _print_questions(outcome)
         invalid_rows = output.pluralize(report.invalid, "invalid row")
         if options.is_complete:
             raise NodeError("{rows}: nothing was changed. A complete range must have none.", rows=invalid_rows)
@@ -167,9 +173,9 @@ def _print_outcome(outcome: ImportOutcome, options: ImportOptions) -> None:
             invalid_rows=invalid_rows,
             products=output.pluralize(report.imported, "product"),
         )
-    if options.dry_run:
+    if options.dry_run or not report.imported + preview.withdrawn:
         _print_questions(outcome)
-    elif outcome.questions and report.imported + preview.withdrawn and not outcome.is_imported:
+    elif outcome.questions and not outcome.is_imported:
         raise NodeError(
             "Nothing was changed. Correct the file or map its columns (--map). To import it as it is, add --yes.",
             code="confirmation_required",
@@ -184,6 +190,8 @@ def _print_summary(outcome: ImportOutcome, preview: ImportPreview, *, dry_run: b
     output.print_line(f"{_format_counts(preview)}.")
     if preview.scheduled:
         output.print_line(f"Prices that begin or end later: {output.pluralize(preview.scheduled, 'product')}.")
+    for remark in report.remarks:
+        output.print_line(str(remark))
     if report.unread_columns:
         output.print_line(f"Columns not read: {', '.join(report.unread_columns)}.")
     if preview.unknown_skus:

@@ -8,7 +8,9 @@ prices and order limits are never suggested as the price or the stock, and of tw
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
 from enum import StrEnum
 from itertools import islice
 
@@ -16,16 +18,18 @@ from msgspec import Struct
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
-from coopnode.common.money import parse_number
+from coopnode.common.money import find_currencies, parse_number
 from coopnode.inventory.importers.column_names import (
     NOT_SELLING_PRICE,
     NOT_STOCK,
     describe_price_column,
     normalize_name,
 )
-from coopnode.inventory.importers.fields import normalize_barcode, parse_bool
+from coopnode.inventory.importers.fields import normalize_barcode, parse_bool, parse_integer, parse_tax_bp
 from coopnode.inventory.importers.formats import native_csv
-from coopnode.inventory.importers.tables import TableRow, TableSource
+from coopnode.inventory.importers.models import ReadContext
+from coopnode.inventory.importers.sizes import parse_size
+from coopnode.inventory.importers.tables import TableHeader, TableRow, TableSource
 from coopnode.protocol.catalog.records import is_valid_gtin
 
 IGNORED = ""
@@ -94,9 +98,11 @@ _HEADER_KEYWORDS = {
     "price": "price preis vk verkaufspreis brutto endpreis bruttopreis prix pvp precio prezzo prijs cena preco pris"
     " pvttc retail rate netto nettopreis ladenpreis einzelpreis stuckpreis listenpreis vkpreis vkbrutto vknetto"
     " tarif pv pu ttc ht puht pvht puttc selling sell prices preise each",
-    "sale_price": "promo promotion special angebot angebotspreis aktionspreis sonderpreis solde reduit discounted",
+    "sale_price": "promo promotion special angebot angebotspreis aktionspreis sonderpreis solde reduit discounted"
+    " oferta offerta offer",
     "discount_percent": "discount rabatt nachlass remise reduction",
-    "published": "status statut active aktiv actif published enabled visible online sichtbar publie",
+    "published": "status statut active aktiv actif activo attivo actief published enabled"
+    " visible online sichtbar publie",
     "archived": "archived archiviert archive discontinued deleted geloscht gesperrt inactive inaktiv"
     " ausgelistet hidden",
     "variant_name": "variation variant variante ausfuhrung declinaison",
@@ -132,13 +138,20 @@ _WEAK_KEYWORDS = frozenset({
 })  # fmt: skip
 """They lose against a more specific word in another column: "ID" against "Internal Reference"."""
 _PREFERRED_NAMES = {
-    "price": re.compile(r"sell|sales|retail|regular|vk|verkauf|laden|endpreis|vente|\bpv"),
+    "price": re.compile(r"sell|sales|retail|regular|vk|verkauf|laden|endpreis|vent[ae]|vend[ai]|\bpv"),
     "quantity": re.compile(r"stock|hand|store|inventor|availab|bestand|lager|vorrat|dispo"),
 }
 _PLACEHOLDER_NAME = re.compile(r"([a-z]{0,2}|col|column|field|spalte|feld|colonne|champ|unnamed) ?\d*")
 _NOT_MONEY = re.compile(r"weight|gewicht|poids|group|gruppe|code|date|datum")
+_STRICT_PARSERS: dict[str, Callable[[str], object]] = {
+    **dict.fromkeys(("published", "archived", "available"), parse_bool),
+    **dict.fromkeys(("weight_g", "min_quantity"), parse_integer),
+    "tax_percent": parse_tax_bp,
+    "pack": lambda cell: parse_size(cell, ReadContext("")) if cell[-1].isalpha() else parse_number(cell, decimal=".,"),
+}
 _NAMED_SCORE = 60
-_SAMPLE_ROWS = 200
+_SAMPLE_ROWS = 2_000
+_MAX_TESTED_VALUES = 200
 _MAX_EXAMPLES = 3
 
 
@@ -151,11 +164,14 @@ class MappingReason(StrEnum):
     BARCODES = "the values are valid barcodes"
     IMAGES = "the values are image URLs"
     LINKS = "the values are URLs"
-    MONEY = "the values are amounts with two decimals"
+    MONEY = "the values are amounts of money"
     COUNTS = "the values are numbers"
     UNIQUE = "the values are unique"
     SHORT_TEXT = "the values are short, distinct texts"
     LONG_TEXT = "the values are long texts"
+    CURRENCIES = "the values are currency codes"
+    SIZES = "the values are pack sizes"
+    VARIANTS = "the values tell products of the same name apart"
     AMBIGUOUS = "several columns fit: choose one"
     NOT_FOR_BUYERS = "not a selling price or a stock level"
     UNKNOWN = "not recognized"
@@ -170,6 +186,7 @@ class ColumnSuggestion(Struct, frozen=True):
     examples: tuple[str, ...]
 
 
+_Assignments = dict[int, tuple[str, MappingReason]]
 ColumnMapping = Mapping[str, str]
 """Lowercase column name -> field. Columns that are not listed are skipped."""
 MappingLookup = Callable[[frozenset[str]], ColumnMapping | None]
@@ -182,7 +199,10 @@ def suggest_mapping(table: TableSource, mapping: ColumnMapping | None = None) ->
     If the user has already chosen a `mapping`, its fields are returned instead of suggestions.
     """
     rows = [row for row in islice(table.iter_rows(), _SAMPLE_ROWS) if isinstance(row, TableRow)]
-    cells = [[row.get(column) for row in rows] for column in table.columns]
+    rows = [row for row in rows if sum(map(bool, row.cells.values())) > 1] or rows  # without headings
+    rows = [row for row in rows if set(row.cells.values()) != set(table.header)]
+    no_value = re.compile(f"^{native_csv.NO_VALUE}$")
+    cells = [[no_value.sub("", row.get(column)) for row in rows] for column in table.columns]
     assignments = _assign_fields(table, cells) if mapping is None else {}
     if mapping is not None:
         assignments = {
@@ -198,6 +218,42 @@ def suggest_mapping(table: TableSource, mapping: ColumnMapping | None = None) ->
         examples = tuple(list(dict.fromkeys(filter(None, cells[index])))[:_MAX_EXAMPLES])
         columns.append(ColumnSuggestion(name, field, reason, examples))
     return columns
+
+
+def get_native_mapping(table: TableSource) -> ColumnMapping:
+    """Return the fields of the columns that have one of our own names."""
+    prefix = native_csv.ATTRIBUTE_PREFIX
+    return {
+        name: ATTRIBUTE_FIELD if name.startswith(prefix) else native_csv.field_for_column(name)
+        for name in table.columns
+    }
+
+
+def propose_mapping(table: TableSource, ignored: Collection[str] = ()) -> ColumnMapping | None:
+    """Return the mapping to preview a table with, or None if it needs none or the seller has to choose."""
+    own, is_native = get_native_mapping(table), native_csv.matches_format(table.names)
+    is_clear = "quantity" in own or _find_amount_column(table.header, dict(enumerate(own.values()))) is None
+    if is_native and is_clear and all(field or column in ignored for column, field in own.items()):
+        return None
+    mapping = {
+        column: own[column] if column in ignored else suggestion.field
+        for column, suggestion in zip(table.columns, suggest_mapping(table), strict=True)
+    }
+    if is_native and is_clear and mapping == own:
+        return None
+    with suppress(ParseError):
+        validate_mapping(mapping)
+        return mapping if is_native or not {"price", "quantity"}.isdisjoint(mapping.values()) else None
+    return None
+
+
+def number_columns(table: TableSource) -> TableSource:
+    """Return the table with the columns #1, #2 and so on, if its first row is a product rather than a header."""
+    is_named = any(normalize_name(name) in _FIELD_BY_KEYWORD for name in table.header)
+    if is_named or not any("#" not in name and _is_number(name) for name in table.header):
+        return table
+    names = tuple(f"#{position + 1}" for position in range(len(table.header)))
+    return replace(table, parsed_header=TableHeader(table.header_row - 1, names, names))
 
 
 def validate_mapping(mapping: ColumnMapping) -> None:
@@ -241,7 +297,10 @@ def _assign_fields(table: TableSource, cells: Sequence[Sequence[str]]) -> dict[i
         rivals = [
             other
             for other, other_scores in enumerate(scores)
-            if other not in assignments and field in other_scores and other_scores[field][0] == score
+            if other not in assignments
+            and field in other_scores
+            and other_scores[field][0] == score
+            and (other == -index or cells[other] != cells[-index])
         ]
         if reason is MappingReason.COUNTS and len(rivals) > 1:
             continue
@@ -249,12 +308,67 @@ def _assign_fields(table: TableSource, cells: Sequence[Sequence[str]]) -> dict[i
             assignments |= dict.fromkeys(rivals, (field + UNDECIDED, MappingReason.AMBIGUOUS))
         else:
             assignments[-index] = field, reason
+    if native_csv.matches_format(table.names):
+        _keep_native_fields(list(get_native_mapping(table).values()), assignments)
+    _reinterpret_amounts(table.header, cells, assignments)
+    _find_variant_column(cells, assignments)
     return assignments
+
+
+def _keep_native_fields(own: list[str], assignments: _Assignments) -> None:
+    """In a table with our own names, report values that do not fit row by row, and replace no name on a guess."""
+    for index, own_field in enumerate(own):
+        field, reason = assignments.get(index, (IGNORED, MappingReason.UNKNOWN))
+        if not own_field and reason in (MappingReason.SHORT_TEXT, MappingReason.COUNTS):
+            del assignments[index]
+        is_needed = own_field == "price" or (own_field == "sku" and "title" not in own)
+        if is_needed and not field and all(other != own_field for other, _ in assignments.values()):
+            assignments[index] = own_field, MappingReason.NAME
+
+
+def _find_amount_column(header: Sequence[str], fields: Mapping[int, str]) -> int | None:
+    """Return the column that may be the stock or the pack size: a mere "quantity" beside a unit and a price."""
+    columns = {field: index for index, field in fields.items()}
+    if not {"quantity", "unit", "price"} <= columns.keys() or "pack" in columns:
+        return None
+    return None if _PREFERRED_NAMES["quantity"].search(header[columns["quantity"]].casefold()) else columns["quantity"]
+
+
+def _reinterpret_amounts(header: Sequence[str], cells: Sequence[Sequence[str]], assignments: _Assignments) -> None:
+    """Nobody sells by the single gram or milliliter, so a quantity beside such a unit is the pack size."""
+    fields = {index: field for index, (field, _) in assignments.items()}
+    units = {cell.casefold() for index in fields if fields[index] == "unit" for cell in cells[index]}
+    if (column := _find_amount_column(header, fields)) is not None and units & {"g", "gr", "ml", "cl"}:
+        assignments[column] = "pack", MappingReason.SIZES
+
+
+def _find_variant_column(cells: Sequence[Sequence[str]], assignments: _Assignments) -> None:
+    """If products repeat, name their variants after the column of short texts that tells most of them apart."""
+    columns = {field: cells[index] for index, (field, _) in assignments.items()}
+    if "title" not in columns or "variant_name" in columns or {"sku", "location"} <= columns.keys():
+        return
+    keys = [columns[name] for name in ("title", "pack", "unit") if name in columns]
+    counts = {
+        index: len(set(zip(*keys, column, strict=True)))
+        for index, column in enumerate(cells)
+        if assignments.get(index, ("category",))[0] in ("category", "brand")
+        and max(map(len, column), default=0) <= 60
+        and _matching_fraction(list(filter(None, column)), _is_number) < 0.9
+    }
+    distinct, total = len(set(zip(*keys, strict=True))), len(keys[0])
+    is_needed = len(set(columns.get("sku", ()))) < total or distinct < 0.7 * total
+    if is_needed and counts and 2 * max(counts.values()) > distinct + total:
+        assignments[max(counts, key=counts.__getitem__)] = "variant_name", MappingReason.VARIANTS
 
 
 def _reinterpret_prices(header: Sequence[str], scores: list[dict[str, tuple[int, MappingReason]]]) -> None:
     """Prefer the gross price of a net and gross pair. Beside another price, "Sale price" is a reduced one."""
     named = [index for index, fits in enumerate(scores) if fits.get("price", (0,))[0] >= _NAMED_SCORE]
+    is_update = native_csv.matches_format(frozenset(map(str.casefold, header)))
+    if not named and not is_update and any("sale_price" in fits for fits in scores):
+        for fits in scores:  # On its own, a reduced price is the price, and already has its discount.
+            fits.pop("discount_percent", None)
+            fits.update({"price": fits.pop("sale_price")} if "sale_price" in fits else {})
     has_gross = any(describe_price_column(header[index]).tax_included for index in named)
     for index in named if len(named) > 1 else ():
         if normalize_name(header[index]).startswith("sale price"):
@@ -270,6 +384,8 @@ def _score_column(name: str, cells: list[str], row_count: int) -> dict[str, tupl
     words, exact = normalize_name(name), native_csv.field_for_column(name.casefold())
     if exact == "text" and "title" in _score_values(cells, row_count):  # short: the name, unless another column is
         return {"title": (_NAMED_SCORE + 1, MappingReason.SHORT_TEXT), exact: (_NAMED_SCORE, MappingReason.NAME)}
+    if exact == "sku" and len(cells) < row_count / 2:  # most likely optional in the program that wrote it
+        return {}
     if exact and exact not in _PREFERRED_NAMES and _values_fit_field(exact, cells):
         return {exact: (200, MappingReason.NAME)}
     name_scores = _score_name(words) | ({exact: 100} if exact else {})
@@ -278,8 +394,14 @@ def _score_column(name: str, cells: list[str], row_count: int) -> dict[str, tupl
     if is_amount and not exact and NOT_SELLING_PRICE.search(words):
         return {IGNORED: (0, MappingReason.NOT_FOR_BUYERS)}
     scores = _score_values(cells, row_count)
-    if name_scores:
+    if len(cells) < 0.98 * row_count or len(set(cells)) < 0.9 * len(cells):
+        name_scores.pop("sku", None)
+    if name_scores or _NOT_MONEY.search(words):
         scores.pop("price", None)
+    if "quantity" in name_scores and cells and not is_numeric:  # "yes" or "500 g"
+        name_scores |= dict.fromkeys(("available", "pack"), _NAMED_SCORE)
+    if "available" in name_scores and not _values_fit_field("available", cells):
+        name_scores["quantity"] = _NAMED_SCORE
     if not _PLACEHOLDER_NAME.fullmatch(words):  # any named number could be a count, so its values prove nothing
         scores.pop("quantity", None)
         if is_numeric and not {"sku"} & name_scores.keys():
@@ -291,7 +413,8 @@ def _score_column(name: str, cells: list[str], row_count: int) -> dict[str, tupl
         if field not in _PREFERRED_NAMES:
             scores[field] = score + scores.get(field, (0, reason))[0], reason
         elif field == exact or _may_hold(field, words):
-            scores[field] = _rank_name(field, name, is_exact=field == exact), reason
+            is_unused = not any(cell.strip("0., ") for cell in cells)
+            scores[field] = _rank_name(field, name, is_exact=field == exact) - 40 * (is_unused and not exact), reason
         else:
             scores = {IGNORED: (_NAMED_SCORE, MappingReason.NOT_FOR_BUYERS)} | scores
     return scores
@@ -304,6 +427,11 @@ def _score_name(words: str) -> dict[str, int]:
     for token in tokens:
         field = _FIELD_BY_KEYWORD.get(token) or ("price" if token.endswith("preis") else "")
         field = field or ("quantity" if token.endswith("bestand") else "")
+        if not field and token in tokens[:-1]:  # a compound or an inflection: "productprice", "productos"
+            stems = (stem for size in range(len(token) - 1, 4, -1) for stem in (token[-size:], token[:size]))
+            meanings = {_FIELD_BY_KEYWORD[stem] for stem in stems if stem in _FIELD_BY_KEYWORD}
+            if len(meanings := meanings - {"title"} or meanings) == 1:
+                scores.setdefault(meanings.pop(), 40)
         if field:
             scores[field] = max(scores.get(field, 0), 50 if token in _WEAK_KEYWORDS else _NAMED_SCORE)
     if not _TITLE_OR_DESCRIPTION_WORDS.isdisjoint(tokens):
@@ -314,6 +442,12 @@ def _score_name(words: str) -> dict[str, int]:
             scores.pop(field, None)  # "Price incl. VAT", "Unit price"
         if "sale_price" in scores or (not is_price_name and len(scores) > 1) or "discount_percent" in scores:
             scores.pop("price", None)  # "Special price", "VAT rate"
+    if re.search(r"weight|gewicht|poids|peso|dimension|length", words):
+        scores.pop("unit", None)  # the unit of another column, not the unit of sale
+    if {"category", "brand", "tax_percent", "image_urls", "unit"} & scores.keys():  # "Category name", "Brand ID"
+        scores = {field: score for field, score in scores.items() if field not in ("title", "sku")}
+    if "option" in tokens and "name" in tokens:
+        return {IGNORED: _NAMED_SCORE}  # "Size", whereas a variant is named after the value
     if "variant_name" in scores and set(scores) - {"title", "variant_name"}:
         del scores["variant_name"]  # "Variant SKU"
     elif "variant_name" in scores:
@@ -348,40 +482,49 @@ def _score_values(cells: list[str], row_count: int) -> dict[str, tuple[int, Mapp
         ):
             return {"image_urls": (90, MappingReason.IMAGES)}
         return {"url": (80, MappingReason.LINKS)}
+    if all(len(cell) == 3 and find_currencies(cell) == (cell,) for cell in set(cells)):
+        return {"currency": (90, MappingReason.CURRENCIES)}
     is_unique = len(set(cells)) == row_count
     if _matching_fraction(cells, _is_number) > 0.9:
-        is_money = _matching_fraction(cells, lambda cell: re.search(r"[.,]\d\d(\D*)$", cell) is not None) > 0.7
+        is_money = (
+            _matching_fraction(cells, lambda cell: bool(re.search(r"[.,]\d\d?$", cell) or find_currencies(cell))) > 0.5
+        )
         scores = {"price": (50, MappingReason.MONEY)} if is_money else {"quantity": (20, MappingReason.COUNTS)}
         return scores | ({"sku": (30, MappingReason.UNIQUE)} if is_unique and not is_money else {})
     length = sum(map(len, cells)) / len(cells)
     if length > 80:
         return {"text": (50, MappingReason.LONG_TEXT)}
-    scores = (
-        {"title": (30 + min(int(length), 20), MappingReason.SHORT_TEXT)} if len(set(cells)) > 0.7 * len(cells) else {}
-    )
-    return scores | (
-        {"sku": (40, MappingReason.UNIQUE)} if is_unique and not any(" " in cell for cell in cells) else {}
-    )
+    scores, is_code = {}, _matching_fraction(cells, lambda cell: " " not in cell and not cell[1:].islower()) > 0.8
+    if len(set(cells)) > 0.5 * row_count and any(map(str.isalpha, "".join(cells[:20]))):
+        scores["title"] = 25 if is_code else 45, MappingReason.SHORT_TEXT  # of several, the first is the name
+    if is_unique and (is_code or not any(" " in cell for cell in cells)):
+        scores["sku"] = 40, MappingReason.UNIQUE
+    return scores
 
 
 def _values_fit_field(field: str, cells: list[str]) -> bool:
     """Return whether the values are plausible for `field`; for example, prices must be numeric."""
-    if field in ("price", "sale_price", "quantity", "tax_percent", "weight_g", "base_quantity", "deposit"):
+    if field in _STRICT_PARSERS:  # optional, so not worth an invalid row
+        return all(_can_parse(_STRICT_PARSERS[field], cell) for cell in set(cells))
+    if field in ("price", "sale_price", "quantity", "base_quantity", "deposit"):
         return _matching_fraction(cells, _is_number) > 0.5 or not cells
     if field == "discount_percent":  # without a percent sign, it could be an amount
         return _matching_fraction(cells, lambda cell: "%" in cell) > 0.5
-    if field in ("published", "archived", "available"):
-        return all(map(_is_yes_or_no, cells))
-    if field in ("sku", "title"):
+    if field == "sku":
         return bool(cells)
-    if field == "location":
-        return _matching_fraction(cells, _is_number) < 0.5
+    if field in ("title", "location", "unit", "category", "brand"):
+        return _matching_fraction(cells, _is_number) < 0.5 and (bool(cells) or field != "title")
+    if field == "currency":
+        return all(map(find_currencies, set(cells)))
+    if field in ("url", "image_urls"):
+        return not cells or any("://" in cell for cell in cells)
     if field == "gtin":
         return _matching_fraction(cells, lambda cell: normalize_barcode(cell).isdigit()) > 0.5 or not cells
     return True
 
 
 def _matching_fraction(cells: list[str], predicate: Callable[[str], bool]) -> float:
+    cells = cells[:: len(cells) // _MAX_TESTED_VALUES + 1]
     return sum(map(predicate, cells)) / len(cells) if cells else 0
 
 
@@ -390,12 +533,12 @@ def _is_number(cell: str) -> bool:
         parse_number(re.sub(r"[^\d.,' -]", "", cell.lstrip("-")).removesuffix(",-"), decimal=".,")
     except ParseError:
         return False
-    return sum(map(str.isalpha, cell)) <= 3 and not re.match(r"[A-Za-z]+-?\d+$", cell)  # "4 EUR", but not "A1"
+    return not any(map(str.isalpha, cell)) or bool(find_currencies(cell))  # "4 EUR", but not "A1" or "4 kg"
 
 
-def _is_yes_or_no(cell: str) -> bool:
+def _can_parse(parse: Callable[[str], object], cell: str) -> bool:
     try:
-        parse_bool(cell)
+        parse(cell)
     except ParseError:
         return False
     return True

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from enum import Enum, auto
 from fractions import Fraction
 from itertools import islice
+from zlib import crc32
 
 import msgspec
 
@@ -33,7 +34,7 @@ MAX_STOCK_FACTOR, MIN_STOCK_JUMP_MILLI = 100, 1_000_000
 """A quantity that grows by this factor, to this level or more, suggests a wrong unit or decimal separator."""
 MAX_PLAUSIBLE_STOCK_MILLI = 10**10
 """Ten million or more is probably a barcode or a date."""
-MIN_PRICE_PER_GRAM_MINOR = 50
+MIN_PRICE_PER_GRAM_MINOR = 10
 """A price this high for one gram or milliliter suggests that the pack size was read as the stock, or not at all."""
 
 
@@ -69,6 +70,8 @@ decode_stock = msgspec.msgpack.Decoder(StockRecord).decode
 
 
 class _Finding(Enum):
+    ZERO_PRICE = auto()
+    SIMILAR_SKU = auto()
     PRICE_JUMP = auto()
     PRICE_FALL = auto()
     PRICE_REMOVED = auto()
@@ -95,6 +98,8 @@ class ImportDiff:
         """SKU -> 1 if the product is counted as unchanged so far, 2 if as changed, 0 if otherwise."""
         self._findings = Counter[_Finding]()
         self._first_findings: dict[_Finding, Message] = {}
+        self._checksums = Counter[_Finding]()
+        """Identifies the products with a finding that always needs a decision."""
         self._priced = self._stocked = 0
         self.unknown_skus = 0
 
@@ -114,7 +119,7 @@ class ImportDiff:
         elif pair.published is None or pair.drafted is None:
             kind = "new" if pair.drafted is not None else "withdrawn"
             if pair.drafted is not None:
-                self._check_new_unit(pair.key, pair.drafted)
+                self._check_new_listing(pair.key, pair.drafted)
         else:
             self._priced += b"price_minor" in pair.published
             if pair.published == pair.drafted and not is_changed:
@@ -154,7 +159,7 @@ class ImportDiff:
         """Like `add_listing`, but faster, for encoded listings by key that do not exist yet."""
         self._counts["new"] += len(listings)
         for key, record in listings.items():
-            self._check_new_unit(key, record)
+            self._check_new_listing(key, record)
             self._products.add(key, 0)
         for key, record in islice(listings.items(), self._max_examples - len(self._examples["new"])):
             self._examples["new"][key] = _describe_change(RecordDiff(key, None, record), "new")
@@ -169,6 +174,15 @@ class ImportDiff:
         """Record that a product with stock only at named locations gets a quantity at the default location."""
         if self._count_finding(_Finding.EXTRA_LOCATION):
             self._first_findings[_Finding.EXTRA_LOCATION] = Message("{detail}", detail=sku.decode())
+
+    def add_similar_sku(self, sku: bytes) -> None:
+        """Record that the file has another spelling of a product's SKU."""
+        self._require_decision(_Finding.SIMILAR_SKU, sku)
+
+    def _require_decision(self, finding: _Finding, sku: bytes) -> None:
+        self._checksums[finding] += crc32(sku)
+        if self._count_finding(finding):
+            self._first_findings[finding] = Message("{detail}", detail=sku.decode())
 
     def iter_examples(self) -> Iterator[ListingChange]:
         """Yield the example changes, sorted by kind of change and SKU."""
@@ -204,6 +218,7 @@ class ImportDiff:
                 problem=_describe_finding(finding),
                 count=counts[finding],
                 example=self._first_findings[finding],
+                key=f"{finding.name} {self._checksums[finding]}" if finding in self._checksums else "",
             )
         if _is_most(withdrawn := self._counts["withdrawn"], product_count):
             yield Message(
@@ -211,6 +226,9 @@ class ImportDiff:
             )
 
     def _check_price(self, sku: bytes, before: ListingRecord, after: ListingRecord) -> None:
+        if after.get("price_minor") == 0 != before.get("price_minor"):
+            self._require_decision(_Finding.ZERO_PRICE, sku)
+            return
         if "price_minor" not in before:
             return
         findings = []
@@ -244,7 +262,9 @@ class ImportDiff:
                 sku, _format_size(before), _format_size(after)
             )
 
-    def _check_new_unit(self, sku: bytes, record: bytes) -> None:
+    def _check_new_listing(self, sku: bytes, record: bytes) -> None:
+        if b"price_minor\0" in record:
+            self._require_decision(_Finding.ZERO_PRICE, sku)
         if b"pack_milli" in record or not (b"GRM" in record or b"MLT" in record):  # faster than decoding
             return
         listing = unpack(record)
@@ -290,6 +310,10 @@ def _is_most(affected: int, total: int) -> bool:
 
 def _describe_finding(finding: _Finding) -> Message:
     return {
+        _Finding.ZERO_PRICE: Message("A product would be free of charge."),
+        _Finding.SIMILAR_SKU: Message(
+            "A SKU in the file is nearly the same as that of an existing product, which would not be updated."
+        ),
         _Finding.PRICE_JUMP: Message("A price would triple or fall to a third."),
         _Finding.PRICE_FALL: Message("Most prices would fall by a quarter or more. Are these your cost prices?"),
         _Finding.PRICE_REMOVED: Message("A price would be removed."),

@@ -19,6 +19,14 @@ from coopnode.protocol.catalog.listings import ListingRecord
 
 PRICE_FIELDS = frozenset({"price_minor", "currency", "price_tiers", "tax_included", "base_quantity"})
 """The listing fields that make up a price."""
+DESCRIPTIVE_FIELDS = frozenset({
+    "text", "brand", "gtin", "mpn", "category", "tags", "language", "url", "image_urls", "images", "variant_of",
+    "attributes",
+})  # fmt: skip
+"""The listing fields that do not affect what a buyer pays. A flaw in one does not make its row invalid."""
+SHEET_ROWS = 10**9
+"""The row numbers of a further sheet are offset by its index times this."""
+MAX_NOTES = 100
 ALL_FIELDS = frozenset({"*"})
 """As `ImportedListing.complete_fields`: the row is the whole listing."""
 
@@ -152,6 +160,28 @@ class ReadContext:
     """ISO 3166-1 code, if known."""
     unread: dict[str, UnreadColumn] = field(default_factory=dict)
     doubts: dict[str, Message] = field(default_factory=dict)
+    notes: dict[str, None] = field(default_factory=dict)
+    omissions: list[Message] = field(default_factory=list)
+    """Parts of the file that are skipped although they may have products. They are confirmed with the layout."""
+    remarks: dict[str, tuple[Message, int, int]] = field(default_factory=dict)
+    """Text -> (message, first row, number of rows)."""
+
+    def report_note(self, cells: Iterable[str]) -> None:
+        """Report text outside the products' rows. Of too many notes, those in the middle are dropped."""
+        if text := " ".join(" ".join(cells).split())[:300]:
+            self.notes[text] = None
+            if len(self.notes) > MAX_NOTES:
+                del self.notes[list(self.notes)[MAX_NOTES // 2]]
+
+    def report_remark(self, remark: Message, row: int = 0) -> None:
+        """Report what was done with a row or with the file, if that needs no confirmation."""
+        _, first_row, count = self.remarks.get(key := f"{remark.id}{remark.values}", (remark, row, 0))
+        if count or len(self.remarks) < 2 * MAX_NOTES:
+            self.remarks[key] = remark, first_row, count + 1
+
+    def report_flaw(self, name: str, row: int) -> None:
+        """Report that a row is imported without one of its `DESCRIPTIVE_FIELDS`."""
+        self.report_remark(Message("an invalid value for '{field}' was left out", field=name), row)
 
     def report_unread(self, name: str, *, is_harmless: bool = False) -> None:
         """Report a column or element that the reader does not use."""
@@ -238,4 +268,6 @@ def parse_rows(rows: Iterable[SourceRowT | BadRow], parse: Callable[[SourceRowT]
 
 def describe_row_position(row: int, line: int | None) -> Message:
     """Format a row's position in the file for the import report."""
+    if row > SHEET_ROWS:
+        return Message("sheet {sheet}, row {row}", sheet=row // SHEET_ROWS + 1, row=row % SHEET_ROWS)
     return Message("row {row}", row=row) if line is None else Message("row {row} (line {line})", row=row, line=line)

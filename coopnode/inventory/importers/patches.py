@@ -6,6 +6,8 @@ In an import's draft, a listing's value is either a patch (a MessagePack array) 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from typing import cast
+from zlib import crc32
 
 import msgspec
 
@@ -13,15 +15,17 @@ from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.inventory.importers.models import (
     ALL_FIELDS,
+    DESCRIPTIVE_FIELDS,
     BadRow,
     DatedPrice,
     ImportedListing,
     ImportedStockLevel,
+    ReadContext,
     RowResult,
     WithdrawnRow,
     describe_row_position,
 )
-from coopnode.inventory.importers.sku_index import CompactIndex
+from coopnode.inventory.importers.sku_index import CompactIndex, normalize_sku
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.encoding import encode
@@ -29,6 +33,7 @@ from coopnode.protocol.errors import InternalError, ProtocolError
 
 EncodedRecord = tuple[str, bytes, bytes]
 """(collection, key, value) for an import's draft."""
+_CHECKSUMS = 2**24
 _MAX_CACHED_LEVELS = 10_000
 _ANY_TITLE = {"title": "-"}
 """Completes a partial listing, so that it can be validated as a record."""
@@ -71,9 +76,14 @@ def decode_patch(value: bytes) -> ListingPatch:
     return _decode_patch(value) if is_patch(value) else ListingPatch(value, has_title=True, complete_fields=ALL_FIELDS)
 
 
-def encode_rows(rows: Iterable[RowResult], updated_at_ms: int) -> Iterator[tuple[RowResult, list[EncodedRecord]]]:
-    """Yield each row with its draft records. An invalid row or a repeated SKU becomes a `BadRow` without records."""
-    encoder = _RowEncoder(updated_at_ms)
+def encode_rows(
+    rows: Iterable[RowResult], updated_at_ms: int, context: ReadContext | None = None
+) -> Iterator[tuple[RowResult, list[EncodedRecord]]]:
+    """Yield each row with its draft records. An invalid row or a repeated SKU becomes a `BadRow` without records.
+
+    With a `context`, similar SKUs are reported to it, and so are invalid descriptive fields, which are left out.
+    """
+    encoder = _RowEncoder(updated_at_ms, context)
     for row in rows:
         if not isinstance(row, (ImportedListing, WithdrawnRow)):
             yield row, []
@@ -90,29 +100,57 @@ def encode_rows(rows: Iterable[RowResult], updated_at_ms: int) -> Iterator[tuple
 class _RowEncoder:
     """Validates and encodes the rows of one file."""
 
-    def __init__(self, updated_at_ms: int) -> None:
-        self._updated_at_ms = updated_at_ms
+    def __init__(self, updated_at_ms: int, context: ReadContext | None) -> None:
+        self._updated_at_ms, self._context = updated_at_ms, context
         self._rows_by_sku = CompactIndex()
+        """Normalized SKU -> its first row and a checksum of its spelling there, so that one lookup finds both."""
+        self._similar_checksum = 0
         self._stock_values: dict[object, bytes] = {}
 
     def encode(self, row: ImportedListing) -> tuple[RowResult, list[EncodedRecord]]:
         key = records.make_listing_key(row.sku)
         is_stock_only = row.stock and not row.listing and not row.complete_fields and row.dated_prices is None
-        encoded = [] if is_stock_only else [(LISTING, key, _encode_listing(key, row))]
+        try:
+            encoded = [] if is_stock_only else [(LISTING, key, _encode_listing(key, row))]
+        except ProtocolError:
+            self._drop_flaws(key, row)
+            encoded = [(LISTING, key, _encode_listing(key, row))]
         for level in row.stock:
             stock_key = records.make_stock_key(row.sku, level.location) if level.location else key + b"\0"
             encoded.append((STOCK, stock_key, self._encode_stock(stock_key, level)))
         # A file of quantities may have one row per location.
-        first_row = self._rows_by_sku.add(encoded[0][1], row.row)
-        if first_row is None:
+        checksum = crc32(key := encoded[0][1]) % _CHECKSUMS
+        first = self._rows_by_sku.add(normalize_sku(key), row.row * _CHECKSUMS + checksum)
+        if first is not None and first % _CHECKSUMS != checksum:
+            self._similar_checksum ^= checksum
+            if self._context:
+                self._context.doubts["sku"] = Message(
+                    "SKU '{sku}' is nearly the same as the one in {position}. They would be separate products.",
+                    sku=row.sku,
+                    position=describe_row_position(first // _CHECKSUMS, None),
+                    key=self._similar_checksum,
+                )
+            first = self._rows_by_sku.add(b"\xff" + key, row.row * _CHECKSUMS)
+        if first is None:
             return row, encoded
         cause = Message(
-            "SKU '{sku}' in {position} is already used in row {first_row}",
+            "SKU '{sku}' in {position} is already used in {first}",
             sku=row.sku,
             position=describe_row_position(row.row, row.line),
-            first_row=first_row,
+            first=describe_row_position(first // _CHECKSUMS, None),
         )
         return BadRow(row.row, cause, row.line), []
+
+    def _drop_flaws(self, key: bytes, row: ImportedListing) -> None:
+        if self._context is None or row.complete_fields == ALL_FIELDS:
+            return
+        listing = cast(Json, row.listing)
+        for name in sorted(DESCRIPTIVE_FIELDS.intersection(listing)):
+            try:
+                records.encode_record(LISTING, key, {name: listing[name]} | _ANY_TITLE)
+            except ProtocolError:
+                del listing[name]
+                self._context.report_flaw(name, row.row)
 
     def _encode_stock(self, key: bytes, level: ImportedStockLevel) -> bytes:
         cache_key = level, type(level.quantity_milli), type(level.available)  # 1 equals 1.0 and True

@@ -8,13 +8,13 @@ from __future__ import annotations
 import json
 import tomllib
 from collections.abc import Iterable, Iterator, Mapping
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from msgspec import Struct
+
 from coopnode.common.data_dir import DataDirectory, DirectoryLock, write_durably
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import Message
 from coopnode.inventory.rpc_schemas import MAX_REPORTED_BAD_ROWS as MAX_REPORTED_BAD_ROWS
 from coopnode.inventory.rpc_schemas import ImportReport as ImportReport
 
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
 
 BATCH_RECORDS = 4_000
 BATCH_BYTES = 4 * 1024 * 1024
-MAX_UNREAD_COLUMNS = 200
 MAX_SAVED_MAPPINGS = 200
 """The number of column mappings that are remembered. Beyond it, the oldest are discarded."""
 SIDECAR_SUFFIX = ".columns.toml"
@@ -32,75 +31,42 @@ SIDECAR_SUFFIX = ".columns.toml"
 EncodedRecord = tuple[str, bytes, bytes]
 
 
-class FileReading:
-    """One pass over an inventory file: first read `records`, then call `ask`."""
+class ImportOptions(Struct, frozen=True):
+    """How to import a file."""
 
-    def __init__(
-        self,
-        data_dir: DataDirectory,
-        file: Path,
-        format_name: str,
-        context: models.ReadContext,
-        report: ImportReport,
-        now_ms: int,
-    ) -> None:
-        """Open the file. Every row that is read is counted in `report`. Raises UnreadableFileError."""
-        from coopnode.inventory.importers import price_tiers, reader
-
-        self._file = reader.open_import_file(
-            file,
-            format_name=format_name,
-            currency=context.currency,
-            country=context.country,
-            lookup_mapping=load_column_mappings(data_dir, file),
-        )
-        self._currency, self._report, self._expired = context.currency, report, list[Message]()
-        today = datetime.fromtimestamp(now_ms / 1_000, UTC).date()
-        self.format_name = self._file.format_name
-        self.records = iter_valid_records(
-            price_tiers.watch_expired_prices(self._file.rows, today, self._expired), report, now_ms
-        )
-
-    def ask(self, ignored_columns: Iterable[str] = ()) -> list[Message]:
-        """Add the unread columns to the report, and return what the seller must confirm about the file."""
-        from coopnode.inventory.importers import unread_columns
-
-        unread = {column.name: column for column in self._file.find_unread() if column.name}
-        self._report.unread_columns = list(unread)[:MAX_UNREAD_COLUMNS]
-        ignored = {name.casefold() for name in ignored_columns}
-        columns = [column for name, column in unread.items() if name.casefold() not in ignored]
-        return [
-            *unread_columns.ask_about_columns(self._file.source, columns, self._currency),
-            *self._file.find_doubts(),
-            *self._expired,
-        ]
+    currency: str
+    """For prices without one."""
+    format_name: str = "auto"
+    keep_going: bool = False
+    """Import the valid rows even if some are invalid."""
+    is_complete: bool = False
+    """The file is the complete range: withdraw the products that it lacks."""
+    dry_run: bool = False
+    ignored_columns: tuple[str, ...] = ()
+    """Unread columns not to ask about."""
+    allow_free: bool = False
+    """A price of 0 means free of charge, instead of no price."""
 
 
 def iter_valid_records(
-    rows: Iterable[models.RowResult], report: ImportReport, updated_at_ms: int
+    rows: Iterable[models.RowResult],
+    report: ImportReport,
+    updated_at_ms: int,
+    context: models.ReadContext | None = None,
 ) -> Iterator[EncodedRecord]:
     """Validate rows and yield their draft records, counting every row in `report`."""
     from coopnode.inventory.importers import models, patches
 
-    for row, records in patches.encode_rows(rows, updated_at_ms):
+    for row, records in patches.encode_rows(rows, updated_at_ms, context):
         if isinstance(row, models.ImportedListing):
             report.imported += 1
         elif isinstance(row, models.BadRow):
             report.add_bad_row(row.describe())
         else:
             report.skipped += 1
+            if context:
+                context.report_remark(row.cause, row.row)
         yield from records
-
-
-def detect_lossy_format(file: Path, format_name: str = "auto", lookup_mapping: MappingLookup = lambda _: None) -> str:
-    """Return the name of the file's format if coopnode's own export to that format omits fields, otherwise ""."""
-    with file.open("rb") as stream:
-        if stream.read(2) in (b"PK", b"\xd0\xcf"):
-            return ""  # we never export spreadsheets, and opening one is slow
-    from coopnode.inventory.importers import reader
-
-    name = reader.detect_format_name(file, format_name=format_name, lookup_mapping=lookup_mapping)
-    return name if name in ("google", "dfc", "ubl") else ""
 
 
 def batch_records(records: Iterable[EncodedRecord]) -> Iterator[list[EncodedRecord]]:

@@ -24,7 +24,7 @@ from coopnode.inventory.hooks import find_stock_source
 from coopnode.inventory.importers import patches
 from coopnode.inventory.importers.diff import ImportDiff, RecordDiff, decode_stock
 from coopnode.inventory.importers.patch_merging import apply_patch
-from coopnode.inventory.importers.sku_index import CompactIndex
+from coopnode.inventory.importers.sku_index import CompactIndex, normalize_sku
 from coopnode.inventory.price_schedules import find_next_change_ms
 from coopnode.inventory.product_states import ProductChange, ProductState, Visibility, load_products
 from coopnode.inventory.rpc_schemas import ImportPreview
@@ -101,7 +101,7 @@ class ImportPlanner:
         self._parts_per_batch = max(1, PART_COUNT * BATCH_RECORDS // record_count)
         self._matched_count = self._scheduled_count = 0
         self._has_titles = False
-        self._unknown_index = CompactIndex()
+        self._unknown_index, self._new_skus = CompactIndex(), CompactIndex()
         self._unknown_skus: set[bytes] = set()
         self.refresh_due_ms = self._now_ms + STOCK_REFRESH_MS
         """When importing the same file again would republish a quantity."""
@@ -133,8 +133,16 @@ class ImportPlanner:
             current = load_own_records(self._tx, self._stream, STOCK, list(rows), is_sorted=True)
             yield from (RecordDiff(key, current.get(key), value) for key, value in rows.items())
 
+    def report_similar_skus(self, diff: ImportDiff) -> None:
+        """Report the products that the draft has only under another spelling. Call it after comparing the draft."""
+        if self._matched_count < self._product_count and len(self._new_skus):
+            for key in self._tx.inventory.iter_published_keys():
+                if self._new_skus.get(normalize_sku(key)) is not None:
+                    diff.add_similar_sku(key)
+
     def build_preview(self) -> ImportPreview:
         """Return what the import does."""
+        self.report_similar_skus(self._diff)
         preview = self._diff.to_preview()
         untitled = [change for change in preview.differences if not change.title]
         products = load_products(self._tx, self._context, [change.sku.encode() for change in untitled], self._now_ms)
@@ -165,6 +173,8 @@ class ImportPlanner:
         self._has_titles |= patch.has_title
         if state is None and not patch.has_title and not patch.is_withdrawal:
             self._record_unknown(key)
+        elif state is None and self._product_count:
+            self._new_skus.add(normalize_sku(key), 0)
         if (LISTING, key) in self._ignored:
             return state
         try:
@@ -275,6 +285,7 @@ class ImportPlanner:
 
     def _record_unknown(self, sku: bytes) -> None:
         if self._unknown_index.add(sku, 0) is None:
+            self._new_skus.add(normalize_sku(sku), 0)
             self._diff.unknown_skus += 1
             if len(self._unknown_skus) < MAX_UNKNOWN_EXAMPLES:
                 self._unknown_skus.add(sku)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import date
 from decimal import Decimal
@@ -13,7 +13,7 @@ from typing import cast
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import currency_exponent
-from coopnode.inventory.importers.models import DatedPrice, ImportedListing, RowResult
+from coopnode.inventory.importers.models import DatedPrice
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import round_half_up
 
@@ -108,22 +108,6 @@ def build_order_limits(pricing: ListingRecord, minimum: Decimal, step: Decimal =
         "quantity_step": int(step) if step == int(step) else 1,
     }
     return cast(ListingRecord, {name: value for name, value in limits.items() if value > 1})
-
-
-def watch_expired_prices(rows: Iterable[RowResult], today: date, doubts: list[Message]) -> Iterator[RowResult]:
-    """Pass on the rows, and add one doubt if a product has only prices that ended before `today`."""
-    for row in rows:
-        if isinstance(row, ImportedListing) and row.dated_prices and not doubts and "price_minor" not in row.listing:
-            last_day = max((price.valid_until or date.max).toordinal() for price in row.dated_prices)
-            if last_day < today.toordinal():
-                doubts.append(
-                    Message(
-                        "The file has no current price for products such as '{sku}', whose price ended on {day}.",
-                        sku=row.sku[:64],
-                        day=date.fromordinal(last_day).isoformat(),
-                    )
-                )
-        yield row
 
 
 def describe_unread_terms(name: str) -> Message:

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import lru_cache, partial
 from typing import Any
@@ -25,7 +26,13 @@ from coopnode.inventory.importers.cell_escaping import split_list, split_name_va
 from coopnode.inventory.importers.column_names import PriceColumn, describe_price_column
 from coopnode.inventory.importers.detail_fields import DETAIL_FIELDS
 from coopnode.inventory.importers.html_to_text import html_to_text, truncate_utf8
-from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel, ReadContext, RowResult
+from coopnode.inventory.importers.models import (
+    DESCRIPTIVE_FIELDS,
+    ImportedListing,
+    ImportedStockLevel,
+    ReadContext,
+    RowResult,
+)
 from coopnode.inventory.importers.row_prices import RowPriceParser
 from coopnode.inventory.importers.sizes import parse_size
 from coopnode.inventory.importers.tables import TableRow
@@ -40,6 +47,7 @@ _TOTALS = frozenset({
 _MINUS = "-\u2212"
 """Minus signs, which mark negative (oversold) stock. Such stock is imported as zero."""
 _ROUNDED_SKU = re.compile(r"\d[.,]\d+E\+\d\d")
+_COUNT_WITH_UNIT = re.compile(r"([\d.,]{1,20}) ?([^\d\s]{1,20})")
 _MAX_CACHE_ENTRIES = 20_000
 _STATUS_FIELDS = frozenset({"published", "archived"})
 _STOCK_TERMS = frozenset({"available", "tracked", "backorder", "location"})
@@ -52,16 +60,12 @@ _LISTING_FIELDS = {
     "option_value": "attributes",
     **{name: field.key for name, field in DETAIL_FIELDS.items()},
 }
-_DESCRIPTIVE_FIELDS = frozenset({
-    "text", "brand", "gtin", "mpn", "category", "tags", "language", "url", "image_urls", "images", "variant_of",
-    "attributes", "weight_g",
-})  # fmt: skip
 _PRICE_TERMS = frozenset({
     "price_tiers", "base_quantity", "unit", "pack_milli", "min_quantity", "quantity_step", "deposit_minor",
     "weight_tolerance_bp",
 })  # fmt: skip
 """Removed by an empty cell only if the row has a price, because they change what the price means."""
-_REMOVABLE_FIELDS = (_DESCRIPTIVE_FIELDS | {field.key for field in DETAIL_FIELDS.values()}) - _PRICE_TERMS
+_REMOVABLE_FIELDS = (DESCRIPTIVE_FIELDS | {field.key for field in DETAIL_FIELDS.values()}) - _PRICE_TERMS
 
 
 @dataclass(frozen=True)
@@ -77,6 +81,8 @@ class RowRules:
     list_separators: str = ","
     tax_included: bool | None = None
     """Whether prices include tax, if the format fixes that."""
+    is_mapped: bool = False
+    """The seller confirms a preview, so unknown units become attributes and calculated prices are rounded."""
     is_export: bool = True
     """A program wrote the table, and the seller cannot be asked to correct it.
 
@@ -89,12 +95,14 @@ class ProductRowParser:
     """Parses the rows of one table. `names` maps each field to its column name as written."""
 
     def __init__(self, rules: RowRules, names: Mapping[str, str], context: ReadContext, decimal: str | None) -> None:
-        self._rules, self._names, self._decimal = rules, names, decimal
+        self._rules, self._names, self._decimal, self._context = rules, names, decimal, context
         self._withdrawals = [(name, re.compile(text, re.IGNORECASE), why) for name, text, why in rules.withdrawals]
         self._price_column = PriceColumn(rules.tax_included)
         if not rules.is_export:
             self._price_column = describe_price_column(names.get("price", ""), context.currency)
-        self._prices = RowPriceParser(self._price_column, names, context, decimal, is_export=rules.is_export)
+        self._prices = RowPriceParser(
+            self._price_column, names, context, decimal, is_export=rules.is_export, may_round=rules.is_mapped
+        )
         cache = lru_cache(_MAX_CACHE_ENTRIES)
         self._parse_size = cache(partial(parse_size, context=context, decimal=".," if rules.is_export else decimal))
         self._parse_quantity = cache(partial(parse_quantity, decimal=decimal))
@@ -138,15 +146,21 @@ class ProductRowParser:
         values = [cell for cell in row.cells.values() if cell]
         if not row.get("sku") and row.get("title").strip(" :").casefold() in _TOTALS:
             return Message("a totals row")
-        is_heading = len(values) == 1 and len(self._names) > 2
+        is_heading = len(values) == 1 and (len(self._names) > 2 or " " in values[0])
         if is_heading and "sku" not in self._names and row.get("title"):
             is_heading = "price" in self._names
+        if is_heading or (self._rules.is_mapped and not any(map(row.get, ("sku", "title", "price")))):
+            is_heading = True
+            self._context.report_note(() if self._rules.is_export else values)
         if is_heading or all(cell == self._names.get(name) for name, cell in row.cells.items() if cell):
             return Message("a heading row")
         return None
 
     def _derive_sku(self, row: TableRow) -> str:
-        parts = self._rules.sku_parts or (() if "sku" in self._names else ("title", "variant_name"))
+        is_required = "sku" in self._names and not (self._rules.is_mapped and row.get("price"))
+        if "sku" in self._names and not is_required:
+            self._context.report_remark(Message("a missing SKU was derived from the name"), row.number)
+        parts = self._rules.sku_parts or (() if is_required else ("title", "variant_name", "pack", "unit"))
         sku = slugify(*map(row.get, parts))
         if not sku:
             raise ParseError("has no title") if "title" in parts else ParseError("has no SKU")
@@ -162,7 +176,13 @@ class ProductRowParser:
         for name, cell in cells.items():
             if cell and name in parsers:
                 key, parse = parsers[name]
-                value = self._parse_cell(name, parse, cell)
+                try:
+                    value = self._parse_cell(name, parse, cell)
+                except ParseError:
+                    if key not in DESCRIPTIVE_FIELDS:
+                        raise
+                    self._context.report_flaw(name, row.number)
+                    continue
                 if value not in ("", []):  # zero and False are values
                     listing[key] = value  # type: ignore[literal-required]
         if self._has_families:
@@ -170,18 +190,37 @@ class ProductRowParser:
         if "unit" in cells or "pack" in cells or self._price_column.measure:
             self._add_size(row, listing)
         if barcode := cells.get("gtin"):
-            if not self._rules.is_export and "e" in barcode.casefold():
-                self._parse_cell("gtin", fields.reject_rounded_number, barcode)
-            fields.apply_barcode(barcode, listing)
+            try:
+                fields.reject_rounded_number(barcode)
+                fields.apply_barcode(barcode, listing)
+            except ParseError:
+                self._context.report_flaw("gtin", row.number)
+        is_on_request = self._rules.is_mapped and self._drop_worded_price(row)
         dated_prices = self._prices.add_prices(row, listing)
         complete = self._complete
         if "price_minor" in listing:
             complete = self._complete_with_unit if "unit" in listing else self._complete_with_price
-        elif self._rules.is_export and "price" in cells:  # the shop no longer has a price, so neither must we
+        elif is_on_request or (self._rules.is_export and "price" in cells):  # the old price must not stay
             complete |= {"price_minor"}
         is_plain = _STOCK_TERMS.isdisjoint(cells) and not self._families["quantity"]
-        stock = self._parse_plain_stock(cells.get("quantity", "")) if is_plain else self._parse_stock(row)
+        quantity = cells.get("quantity", "")
+        stock = (
+            self._parse_plain_stock(quantity)
+            if is_plain and (not quantity or quantity[-1].isdigit())
+            else self._parse_stock(row)
+        )
         return ImportedListing(sku, listing, stock, row.number, row.get_reported_line(), dated_prices, complete)
+
+    def _drop_worded_price(self, row: TableRow) -> bool:
+        """Clear a price such as "on request", and return whether there was one."""
+        if not (text := row.get("price")[:40]) or any(map(str.isdigit, text)):
+            return False
+        doubt = Message(
+            "Products whose price is a text, such as '{text}', would be listed without a price.", text=text, key=text
+        )
+        self._context.report_doubt("worded", doubt)
+        row.cells["price"] = ""
+        return True
 
     def _build_parsers(self) -> dict[str, tuple[str, Callable[[str], Any]]]:
         """Return (listing field, parser) for each field that depends on no other."""
@@ -229,7 +268,7 @@ class ProductRowParser:
             try:
                 listing |= self._parse_cell("unit", self._parse_size, unit)
             except ParseError:
-                if not self._rules.is_export:
+                if not (self._rules.is_export or self._rules.is_mapped):
                     raise
                 listing["attributes"] = listing.get("attributes", {}) | {"Sold by": truncate_utf8(unit, 500)}
         if not pack:
@@ -264,6 +303,10 @@ class ProductRowParser:
             return ImportedStockLevel(location, available=available is not False)
         if not quantity:
             return None if available is None else ImportedStockLevel(location, available=available)
+        if not quantity[-1].isdigit() and (match := _COUNT_WITH_UNIT.fullmatch(quantity)):
+            with suppress(ParseError):  # "12 kg" is a stock level only if the product is sold by the kilogram
+                if self._parse_size(match[2]) == self._parse_size(row.get("unit") or "piece") and not row.get("pack"):
+                    quantity = match[1]
         is_oversold = quantity[0] in _MINUS
         quantity_milli = self._parse_cell(name, self._parse_quantity, quantity[is_oversold:]) * (not is_oversold)
         if available is False and quantity_milli:

@@ -17,14 +17,17 @@ from msgspec import Struct
 from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers.archives import ArchiveSource
-from coopnode.inventory.importers.column_mapping import MappingLookup, MappingReason, suggest_mapping
+from coopnode.inventory.importers.column_mapping import (
+    ColumnMapping,
+    MappingLookup,
+    number_columns,
+)
 from coopnode.inventory.importers.file_type import ImportSource, open_source, reject_multiple_files
 from coopnode.inventory.importers.formats import native_csv, ndjson
 from coopnode.inventory.importers.models import (
     ImportFormat,
     ReadContext,
     RowResult,
-    UnreadColumn,
 )
 from coopnode.inventory.importers.tables import TableSource, UnknownColumnsError, UnreadableFileError, format_columns
 from coopnode.inventory.importers.unsupported_formats import reject_unsupported_table
@@ -46,10 +49,9 @@ class ImportFile(Struct, frozen=True):
     format_name: str
     source: ImportSource
     rows: Iterator[RowResult]
-    find_unread: Callable[[], Iterable[UnreadColumn]]
-    """Call it after the last row."""
-    find_doubts: Callable[[], Iterable[Message]]
-    """Returns the reader's reasons to ask before importing. Call it after the last row."""
+    context: ReadContext
+    """Complete after the last row."""
+    mapping: ColumnMapping | None
 
 
 def open_import_file(
@@ -59,35 +61,30 @@ def open_import_file(
     currency: str = "EUR",
     country: str = "",
     lookup_mapping: MappingLookup = lambda _: None,
+    propose: Callable[[TableSource], ColumnMapping | None] = lambda _: None,
 ) -> ImportFile:
     """Open the file at `path` for streaming. Raises UnreadableFileError.
 
     `format_name` is a key of `FORMATS`, or "auto" to detect it. `currency` is the default for prices without one, and
     the seller's `country` decides between US and imperial measures. A saved column mapping takes
-    precedence over format detection.
+    precedence over format detection. A table in no known format is read as `propose` maps it.
     """
     # An empty file cannot be detected, but is a valid empty catalog if NDJSON is requested explicitly.
     source = ndjson.NdjsonSource(path) if format_name == ndjson.FORMAT.name else _open_file(path, lookup_mapping)
     mapping = lookup_mapping(source.names) if format_name == "auto" and isinstance(source, TableSource) else None
+    if mapping is None and format_name == "auto" and isinstance(source, TableSource):
+        for candidate in FORMATS.values():
+            candidate.reject_part(source)
+        if not has_vendor_format(source):
+            reject_unsupported_table(source.path, source.names)
+            mapping = propose(source)
     context = ReadContext(currency, country)
     if mapping is not None and isinstance(source, TableSource):
         name, rows = native_csv.FORMAT.name, native_csv.read_mapped(source, mapping, context)
     else:
         import_format = _detect_format(source) if format_name == "auto" else _require_format(format_name, source)
         name, rows = import_format.name, import_format.read(source, context)
-    return ImportFile(name, source, rows, context.unread.values, context.doubts.values)
-
-
-def detect_format_name(path: Path, *, format_name: str = "auto", lookup_mapping: MappingLookup = lambda _: None) -> str:
-    """Return the name of the format that `open_import_file` would use. Raises UnreadableFileError."""
-    if format_name != "auto":
-        return format_name
-    source = _open_file(path, lookup_mapping)
-    return (
-        native_csv.FORMAT.name
-        if isinstance(source, TableSource) and lookup_mapping(source.names)
-        else _detect_format(source).name
-    )
+    return ImportFile(name, source, rows, context, mapping)
 
 
 def open_table(path: Path, lookup_mapping: MappingLookup = lambda _: None) -> TableSource:
@@ -112,7 +109,8 @@ def _open_file(path: Path, lookup_mapping: MappingLookup) -> ImportSource:
             len(columns) > 1 and any(import_format.matches(columns) for import_format in _table_formats())
         )
 
-    return open_source(path, is_known_header)
+    source = open_source(path, is_known_header)
+    return number_columns(source) if isinstance(source, TableSource) and not is_known_header(source.names) else source
 
 
 def _table_formats() -> Iterator[ImportFormat]:
@@ -120,14 +118,8 @@ def _table_formats() -> Iterator[ImportFormat]:
 
 
 def _detect_format(source: ImportSource) -> ImportFormat:
-    if isinstance(source, TableSource):
-        for import_format in FORMATS.values():
-            import_format.reject_part(source)
     for import_format in FORMATS.values():
         if isinstance(source, import_format.source_type) and import_format.matches(source.names):
-            if import_format in _NATIVE_FORMATS and isinstance(source, TableSource):
-                reject_unsupported_table(source.path, source.names)
-                _check_unmapped_columns(source)
             return import_format
     if isinstance(source, ArchiveSource):
         reject_multiple_files(source.path, [table.path for table in source.tables])
@@ -142,7 +134,6 @@ def _detect_format(source: ImportSource) -> ImportFormat:
             name=source.path.name,
             supported=supported,
         )
-    reject_unsupported_table(source.path, source.names)
     raise UnknownColumnsError(
         "{name} has no recognized header row. Its first row is: {columns}. Map the columns (--map), or name "
         "them {required_fields}, price, quantity.",
@@ -150,31 +141,6 @@ def _detect_format(source: ImportSource) -> ImportFormat:
         columns=format_columns(source),
         required_fields=", ".join(native_csv.REQUIRED_FIELDS),
     )
-
-
-def _check_unmapped_columns(table: TableSource) -> None:
-    """Reject a table with an unread column that looks like prices or names, instead of importing it without them."""
-    read_fields = set(map(native_csv.field_for_column, table.columns))
-    if {"price", "title"} <= read_fields:
-        return
-    for suggestion in suggest_mapping(table):
-        if native_csv.field_for_column(suggestion.name.casefold()):
-            continue
-        if suggestion.field.rstrip("?") == "price" and "price" not in read_fields:
-            raise UnknownColumnsError(
-                "Column '{column}' in {name} may be the price. Rename it to 'price' or map the columns (--map).",
-                column=suggestion.name[:40],
-                name=table.path.name,
-            )
-        if (suggestion.field, suggestion.reason) == (
-            "title",
-            MappingReason.PART_OF_NAME,
-        ) and "title" not in read_fields:
-            raise UnknownColumnsError(
-                "Column '{column}' in {name} may be the product name. Rename it to 'name' or map the columns (--map).",
-                column=suggestion.name[:40],
-                name=table.path.name,
-            )
 
 
 def _require_format(format_name: str, source: ImportSource) -> ImportFormat:

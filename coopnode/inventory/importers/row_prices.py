@@ -9,7 +9,8 @@ from functools import lru_cache, partial
 from typing import TypeVar
 
 from coopnode.common.errors import ParseError
-from coopnode.common.money import currency_exponent, parse_number, parse_price, to_decimal
+from coopnode.common.i18n import Message
+from coopnode.common.money import currency_exponent, find_currencies, parse_number, parse_price, to_decimal
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.cell_escaping import split_list
 from coopnode.inventory.importers.column_names import PriceColumn
@@ -38,11 +39,14 @@ class RowPriceParser:
         decimal: str | None,
         *,
         is_export: bool,
+        may_round: bool,
     ) -> None:
         self._column, self._names, self._decimal, self._is_export = column, names, decimal, is_export
-        self._currency = column.currency or context.currency
+        self._currency, self._context = column.currency or context.currency, context
         self._parse_date = partial(fields.parse_date, month_first=True if is_us_seller(context) else None)
-        self._parse_minor = lru_cache(_MAX_CACHE_ENTRIES)(partial(parse_price, decimal=decimal))
+        self._parse_minor = lru_cache(_MAX_CACHE_ENTRIES)(
+            self._round_minor if may_round else partial(parse_price, decimal=decimal)
+        )
         self._parse_regular_minor: Callable[[str, str], int] = self._parse_minor
         if column.is_in_minor_units:
             self._parse_regular_minor = lambda text, _: fields.parse_integer(text, decimal=decimal)
@@ -147,9 +151,29 @@ class RowPriceParser:
             tiers.append([fields.parse_integer(quantity), self._parse_minor(price, currency)])
         return tiers
 
+    def _round_minor(self, text: str, currency: str) -> int:
+        if self._decimal and _PLAIN_DECIMAL.fullmatch(text):
+            exact = parse_number(text, decimal=self._decimal).scaleb(currency_exponent(currency))
+            if 0 < abs((rounded := exact.to_integral_value(ROUND_HALF_UP)) - exact) <= exact * _MAX_ROUNDING_SHARE:
+                self._context.report_doubt("rounding", Message("Prices such as {price} are rounded.", price=text))
+                return int(rounded)
+        return parse_price(text, currency, decimal=self._decimal)
+
+    def _find_currency(self, price: str) -> str:
+        """Return the currency that a price is shown in, unless its column names one."""
+        codes = () if self._column.currency or not price.strip("0123456789.,") else find_currencies(price)
+        if not codes or self._currency in codes:
+            return self._currency
+        if len(codes) > 1:
+            doubt = Message(
+                "Prices such as {price} are read as {currency}.", price=price[:40], currency=codes[0], key=codes[0]
+            )
+            self._context.report_doubt(codes[0], doubt)
+        return codes[0]
+
     def _parse_currency(self, row: TableRow) -> str:
         code = row.get("currency").upper()
-        code = {"€": "EUR", "EURO": "EUR", "£": "GBP"}.get(code, code) or self._currency
+        code = {"€": "EUR", "EURO": "EUR", "£": "GBP"}.get(code, code) or self._find_currency(row.get("price"))
         if len(code) != 3 or not (code.isascii() and code.isalpha()):
             raise ParseError(
                 "{column}: '{code}' is not a currency code such as EUR",

@@ -12,9 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Protocol
-
-from msgspec import Struct
+from typing import TYPE_CHECKING, Protocol
 
 from coopnode import __version__
 from coopnode.common.data_dir import DataDirectory
@@ -23,27 +21,16 @@ from coopnode.common.i18n import Message
 from coopnode.common.rpc import ResultT, RpcRequest
 from coopnode.inventory import rpc_schemas
 from coopnode.inventory.importers import pipeline
+from coopnode.inventory.importers.pipeline import ImportOptions as ImportOptions
+
+if TYPE_CHECKING:
+    from coopnode.inventory.importers.review import FileReading
 
 
 class RpcExecutor(Protocol):
     """Runs an RPC operation on the node and waits for its result."""
 
     def __call__(self, request: RpcRequest[ResultT], /) -> ResultT: ...
-
-
-class ImportOptions(Struct, frozen=True):
-    """How to import a file."""
-
-    currency: str
-    """For prices without one."""
-    format_name: str = "auto"
-    keep_going: bool = False
-    """Import the valid rows even if some are invalid."""
-    is_complete: bool = False
-    """The file is the complete range: withdraw the products that it lacks."""
-    dry_run: bool = False
-    ignored_columns: tuple[str, ...] = ()
-    """Unread columns not to ask about."""
 
 
 @dataclass(slots=True)
@@ -55,6 +42,8 @@ class ImportOutcome:
     """None if invalid rows stopped the import."""
     questions: list[Message] = field(default_factory=list)
     """What the seller had to confirm."""
+    samples: list[rpc_schemas.ImportSample] = field(default_factory=list)
+    """Only for a dry run, or if there are questions."""
     status: rpc_schemas.ImportStatus | None = None
     """None if nothing was imported."""
 
@@ -87,12 +76,17 @@ def run_import(
     started = execute(rpc_schemas.BeginImport(b"" if options.dry_run else fingerprint))
     if started.report is not None:
         return ImportOutcome(started.report, started.preview, status=execute(rpc_schemas.ContinueImport()))
+    from coopnode.inventory.importers.review import FileReading
+
     try:
-        outcome = _preview(execute, data_dir, file, options, started, on_rows, is_remote)
+        outcome = ImportOutcome()
+        reading = FileReading(data_dir, file, options, started.country, outcome.report, started.now_ms)
+        _preview(execute, reading, outcome, options, on_rows, is_remote)
         if fingerprint != _compute_fingerprint(data_dir, file, options):
             raise NodeError("The file changed while it was being read. Try again when it is complete.")
         has_rows = outcome.report.imported or (outcome.preview is not None and outcome.preview.withdrawn)
         if outcome.preview and has_rows and not options.dry_run and (not outcome.questions or confirm(outcome)):
+            reading.remember_layout()
             name = "".join(filter(str.isprintable, file.name))
             while not execute(rpc_schemas.PrepareImport(outcome.preview.plan_id)).is_ready:
                 pass
@@ -115,19 +109,14 @@ def undo_import(execute: RpcExecutor, imported_at_ms: int | None = None) -> rpc_
 
 def _preview(
     execute: RpcExecutor,
-    data_dir: DataDirectory,
-    file: Path,
+    reading: FileReading,
+    outcome: ImportOutcome,
     options: ImportOptions,
-    started: rpc_schemas.ImportStarted,
     on_rows: Callable[[int], None],
     is_remote: bool,
-) -> ImportOutcome:
-    """Send the file's rows to the node and find out what they would change."""
-    from coopnode.inventory.importers import models
-
-    outcome, context = ImportOutcome(), models.ReadContext(options.currency, started.country)
+) -> None:
+    """Send the file's rows to the node, and add what they would change to `outcome`."""
     report, row_count = outcome.report, 0
-    reading = pipeline.FileReading(data_dir, file, options.format_name, context, report, started.now_ms)
     # An invalid row may be one of the products that seem to be missing.
     can_skip = options.keep_going and not options.is_complete
     with ThreadPoolExecutor(1) as sender:
@@ -142,13 +131,13 @@ def _preview(
             on_rows(report.imported + report.invalid + report.skipped - row_count)
             row_count = report.imported + report.invalid + report.skipped
         wait_until_stored()
-    questions = reading.ask(options.ignored_columns)
-    if report.invalid and not can_skip:
-        return outcome
-    is_complete = options.is_complete and report.imported > 0
-    outcome.preview = execute(rpc_schemas.PreviewImport(reading.format_name, is_complete))
-    outcome.questions = questions + outcome.preview.warnings
-    return outcome
+    outcome.questions = reading.ask()
+    if can_skip or not report.invalid:
+        is_complete = options.is_complete and report.imported > 0
+        outcome.preview = execute(rpc_schemas.PreviewImport(reading.format_name, is_complete))
+        outcome.questions += outcome.preview.warnings
+    if outcome.questions or options.dry_run:
+        outcome.samples = reading.build_samples()
 
 
 def _wait_until_applied(execute: RpcExecutor, status: rpc_schemas.ImportStatus) -> rpc_schemas.ImportStatus:

@@ -6,6 +6,7 @@ With a million keys, about one file in 30 million has a collision.
 
 from __future__ import annotations
 
+import re
 from array import array
 from bisect import bisect_left
 from collections import defaultdict
@@ -14,6 +15,15 @@ MAX_PLAIN_KEYS = 20_000
 """So many keys are kept in a dict, which is several times faster."""
 _SHARD_COUNT = 2_048
 """Keeps each sorted array short enough to insert into."""
+_SEPARATOR = re.compile(rb"[-_ ./](?:(?!\d)|(?<!\d.))")
+"""Between two digits, a separator matters: 1-11 is not 11-1."""
+
+
+def normalize_sku(key: bytes) -> bytes:
+    """Remove what retyping or a spreadsheet changes in a SKU: case, separators, leading zeros and a final ".0"."""
+    if key.isalnum():
+        return key.lower().lstrip(b"0")
+    return _SEPARATOR.sub(b"", key.decode().casefold().encode().removesuffix(b".0")).lstrip(b"0")
 
 
 class CompactIndex:

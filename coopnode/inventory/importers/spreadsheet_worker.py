@@ -5,19 +5,28 @@ library aborts the process when memory runs out. The worker therefore runs as a 
 coopnode.
 
 Arguments: FILE DIRECTORY MEMORY_BYTES TEXT_BYTES. Each complete sheet becomes a file in DIRECTORY, named by its index,
-with one JSON line `[number, cells]` per non-empty row.
+with one JSON line `[number, cells]` per non-empty row, and a `.json` file with its name and what it hides.
+
+calamine reads the values. It knows neither number formats nor hidden rows, so those are read separately.
 """
 
 from __future__ import annotations
 
+import io
 import json
+import re
 import resource
 import sys
+import zipfile
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import dataclass, field
+from decimal import ROUND_HALF_UP, Decimal
 from enum import IntEnum
+from functools import lru_cache
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
+from xml.etree import ElementTree
 
 if TYPE_CHECKING:
     from python_calamine import CalamineSheet
@@ -26,6 +35,15 @@ MAX_CPU_SECONDS = 60
 """The worker's CPU time limit: several times what the largest supported file needs."""
 MAX_SHEETS = 100
 MAX_ROW_BYTES = 1024 * 1024
+_BUILT_IN_FORMATS = {
+    **dict.fromkeys(("1", "3", "5", "6", "37", "38", "41", "42"), "0"),
+    **dict.fromkeys(("2", "4", "7", "8", "39", "40", "43", "44"), "0.00"),
+    **dict.fromkeys(("9", "10"), "0%"),
+}
+"""ECMA-376 part 1, section 18.8.30, without grouping."""
+_FORMAT_TOKEN = re.compile(r'"([^"]*)"|\\(.)|\[\$([^]-]*)[^]]*\]|\[[^]]*\]|[_*].|(General|[0#?][0#?,.]*|;)|(.)', re.I)
+_ODF_TABLE = "{urn:oasis:names:tc:opendocument:xmlns:table:1.0}"
+_ODF_VALUE = "{urn:oasis:names:tc:opendocument:xmlns:office:1.0}value"
 
 
 class WorkerExitCode(IntEnum):
@@ -37,49 +55,200 @@ class WorkerExitCode(IntEnum):
     DISK_FULL = 5
 
 
+@dataclass
+class _Appearance:
+    """How a sheet is displayed. Rows and columns count from 0."""
+
+    hidden_rows: set[int] = field(default_factory=set)
+    hidden_columns: set[int] = field(default_factory=set)
+    formats: dict[int, dict[int, str]] = field(default_factory=dict)
+    """Row -> column -> number format."""
+
+
 def extract_sheets(path: Path, directory: Path, remaining_bytes: int) -> WorkerExitCode:
     """Write each sheet of a workbook to a file in `directory`, using at most `remaining_bytes` in total."""
-    from python_calamine import PasswordError, load_workbook
+    from python_calamine import PasswordError, SheetVisibleEnum, load_workbook
 
     try:
         workbook = load_workbook(path)
     except PasswordError:
         return WorkerExitCode.PROTECTED
-    for number in range(min(len(workbook.sheet_names), MAX_SHEETS)):
-        sheet, partial_file = workbook.get_sheet_by_index(number), directory / "partial"
+    if len(workbook.sheet_names) > MAX_SHEETS:
+        return WorkerExitCode.TOO_LARGE
+    appearances = _read_appearances(path)
+    for number, metadata in enumerate(workbook.sheets_metadata):
+        is_hidden, partial_file = metadata.visible != SheetVisibleEnum.Visible, directory / "partial"
+        appearance = appearances.get(metadata.name, _Appearance())
+        summary = {"name": metadata.name, "is_hidden": is_hidden, "hidden_rows": [], "hidden_columns": {}}
         try:
             with partial_file.open("wb") as file:
-                for line in _encode_rows(sheet):
+                for line in () if is_hidden else _encode_rows(workbook.get_sheet_by_index(number), appearance, summary):
                     remaining_bytes -= len(line)
                     if remaining_bytes < 0 or len(line) > MAX_ROW_BYTES:
                         return WorkerExitCode.TOO_LARGE
                     file.write(line)
+            (directory / f"{number}.json").write_text(json.dumps(summary))
         except OSError:
             return WorkerExitCode.DISK_FULL
         partial_file.rename(directory / str(number))
     return WorkerExitCode.OK
 
 
-def _encode_rows(sheet: CalamineSheet) -> Iterator[bytes]:
+def _encode_rows(sheet: CalamineSheet, appearance: _Appearance, summary: dict[str, Any]) -> Iterator[bytes]:
+    """Yield the rows without their hidden columns, and record in `summary` what is hidden."""
     if sheet.start is None:
         return
-    for number, values in enumerate(sheet.iter_rows(), sheet.start[0] + 1):
-        if values.count("") < len(values):
-            yield json.dumps([number, [format_cell(value) for value in values]], ensure_ascii=False).encode() + b"\n"
+    merged_ends = {start: end[0] for start, end in sheet.merged_cell_ranges or ()}
+    merged: dict[int, tuple[int, str]] = {}  # column -> (last row, text) of a cell that spans rows
+    for row, values in enumerate(sheet.iter_rows()):  # it starts at the first row, but at the first used column
+        if values.count("") == len(values):
+            continue
+        formats, cells = appearance.formats.get(row, {}), []
+        for column, value in enumerate(values, sheet.start[1]):
+            text = format_cell(value, formats.get(column, ""))
+            if (row, column) in merged_ends:
+                merged[column] = merged_ends[row, column], text
+            if column not in appearance.hidden_columns:
+                cells.append(merged[column][1] if column in merged and row <= merged[column][0] else text)
+            elif text:
+                summary["hidden_columns"].setdefault(column, text[:40])
+        if row in appearance.hidden_rows:
+            summary["hidden_rows"].append(row + 1)
+        yield json.dumps([row + 1, cells], ensure_ascii=False).encode() + b"\n"
 
 
-def format_cell(value: object) -> str:
-    """Format a cell value as a user would type it."""
+def format_cell(value: object, number_format: str = "") -> str:
+    """Format a value as its cell shows it, but with a decimal point and without grouping.
+
+    Rounding that would change a number by more than 1 % is not applied, so that 5.5 % does not become 6 %.
+    """
     if isinstance(value, bool):
         return "yes" if value else "no"
-    if isinstance(value, float):
-        # Spreadsheets keep 15 significant digits; the rest is floating-point noise.
-        return f"{value:.0f}" if value.is_integer() else f"{value:.15g}"
-    return str(value)
+    if not isinstance(value, int | float):
+        return str(value)
+    # Spreadsheets keep 15 significant digits; the rest is floating-point noise.
+    text = f"{value:.0f}" if value % 1 == 0 else f"{value:.15g}"
+    parts, is_percent = _split_format(number_format)
+    if len(parts) < 3 or not 0 <= value < 1e15:
+        return text
+    if len(parts) > 3:  # a code such as 000-000
+        width = len(placeholders := "".join(parts[1::2]))
+        if placeholders.strip("0") or not text.isdigit() or len(text) > width:
+            return text
+        digits = iter(text.zfill(width))
+        return "".join("".join(next(digits) for _ in part) if index % 2 else part for index, part in enumerate(parts))
+    number, (integer, _, fraction) = Decimal(text).scaleb(2 * is_percent), parts[1].partition(".")
+    rounded = number.quantize(Decimal(1).scaleb(-len(fraction[:9])), ROUND_HALF_UP)
+    if not (is_percent or integer.isalpha()) and abs(rounded - number) * 100 <= number:
+        number = rounded
+    whole, point, decimals = f"{number:f}".partition(".")
+    return f"{parts[0]}{whole.zfill(integer.count('0'))}{point}{decimals}{parts[2]}".strip()
+
+
+@lru_cache(1_024)
+def _split_format(number_format: str) -> tuple[list[str], bool]:
+    """Split the format for positive numbers into text and digit placeholders in turn. Also return if it scales to %."""
+    parts, is_percent = [""], False
+    for quoted, escaped, currency, digits, other in _FORMAT_TOKEN.findall(number_format):
+        if digits == ";":
+            break
+        parts[-1] += quoted + escaped + currency + other
+        parts += [digits, ""] if digits else []
+        is_percent |= other == "%"
+    return parts, is_percent
+
+
+def _read_appearances(path: Path) -> dict[str, _Appearance]:
+    with path.open("rb") as file:
+        if file.read(2) != b"PK":
+            return dict(_read_xls(path))
+    with zipfile.ZipFile(path) as archive:
+        return dict(_read_ods(archive) if "content.xml" in archive.namelist() else _read_xlsx(archive))
+
+
+def _read_xls(path: Path) -> Iterator[tuple[str, _Appearance]]:
+    import xlrd
+
+    book = xlrd.open_workbook(path, io.StringIO(), formatting_info=True, ignore_workbook_corruption=True)
+    keys = (style.format_key for style in book.xf_list)
+    codes = [book.format_map[key].format_str if key > 49 else _BUILT_IN_FORMATS.get(str(key)) for key in keys]
+    for sheet in book.sheets():
+        rows, columns = ({n for n in infos if infos[n].hidden} for infos in (sheet.rowinfo_map, sheet.colinfo_map))
+        formats = {n: dict(enumerate(codes[cell.xf_index] or "" for cell in row)) for n, row in enumerate(sheet)}
+        yield sheet.name, _Appearance(rows, columns, formats)
+
+
+def _read_xlsx(archive: zipfile.ZipFile) -> Iterator[tuple[str, _Appearance]]:
+    codes, styles = dict(_BUILT_IN_FORMATS), {}
+    for tag, element in _iter_elements(archive, "xl/styles.xml"):
+        if tag == "numFmt":
+            codes[element.get("numFmtId", "")] = element.get("formatCode", "")
+        elif tag == "cellXfs":
+            styles = {str(index): codes.get(style.get("numFmtId", "")) for index, style in enumerate(element)}
+    links = {
+        link.get("Id"): link.get("Target", "") for _, link in _iter_elements(archive, "xl/_rels/workbook.xml.rels")
+    }
+    for sheet in (element for tag, element in _iter_elements(archive, "xl/workbook.xml") if tag == "sheet"):
+        target = next(links[value] for name, value in sheet.items() if name.endswith("}id"))
+        appearance, row = _Appearance(), -1
+        for tag, element in _iter_elements(archive, "xl/" + target.lstrip("/").removeprefix("xl/")):
+            is_hidden = element.get("hidden") in ("1", "true") or element.get("ht", element.get("width")) == "0"
+            if tag == "col" and is_hidden:
+                appearance.hidden_columns.update(range(int(element.attrib["min"]) - 1, int(element.attrib["max"])))
+            elif tag == "row":
+                row, column = int(element.get("r", row + 2)) - 1, 0
+                appearance.hidden_rows.update([row] * is_hidden)
+                for cell in element:
+                    letters = cell.get("r", "").rstrip("0123456789")[::-1]
+                    column = sum(ord(letter) % 32 * 26**place for place, letter in enumerate(letters)) or column + 1
+                    if len(cell) and (code := styles.get(cell.get("s", "0"))):
+                        appearance.formats.setdefault(row, {})[column - 1] = code
+                element.clear()
+        yield sheet.attrib["name"], appearance
+
+
+def _read_ods(archive: zipfile.ZipFile) -> Iterator[tuple[str, _Appearance]]:
+    appearance, formats, row, column, cell = _Appearance(), dict[int, str](), 0, 0, 0
+    for tag, element in _iter_elements(archive, "content.xml"):
+        count = int(element.get(f"{_ODF_TABLE}number-{'rows' if tag == 'table-row' else 'columns'}-repeated", 1))
+        hidden_count = count * (element.get(f"{_ODF_TABLE}visibility", "visible") != "visible")
+        if tag == "table-column":
+            appearance.hidden_columns.update(range(column, column + hidden_count))
+            column += count
+        elif tag.endswith("table-cell"):
+            if _ODF_VALUE in element.attrib and (shown := element.find("{*}p")) is not None:
+                formats |= dict.fromkeys(range(cell, cell + count), _infer_format("".join(shown.itertext())))
+            cell += count
+        elif tag == "table-row":
+            appearance.hidden_rows.update(range(row, row + hidden_count))
+            appearance.formats |= dict.fromkeys(range(row, row + count) if formats else (), formats)
+            formats, row, cell = {}, row + count, 0
+            element.clear()
+        elif tag == "table":
+            yield element.get(f"{_ODF_TABLE}name", ""), appearance
+            appearance, row, column = _Appearance(), 0, 0
+
+
+def _infer_format(shown: str) -> str:
+    """Return the format of a number that is displayed in an unknown locale, such as "1.024,00 CHF"."""
+    match = re.fullmatch(r"(\D*)(\d(?:[\d.,'\s]*\d)?)(\D*)", shown[:100])
+    if match is None or "%" in shown:
+        return "0%" if match else ""
+    digits = "0" * len(match[2]) if match[2].isdigit() else "0.00" if match[2][-3:-2] in ".," else "General"
+    return f'"{match[1]}"{digits}"{match[3]}"'
+
+
+def _iter_elements(archive: zipfile.ZipFile, name: str) -> Iterator[tuple[str, ElementTree.Element]]:
+    for member in archive.namelist():
+        if member.replace("\\", "/").casefold() == name.casefold():
+            with archive.open(member) as file:
+                for _, element in ElementTree.iterparse(file):  # noqa: S314 - (under resource limits)
+                    yield element.tag.rpartition("}")[2], element
 
 
 def main(path: str, directory: str, memory_bytes: str, text_bytes: str) -> WorkerExitCode:
     """Set the resource limits and extract the sheets."""
+    zipfile.MAX_EXTRACT_VERSION = 255  # type: ignore[misc]  # some programs declare more than they use
     limits = {resource.RLIMIT_DATA: int(memory_bytes), resource.RLIMIT_CPU: MAX_CPU_SECONDS, resource.RLIMIT_CORE: 0}
     for limit_id, limit in limits.items():
         with suppress(ValueError):  # a stricter limit is already in effect

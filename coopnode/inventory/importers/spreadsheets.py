@@ -1,4 +1,4 @@
-"""Read an Excel or LibreOffice sheet as rows of text.
+"""Read the visible parts of an Excel or LibreOffice workbook as rows of text.
 
 Formulas are not evaluated; their saved values are used. A memory-limited subprocess loads the workbook and writes its
 sheets to temporary files, which are then streamed.
@@ -18,14 +18,18 @@ from itertools import count, islice, takewhile
 from pathlib import Path
 from typing import NoReturn
 
+import msgspec
+
+from coopnode.common.i18n import Message
 from coopnode.inventory.importers import spreadsheet_worker
 from coopnode.inventory.importers.archives import TemporaryPath
-from coopnode.inventory.importers.models import BadRow
+from coopnode.inventory.importers.models import SHEET_ROWS, BadRow, ReadContext
 from coopnode.inventory.importers.spreadsheet_worker import WorkerExitCode
 from coopnode.inventory.importers.tables import (
     MAX_HEADER_ROW,
     HeaderPredicate,
     RawRow,
+    TableHeader,
     TableSource,
     UnreadableFileError,
     find_header,
@@ -35,13 +39,26 @@ MAX_MEMORY_BYTES = 512 * 1024 * 1024
 MAX_TEXT_BYTES = 256 * 1024 * 1024
 
 
+class Sheet(msgspec.Struct):
+    """A sheet as the worker describes it, and its header."""
+
+    name: str
+    is_hidden: bool
+    hidden_rows: set[int]
+    hidden_columns: dict[int, str]
+    """The first value in each."""
+    header: TableHeader | None = None
+
+
 @dataclass(frozen=True)
 class SpreadsheetTable(TableSource):
-    """One sheet of a spreadsheet."""
+    """A sheet, continued by the other visible sheets that have the same columns."""
 
     directory: TemporaryPath
     """The temporary directory with the extracted sheets."""
-    number: int
+    sheets: list[Sheet]
+    used: dict[int, TableHeader]
+    """The headers of the sheets that are read, by index."""
 
     @property
     def decimal_separator(self) -> str:
@@ -49,31 +66,61 @@ class SpreadsheetTable(TableSource):
         return "."
 
     def iter_raw_rows(self) -> Iterator[RawRow | BadRow]:
-        for number, cells in _iter_rows(self.directory, self.number):
-            # Spreadsheets omit trailing empty cells.
-            missing = len(self.columns) - len(cells)
-            yield RawRow(number, number, number, cells + [""] * missing)
+        first = min(self.used)
+        for index, header in self.used.items():
+            order = [header.columns.index(column) for column in self.used[first].columns]
+            for row, cells in _iter_rows(self.directory, index, self.sheets[index]):
+                if index == first or row > header.row:
+                    number = row if index == first else row + index * SHEET_ROWS
+                    yield RawRow(number, number, number, [cells[position] for position in order])
+
+    def report_surroundings(self, context: ReadContext) -> None:
+        for index, sheet in enumerate(self.sheets):
+            if header := self.used.get(index):
+                for row, cells in _iter_rows(self.directory, index, sheet):
+                    context.report_note(cells if row < header.row else cells[len(header.columns) :])
+                if len(self.sheets) > 1:
+                    context.report_remark(Message("Sheet '{sheet}' was read.", sheet=sheet.name))
+                context.omissions.extend(_describe_hidden_parts(sheet))
+            elif sheet.header is None:
+                context.report_remark(Message("Sheet '{sheet}' was skipped: it is hidden or empty.", sheet=sheet.name))
+            else:
+                context.omissions.append(
+                    Message(
+                        "Sheet '{sheet}' is skipped: it has other columns ({columns}). To import it, hide the others.",
+                        sheet=sheet.name,
+                        columns=", ".join(sheet.header.names)[:200],
+                    )
+                )
+
+
+def _describe_hidden_parts(sheet: Sheet) -> Iterator[Message]:
+    if rows := sheet.hidden_rows:
+        yield Message(
+            "Hidden rows in sheet '{sheet}' are skipped: {count:,}, starting at row {row}.",
+            sheet=sheet.name,
+            count=len(rows),
+            row=min(rows),
+        )
+    if names := ", ".join(sheet.hidden_columns.values())[:500]:
+        yield Message("Hidden columns in sheet '{sheet}' are skipped: {columns}.", sheet=sheet.name, columns=names)
 
 
 def open_sheet(path: Path, is_known_header: HeaderPredicate) -> SpreadsheetTable:
-    """Open the first sheet with a recognized header, or else the first non-empty one.
-
-    Raises UnreadableFileError.
-    """
+    """Open the first visible sheet with a recognized header, or else the largest. Raises UnreadableFileError."""
     directory = TemporaryPath(tempfile.mkdtemp(prefix="coopnode-sheets-"))
     weakref.finalize(directory, shutil.rmtree, str(directory), ignore_errors=True)
-    exit_code = _extract_sheets(path, directory)
-    fallback: SpreadsheetTable | None = None
-    for number in takewhile(lambda index: (directory / str(index)).exists(), count()):
-        header = find_header(list(islice(_iter_rows(directory, number), MAX_HEADER_ROW)), is_known_header)
-        if header is not None:
-            sheet = SpreadsheetTable(path, header, directory, number)
-            if is_known_header(sheet.names):
-                return sheet
-            fallback = fallback or sheet
-    if fallback is None or exit_code != WorkerExitCode.OK:
+    exit_code, sheets = _extract_sheets(path, directory), []
+    for index in takewhile(lambda index: (directory / str(index)).exists(), count()):
+        sheets.append(sheet := msgspec.json.decode((directory / f"{index}.json").read_bytes(), type=Sheet))
+        sheet.header = find_header(list(islice(_iter_rows(directory, index, sheet), MAX_HEADER_ROW)), is_known_header)
+    headers = {index: sheet.header for index, sheet in enumerate(sheets) if sheet.header}
+    if not headers or exit_code != WorkerExitCode.OK:
         _raise_unreadable(path, exit_code)
-    return fallback
+    largest = headers[max(headers, key=lambda index: (directory / str(index)).stat().st_size)]
+    main = next((header for header in headers.values() if is_known_header(frozenset(header.columns))), largest)
+    used = {index: header for index, header in headers.items() if set(header.columns) == set(main.columns)}
+    return SpreadsheetTable(path, used[min(used)], directory, sheets, used)
 
 
 def _raise_unreadable(path: Path, exit_code: int) -> NoReturn:
@@ -105,8 +152,9 @@ def _extract_sheets(path: Path, directory: Path) -> int:
     return WorkerExitCode.TOO_LARGE if code < 0 else code
 
 
-def _iter_rows(directory: Path, number: int) -> Iterator[tuple[int, list[str]]]:
+def _iter_rows(directory: Path, number: int, sheet: Sheet) -> Iterator[tuple[int, list[str]]]:
     with (directory / str(number)).open("rb") as file:
         for line in file:
             row, cells = json.loads(line)
-            yield row, cells
+            if row not in sheet.hidden_rows:
+                yield row, cells

@@ -14,12 +14,11 @@ from typing import TypeAlias
 
 from coopnode.common.i18n import Message
 from coopnode.common.money import detect_decimal_separator
+from coopnode.common.text import slugify
 from coopnode.inventory.importers.models import BadRow, ImportFormat, ReadContext, RowResult
 from coopnode.inventory.importers.product_rows import ProductRowParser, RowRules
-from coopnode.inventory.importers.tables import TableHeader, TableRow, TableSource
+from coopnode.inventory.importers.tables import UNREAD, TableHeader, TableRow, TableSource
 
-UNREAD = "\0"
-"""Precedes the names of columns that hold no field, so that they cannot be mistaken for one."""
 _FALLBACK = "\1"
 _FIRST_NAME = re.compile(r"[\w ]+")
 _MAX_NAME_CHARS = 200
@@ -140,6 +139,8 @@ class FieldTable:
     def parse(self, rows: Iterable[PreparedRow]) -> Iterator[RowResult]:
         """Parse rows of this table."""
         parser = ProductRowParser(self._format.rules, self.names, self.context, self.decimal_separator)
+        if "title" in self.names and any(name.startswith(("variant_name", "option_value")) for name in self.names):
+            rows = _separate_variants(rows)
         for row in rows:
             yield parser.parse(row) if isinstance(row, TableRow) else row
 
@@ -151,6 +152,22 @@ class FieldTable:
         rows = (row for row in islice(self, _SAMPLE_ROWS) if isinstance(row, TableRow))
         names = [name for name in self.names if name in _NUMBER_FIELDS or name.endswith("_price")]
         return detect_decimal_separator(row.get(name) for row in rows for name in names)
+
+
+def _separate_variants(rows: Iterable[PreparedRow]) -> Iterator[PreparedRow]:
+    """Give adjacent variants that share a SKU one each, by appending their token or else their name."""
+    for title, run in groupby(rows, lambda row: isinstance(row, TableRow) and row.get("title")):
+        group, by_sku = list(run), dict[str, list[TableRow]]()
+        for row in group if title and len(group) > 1 else ():
+            if isinstance(row, TableRow) and row.get("sku"):
+                by_sku.setdefault(row.get("sku"), []).append(row)
+        for sku, variants in by_sku.items():
+            suffixes = [row.get("token") or row.get("variant_name") for row in variants]
+            if len(set(suffixes)) > 1:
+                yield variants[0].to_withdrawn_row(sku, Message("a shared SKU is replaced by one for each variant"))
+                for row, suffix in zip(variants, suffixes, strict=True):
+                    row.cells.update(sku=slugify(sku, suffix), variant_of=row.get("variant_of") or sku)
+        yield from group
 
 
 class CellCleaner:

@@ -18,10 +18,13 @@ from coopnode.common.i18n import Message
 from coopnode.inventory.importers.cell_escaping import unescape_formula
 from coopnode.inventory.importers.models import (
     BadRow,
+    ReadContext,
     SourceRow,
 )
 from coopnode.protocol.validation import is_control
 
+UNREAD = "\0"
+"""Precedes the names of columns that hold no field, so that they cannot be mistaken for one."""
 MAX_HEADER_ROW = 30
 """How far to search for the header. A shop name, date or address may precede it."""
 HeaderPredicate = Callable[[frozenset[str]], bool]
@@ -103,9 +106,16 @@ class TableSource(ABC):
     def iter_raw_rows(self) -> Iterator[RawRow | BadRow]:
         """Yield all rows from the start of the file."""
 
+    def report_surroundings(self, context: ReadContext) -> None:
+        """Report what the file has besides the table."""
+        for row in self.iter_raw_rows():
+            if isinstance(row, BadRow) or row.number >= self.header_row:
+                break
+            context.report_note(cell for cell in row.cells if not cell.casefold().startswith("sep="))
+
     def iter_rows(self) -> Iterator[TableRow | BadRow]:
         """Yield the non-empty rows below the header. Each call starts from the beginning."""
-        header_row, columns = self.header_row, self.columns[::-1]  # Of two with the same name, the first wins.
+        header_row, columns = self.header_row, self.columns[::-1]  # Of two for the same field, the first wins.
         for row in self.iter_raw_rows():
             if isinstance(row, BadRow):
                 yield row
@@ -143,8 +153,8 @@ class TableSource(ABC):
                 actual=actual,
                 expected=expected,
             )
-        for cell in cells:
-            if not cell.isascii() and "\ufffd" in cell:
+        for column, cell in zip(self.columns, cells, strict=False):
+            if "\ufffd" in cell and not column.startswith((UNREAD, "text", "tags")):
                 return Message("contains an invalid character; save the file as UTF-8")
             if "\0" in cell:
                 return Message("contains a NUL character; the file may be damaged")
@@ -170,8 +180,13 @@ def _build_header(number: int, cells: list[str]) -> TableHeader:
     trimmed = list(cells)
     while trimmed and not trimmed[-1].strip():
         trimmed.pop()
-    names = tuple(" ".join(cell.replace("\ufeff", "").split()) for cell in trimmed)
-    return TableHeader(number, names, tuple(name.casefold() for name in names))
+    names: dict[str, str] = {}
+    for position, cell in enumerate(trimmed, 1):  # Every column needs a name of its own to be mapped or reported.
+        name = " ".join(cell.replace("\ufeff", "").split()) or f"#{position}"
+        while name.casefold() in names:
+            name += f" #{position}"
+        names[name.casefold()] = name
+    return TableHeader(number, tuple(names.values()), tuple(names))
 
 
 def _count_non_empty(cells: list[str]) -> int:

@@ -1,4 +1,4 @@
-"""Recognize unread columns that may change what a file's prices or quantities mean."""
+"""Recognize columns that were added to a known format and may change what its prices or quantities mean."""
 
 from __future__ import annotations
 

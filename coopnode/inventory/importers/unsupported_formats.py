@@ -14,8 +14,6 @@ _TABLES = {
     "eBay": (r"custom label \(sku\)|customlabel", r"\*?start ?price|current price"),
     "Ecwid": ("product_internal_id|product_sku", "product_name", "product_is_available"),
     "JTL-Wawi": (r"std\. vk (brutto|netto)|interner schlüssel",),
-    "Lightspeed": ("system id|supply_price", "custom sku|retail_price"),
-    "Loyverse": ("handle", "sold by weight"),
     "Magento 1": ("_attribute_set", "_type"),
     "OpenCart": ("product_id", "model", "stock_status_id"),
     "Shopware": ("product_number|ordernumber", "price_gross|price_ek|mainnumber"),

@@ -97,8 +97,11 @@ def plan_feed_run(
     current_count = previous_count - len(removed_listings) if is_incremental else report.imported
     impact = replace(impact, before=previous_count, read=current_count, removed=len(removed_listings) + len(paused))
     preview = diff.to_preview()
+    doubts = [*doubts, *(warning for warning in diff.iter_warnings(0) if warning.values.get("key"))]
     impact = replace(impact, doubts=list(map(_get_doubt_id, doubts)))
     confirmed = {*_load_confirmed_doubts(tx, feed), *(accepted.doubts if accepted else ())}
+    if not any(doubt_id.startswith(_LAYOUT_CHANGED) for doubt_id in confirmed):  # the first layout is no change
+        doubts = [doubt for doubt in doubts if doubt.id != _LAYOUT_CHANGED]
     open_doubts = [doubt for doubt in doubts if _get_doubt_id(doubt) not in confirmed]
     reasons = [*open_doubts, *filter(None, [check_impact(impact, accepted)])]
     hold_reason = (None if is_incremental else _check_bad_rows(report)) or (reduce(_join, reasons) if reasons else None)
@@ -192,9 +195,17 @@ def _preview_draft(
     return import_operations.preview_import(tx, context, PreviewImport()).plan_id, unclaimed
 
 
+def ask_about_layout(layout_id: str) -> Message:
+    """Return the question that holds a feed if it has only been published with other layouts."""
+    return Message("The file's format or columns have changed.", key=layout_id)
+
+
+_LAYOUT_CHANGED = ask_about_layout("").id
+
+
 def _get_doubt_id(doubt: Message) -> str:
     """Identify a question regardless of the example that it quotes."""
-    return f"{doubt.id} {doubt.values.get('column', '')}"
+    return f"{doubt.id} {doubt.values.get('key') or doubt.values.get('column', '')}"
 
 
 def _load_confirmed_doubts(tx: Transaction, feed: FeedConfig) -> list[str]:
@@ -325,6 +336,7 @@ def _compare_draft(
         if _has_stock(pair.key, pair.published):
             stocked += 1
             sold_out += not _has_stock(pair.key, pair.drafted)
+    planner.report_similar_skus(diff)
     return diff, FeedImpact(
         priced=priced, price_drops=price_drops, price_rises=price_rises, stocked=stocked, sold_out=sold_out
     )

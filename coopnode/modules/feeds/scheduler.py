@@ -14,6 +14,7 @@ import tempfile
 from collections import defaultdict
 from dataclasses import asdict, replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from msgspec import structs
 
@@ -24,11 +25,10 @@ from coopnode.core.supervision import contain_errors, idle
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers import pipeline as import_pipeline
 from coopnode.inventory.importers import reimport_protection
-from coopnode.inventory.importers.models import ReadContext
 from coopnode.inventory.importers.tables import UnreadableFileError
 from coopnode.inventory.rpc_schemas import AddImportRows, BeginImport
 from coopnode.modules.feeds import credentials, file_source, models
-from coopnode.modules.feeds.apply_changes import FeedPlan, apply_feed_plan, plan_feed_run
+from coopnode.modules.feeds.apply_changes import FeedPlan, apply_feed_plan, ask_about_layout, plan_feed_run
 from coopnode.modules.feeds.download import (
     FetchResult,
     FileStillChangingError,
@@ -48,6 +48,9 @@ from coopnode.modules.feeds.writeback.service import SalesWriteback
 from coopnode.modules.feeds.writeback.tables import FeedSaleTable
 from coopnode.protocol.durations import MINUTE_S
 from coopnode.storage import StorageError, Transaction
+
+if TYPE_CHECKING:
+    from coopnode.inventory.importers.review import FileReading
 
 log = logging.getLogger(__name__)
 MAX_POLL_INTERVAL_S = 60.0
@@ -268,15 +271,14 @@ class FeedScheduler:
         context = self._host.context
         await self._host.run_action(lambda tx: import_operations.begin_import(tx, context, BeginImport()))
         try:
-            doubts, foreign_count = await self._stage(config.name, fetched, currency)
+            reading, foreign_count = await self._stage(config.name, fetched, currency)
+            doubts = [*await asyncio.to_thread(reading.ask), ask_about_layout(reading.layout_id)] if reading else []
             check_unchanged(config, fetched)
-            export_format = (
-                ""
-                if fetched.shop_sync
-                else await asyncio.to_thread(import_pipeline.detect_lossy_format, fetched.file, fetched.format_name)
-            )
-            if export_format:
-                unchanged = await self._host.read(reimport_protection.find_unchanged_records, context, export_format)
+            if reading and (
+                unchanged := await self._host.read(
+                    reimport_protection.find_unchanged_records, context, reading.format_name
+                )
+            ):
                 await self._host.write(lambda tx: reimport_protection.keep_published_records(tx, context, unchanged))
             deduction = SalesDeduction(config.name, run.started_at_ms)
             await self._host.read(deduction.adjust_draft, context.import_draft)
@@ -292,8 +294,8 @@ class FeedScheduler:
             await self._clear_draft()
             raise
 
-    async def _stage(self, name: str, fetched: FetchResult, currency: str) -> tuple[list[Message], int]:
-        """Add the source's records to the draft. Return what the seller must confirm, and how many other feeds own."""
+    async def _stage(self, name: str, fetched: FetchResult, currency: str) -> tuple[FileReading | None, int]:
+        """Add the source's records to the draft. Return the reading of its file, and how many other feeds own."""
         context, reading, foreign_count = self._host.context, None, 0
 
         def add_rows(tx: Transaction, rows: list[import_pipeline.EncodedRecord]) -> int:
@@ -301,20 +303,22 @@ class FeedScheduler:
             return len(rows) - import_operations.add_import_rows(tx, context, AddImportRows(own_rows)).records
 
         if fetched.shop_sync is None:
+            from coopnode.inventory.importers.review import FileReading  # loads every format
+
             country = await self._host.read(lambda tx: import_operations.get_seller_country(tx, context))
             reading = await asyncio.to_thread(
-                import_pipeline.FileReading,
+                FileReading,
                 context.data_dir,
                 fetched.file,
-                fetched.format_name,
-                ReadContext(currency, country),
+                import_pipeline.ImportOptions(currency, fetched.format_name),
+                country,
                 fetched.report,
                 context.env.now_ms(),
             )
         batches = import_pipeline.batch_records(read_shop_records(fetched.file) if reading is None else reading.records)
         while batch := await asyncio.to_thread(next, batches, None):
             foreign_count += await self._host.write(add_rows, batch)
-        return [] if reading is None else await asyncio.to_thread(reading.ask), foreign_count
+        return reading, foreign_count
 
     async def _clear_draft(self) -> None:
         await self._host.write(lambda _: self._host.context.import_draft.clear())  # after any batch being added

@@ -168,6 +168,10 @@ class InventoryTable(Table):
         )
         return [row[0] for row in self._execute(sql, (variant_of,))]
 
+    def iter_published_keys(self) -> Iterator[bytes]:
+        """Yield the listing keys of the products on sale."""
+        return (row[0].encode() for row in self._execute("SELECT sku FROM inventory_index WHERE is_published = 1"))
+
     def find_entries(self, keys: Collection[bytes]) -> dict[bytes, IndexEntry]:
         """Return the entries for those of the listing keys that have a listing or stock at the default location."""
         if not keys or not self._exists("SELECT 1 FROM inventory_index LIMIT 1"):

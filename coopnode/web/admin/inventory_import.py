@@ -23,6 +23,7 @@ from coopnode.common.rpc import ResultT, RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.inventory.importers import column_mapping, runner
 from coopnode.inventory.importers import pipeline as import_pipeline
+from coopnode.inventory.importers.formats import native_csv
 from coopnode.inventory.importers.reader import has_vendor_format, open_table
 from coopnode.inventory.importers.runner import ImportOptions, ImportOutcome
 from coopnode.inventory.importers.tables import UnknownColumnsError, UnreadableFileError
@@ -116,6 +117,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             keep_going=form.get("skip_bad_rows") == "1",
             is_complete=form.get("complete") == "1",
             dry_run=form.get("preview") == "1",
+            allow_free=form.get("allow_free") == "1",
         )
 
         def confirm(outcome: ImportOutcome) -> bool:
@@ -188,10 +190,12 @@ def _get_column_mapping(admin: AdminAuth, file: Path) -> Json:
 def _save_column_mapping(admin: AdminAuth, file: Path, form: Form) -> None:
     """Save the submitted column mapping. Raises ParseError if it is invalid."""
     data_dir = admin.node.context.data_dir
-    table = open_table(file, import_pipeline.load_column_mappings(data_dir))
+    table = open_table(file, saved := import_pipeline.load_column_mappings(data_dir))
     mapping = {column: form.get(f"column-{index}", "") for index, column in enumerate(table.columns)}
     column_mapping.validate_mapping(mapping)
-    import_pipeline.save_column_mapping(data_dir, table.columns, mapping)
+    is_native = native_csv.matches_format(table.names) and mapping == column_mapping.get_native_mapping(table)
+    if saved(table.names) or not is_native or column_mapping.propose_mapping(table):  # else it would be a new layout
+        import_pipeline.save_column_mapping(data_dir, table.columns, mapping)
 
 
 def _remove_upload_dir(upload_dir: Path) -> None:

@@ -14,10 +14,12 @@ from dataclasses import replace
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers.models import ImportedListing, ImportFormat, ReadContext, RowResult
 from coopnode.inventory.importers.product_rows import RowRules
-from coopnode.inventory.importers.table_formats import UNREAD, FieldTable, TableFormat
-from coopnode.inventory.importers.tables import TableSource, UnknownColumnsError
+from coopnode.inventory.importers.table_formats import FieldTable, TableFormat
+from coopnode.inventory.importers.tables import UNREAD, TableSource, UnknownColumnsError
 
 REQUIRED_FIELDS = ("sku", "title")
+NO_VALUE = r"(?i:null|nan|#?n/a|\\N)"
+"""What databases and formulas write for an empty cell."""
 ATTRIBUTE_PREFIX = "attribute:"
 ALIASES: dict[str, tuple[str, ...]] = {
     "sku": (
@@ -146,6 +148,14 @@ _TABLE = TableFormat(
     REQUIRED_FIELDS,
     rules=RowRules(list_separators=",;|", is_export=False),
 )
+_MAPPED_TABLE = replace(
+    _TABLE,
+    values={
+        name: {NO_VALUE: ""}
+        for name in ALIASES.keys() - {"sku", "title", "price", "available", "published", "quantity"}
+    },
+    rules=replace(_TABLE.rules, is_mapped=True),
+)
 
 
 def field_for_column(column: str) -> str:
@@ -194,7 +204,7 @@ def read_mapped(table: TableSource, mapping: Mapping[str, str], context: ReadCon
             context.report_unread(name)
             field = UNREAD + column
         fields.append(field)
-    return _read_fields(FieldTable(_TABLE, table, tuple(fields), context))
+    return _read_fields(FieldTable(_MAPPED_TABLE, table, tuple(fields), context))
 
 
 def _read_fields(table: FieldTable) -> Iterator[RowResult]:

@@ -11,11 +11,13 @@ from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from decimal import Decimal
+from fractions import Fraction
 
 from msgspec import Struct
 
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
+from coopnode.common.money import parse_number
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.models import (
@@ -53,6 +55,9 @@ class _Layout(Struct, frozen=True):
 
 _LAYOUTS = {"04": _Layout((4, 5), 8, 6, 7, 9, 12, (6, 9), (6, 10)), "050": _Layout((3, 4), 5, 6, 7, 8, 23, (5,), (7,))}
 _V5_MPN, _V5_GTIN, _V4_COPPER_SURCHARGE, _V4_GTIN = 16, 18, 6, 9
+_V5_TIER_FLAGS = 4, 7, 13
+"""In a "Z" record, these are all 1 for a price (not a surcharge) that depends on the quantity (not a date)."""
+_TIER_KIND, _TIER_UNIT, _TIER_PRICE, _TIER_FROM = 9, 10, 11, 14
 
 
 class _Price(Struct, frozen=True):
@@ -74,6 +79,7 @@ class _Catalog:
     """(record type, key) -> lines."""
     gtins: dict[str, str] = field(default_factory=dict)
     prices: dict[str, _Price] = field(default_factory=dict)
+    tiers: defaultdict[str, list[LineRecord]] = field(default_factory=lambda: defaultdict(list))
 
     def collect(self, record: LineRecord) -> None:
         kind, layout, is_v4 = record[0], _LAYOUTS[self.version], self.version == "04"
@@ -90,6 +96,8 @@ class _Catalog:
                 self._add_price(record[start], _Price(record.line, record[start + 1], record[start + 2], None))
         elif kind == "P":
             self._add_price(record[1], _Price(record.line, record[2], record[4], record[3]))
+        elif kind == "Z" and not is_v4 and record[1] != "L" and all(record[index] == "1" for index in _V5_TIER_FLAGS):
+            self.tiers[record[2]].append(record)
         elif kind == "Z":
             self.context.report_doubt("Z", describe_unread_terms("Z"))
         elif kind not in ("A", "B", "V", "E", "K"):
@@ -126,10 +134,12 @@ def _iter_listings(source: RecordSource, catalog: _Catalog) -> Iterator[RowResul
     yield from parse_rows(articles, lambda record: _parse_article(record, catalog))
     for sku, price in catalog.prices.items():
         try:
-            pricing = _parse_price(price, catalog)
+            pricing = _parse_price(sku, price, catalog)
             yield ImportedListing(sku, pricing, row=price.line, complete_fields=_get_complete_fields(price))
         except ParseError as error:
             yield BadRow(price.line, error.message)
+    if catalog.tiers:  # for articles without a price
+        catalog.context.report_doubt("Z", describe_unread_terms("Z"))
 
 
 def _parse_article(record: LineRecord, catalog: _Catalog) -> RowResult:
@@ -159,18 +169,27 @@ def _parse_article(record: LineRecord, catalog: _Catalog) -> RowResult:
         listing["attributes"] = fields.build_attributes([("Sold by", record[layout.unit])])
     gtin = catalog.gtins.get(sku, "") if is_v4 else record[_V5_GTIN]
     fields.apply_barcode(gtin.strip("0") and gtin, listing)
-    listing |= _parse_price(price, catalog)
+    listing |= _parse_price(sku, price, catalog)
     states_price = "price_minor" in listing or not is_change  # a change record leaves empty fields as they are
     return record.to_listing(sku, listing, (), None, _get_complete_fields(price) if states_price else frozenset())
 
 
-def _parse_price(price: _Price, catalog: _Catalog) -> ListingRecord:
+def _parse_price(sku: str, price: _Price, catalog: _Catalog) -> ListingRecord:
     """Return the price fields, or none for a price on request or a recommended price."""
     if price.kind not in ("", _LIST_PRICE, _NET_PRICE) or not price.hundredths.strip("0"):
         return {}
     amount = Decimal(fields.parse_integer(price.hundredths)).scaleb(-2)
     base_quantity = Decimal(fields.parse_integer(price.base_quantity or "1") or 1)
-    return build_pricing([(Decimal(1), amount)], catalog.currency, base_quantity=base_quantity, tax_included=False)
+    tiers = []
+    for tier in catalog.tiers.pop(sku, ()):
+        if tier[_TIER_KIND] != (price.kind or _LIST_PRICE) or price.base_quantity is None:
+            catalog.context.report_doubt("Z", describe_unread_terms("Z"))
+        elif hundredths := fields.parse_integer(tier[_TIER_PRICE] or "0"):
+            scale = Fraction(base_quantity) / (fields.parse_integer(tier[_TIER_UNIT] or "0") or int(base_quantity))
+            tiers.append((parse_number(tier[_TIER_FROM] or "0", decimal=".,"), scale * hundredths / 100))
+    return build_pricing(
+        [*tiers, (Decimal(1), amount)], catalog.currency, base_quantity=base_quantity, tax_included=False
+    )
 
 
 def _get_complete_fields(price: _Price) -> frozenset[str]:

@@ -12,6 +12,8 @@ from coopnode.modules.formats.importers import (
     foodcoopshop,
     foodsoft,
     google_merchant,
+    lightspeed,
+    loyverse,
     magento,
     odoo,
     open_food_network,
@@ -27,6 +29,7 @@ from coopnode.modules.formats.importers import (
 _TABLE_FORMATS = (
     *(shopify.PRODUCTS, shopify.INVENTORY, shopify.AVAILABLE_BY_LOCATION, woocommerce.FORMAT, prestashop.FORMAT),
     *(square.FORMAT, etsy.FORMAT, wix.FORMAT, magento.FORMAT, odoo.FORMAT),
+    *(lightspeed.X_SERIES, lightspeed.R_SERIES, loyverse.FORMAT),
     *(open_food_network.FORMAT, foodsoft.FORMAT, foodcoopshop.FORMAT),
 )
 FORMATS = (

@@ -28,12 +28,12 @@ def _prepare_rows(table: FieldTable) -> Iterator[PreparedRow]:
                 row.cells["variant_of"] = slugify(row.get("title"))
             elif row.get("variant_name") == "Regular":
                 row.cells["variant_name"] = ""
-            _apply_taxes(row, table.context.currency)
-            _apply_locations(row, table)
+            apply_taxes(row, table.context.currency)
+            apply_locations(row, table)
             yield row
 
 
-def _apply_taxes(row: TableRow, currency: str) -> None:
+def apply_taxes(row: TableRow, currency: str) -> None:
     """Add up the taxes that apply, from columns such as "Tax - Sales Tax (8%)"."""
     names = [name for name, cell in row.cells.items() if name.startswith("tax:") and cell == "Y"]
     rates = [Decimal(match[1].replace(",", ".")) for match in map(_TAX_RATE.search, names) if match]
@@ -42,7 +42,8 @@ def _apply_taxes(row: TableRow, currency: str) -> None:
         row.cells.update(tax_percent=str(sum(rates)), tax_included="yes" if is_included else "no")
 
 
-def _apply_locations(row: TableRow, table: FieldTable) -> None:
+def apply_locations(row: TableRow, table: FieldTable) -> None:
+    """Clear the stock where the product is not sold, and ask about prices that differ by location."""
     for name, cell in list(row.cells.items()):
         family, _, location = name.partition(":")
         if family == "enabled" and cell == "N" and row.get(f"quantity:{location}"):

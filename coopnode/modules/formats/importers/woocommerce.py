@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers.cell_escaping import split_list
-from coopnode.inventory.importers.models import BadRow, RowResult
+from coopnode.inventory.importers.models import BadRow, ReadContext, RowResult
 from coopnode.inventory.importers.product_rows import HIDDEN, NOT_PUBLISHED, RowRules, name_variant
 from coopnode.inventory.importers.table_formats import (
     ApiRowParser,
@@ -71,9 +71,31 @@ def _prepare_rows(table: FieldTable) -> Iterator[PreparedRow]:
         elif "variation" in _get_types(row) and row.get("parent") not in parents:
             orphans.append(row)
         else:
-            yield _prepare_row(row, parents)
+            yield _prepare_row(_check_row(row, table.context), parents)
     for row in orphans:
-        yield _prepare_row(row, parents)
+        yield _prepare_row(_check_row(row, table.context), parents)
+
+
+def _check_row(row: TableRow, context: ReadContext) -> TableRow:
+    """Ask about what a listing cannot express."""
+    title = row.get("title")[:60]
+    if row.get("quantity") == "parent":
+        doubt = Message("Variations such as '{title}' share their stock. It will not be counted here.", title=title)
+        context.report_doubt("stock", doubt)
+    if row.get("tax_status") in ("none", "shipping"):
+        doubt = Message(
+            "Products such as '{title}' are not taxed in the shop. Set their tax after the import.", title=title
+        )
+        context.report_doubt("tax", doubt)
+    for name, option in row.cells.items() if "variation" in row.get("type") else ():
+        if option and name.startswith("option_name") and not row.get(name.replace("name", "value")):
+            doubt = Message(
+                "Buyers will not be able to choose '{option}' for variations such as '{title}'.",
+                option=option[:40],
+                title=title,
+            )
+            context.report_doubt("option", doubt)
+    return row
 
 
 def _prepare_row(row: TableRow, parents: dict[str, TableRow]) -> PreparedRow:
@@ -113,6 +135,8 @@ def _prepare_variation(row: TableRow, parent: TableRow | None) -> PreparedRow:
     cells |= {"title": parent.get("title"), "variant_of": parent.get("sku")}
     if cells["sku"] == parent.get("sku"):  # the API reports the parent's SKU for a variation without one
         cells["sku"] = f"woo-{row.get('id')}"
+    if row.get("tax_class") == "parent":
+        cells["tax_class"] = parent.get("tax_class")
     if parent.get("published") == "no":
         cells["published"] = "no"
     if parent.get("visibility").casefold() == "hidden":
@@ -147,6 +171,8 @@ FORMAT = _LocalizedFormat(
         "quantity": "Stock",
         "backorder": r"Backorders allowed\?",
         "weight": r"Weight \((kg|g|lbs|oz)\)",
+        "tax_class": "Tax class",
+        "tax_status": "Tax status",
         "category": "Categories",
         "tags": "Tags",
         "image_urls": "Images",
@@ -157,7 +183,7 @@ FORMAT = _LocalizedFormat(
         "option_value": r"Attribute (\d+) value\(s\)",
     },
     required=("type", "sku", "title", "price", "published"),
-    harmless=r"\w+ \d+ .*|tax status|low stock amount|featured|is featured\?",
+    harmless=r"\w+ \d+ .*|low stock amount|featured|is featured\?",
     last_fixed="parent",  # it exports in batches, and later ones may add attribute and meta columns
     values={
         "published": {"0|-1": "no"},

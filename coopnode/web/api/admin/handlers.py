@@ -170,7 +170,11 @@ def _change_stock(call: ApiCall, body: schemas.StockBatchInput) -> schemas.Stock
 def _import_products(call: ApiCall, body: schemas.ImportInput) -> schemas.ImportResult:
     data_dir, currency = call.context.data_dir, call.context.config.currency
     options = runner.ImportOptions(
-        currency, is_complete=body.complete, dry_run=body.dry_run, ignored_columns=body.ignored_columns
+        currency,
+        is_complete=body.complete,
+        dry_run=body.dry_run,
+        ignored_columns=body.ignored_columns,
+        allow_free=body.allow_free,
     )
     with acquire_import_lock(data_dir), tempfile.TemporaryDirectory(prefix="coopnode-") as directory:
         file = Path(directory) / "API upload"
@@ -197,6 +201,16 @@ def _import_products(call: ApiCall, body: schemas.ImportInput) -> schemas.Import
         unknown_skus=preview.unknown_skus,
         unread_columns=outcome.report.unread_columns,
         warnings=warnings,
+        remarks=[remark.translate() for remark in outcome.report.remarks],
+        samples=[
+            schemas.ImportedSample(
+                sku=sample.sku,
+                title=sample.title,
+                terms=[term.translate() for term in sample.terms],
+                cells=sample.cells,
+            )
+            for sample in outcome.samples
+        ],
     )
 
 
