@@ -2,7 +2,7 @@
 
 Suggestions come with a reason and take effect only after the user confirms them. Columns are scored by header and by
 cell contents; if the two disagree, the contents win. Each field goes to the best-scoring column. Costs, recommended
-prices and order limits are never suggested as the price or the stock, and of two equally good columns neither is.
+prices and order limits are never suggested as the price or the stock, and of two equally good names neither is.
 """
 
 from __future__ import annotations
@@ -12,7 +12,9 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from enum import StrEnum
+from functools import partial
 from itertools import islice
+from statistics import median
 
 from msgspec import Struct
 
@@ -143,11 +145,12 @@ _PREFERRED_NAMES = {
 }
 _PLACEHOLDER_NAME = re.compile(r"([a-z]{0,2}|col|column|field|spalte|feld|colonne|champ|unnamed) ?\d*")
 _NOT_MONEY = re.compile(r"weight|gewicht|poids|group|gruppe|code|date|datum")
+_parse_decimal = partial(parse_number, decimal=".,")
 _STRICT_PARSERS: dict[str, Callable[[str], object]] = {
     **dict.fromkeys(("published", "archived", "available"), parse_bool),
     **dict.fromkeys(("weight_g", "min_quantity"), parse_integer),
     "tax_percent": parse_tax_bp,
-    "pack": lambda cell: parse_size(cell, ReadContext("")) if cell[-1].isalpha() else parse_number(cell, decimal=".,"),
+    "pack": lambda cell: parse_size(cell, ReadContext("")) if cell[-1].isalpha() else _parse_decimal(cell),
 }
 _NAMED_SCORE = 60
 _SAMPLE_ROWS = 2_000
@@ -310,6 +313,8 @@ def _assign_fields(table: TableSource, cells: Sequence[Sequence[str]]) -> dict[i
             assignments[-index] = field, reason
     if native_csv.matches_format(table.names):
         _keep_native_fields(list(get_native_mapping(table).values()), assignments)
+    else:
+        _find_price_column(table.header, cells, assignments)
     _reinterpret_amounts(table.header, cells, assignments)
     _find_variant_column(cells, assignments)
     return assignments
@@ -326,6 +331,24 @@ def _keep_native_fields(own: list[str], assignments: _Assignments) -> None:
             assignments[index] = own_field, MappingReason.NAME
 
 
+def _find_price_column(header: Sequence[str], cells: Sequence[Sequence[str]], assignments: _Assignments) -> None:
+    """If no name gives the price away, take the largest of a few columns of numbers: costs and stock are smaller."""
+    medians, taken = {}, [index for index, (field, _) in assignments.items() if field.startswith("price")]
+    for index in taken or range(len(header)):
+        words = normalize_name(header[index])
+        if _score_name(words) or not _may_hold("price", words) or NOT_STOCK.search(words):
+            continue
+        values = [cell for cell in cells[index][:_MAX_TESTED_VALUES] if _can_parse(_parse_decimal, cell)]
+        numbers = list(map(_parse_decimal, values))
+        is_counter = not taken and numbers == sorted(numbers)
+        if 2 * len(numbers) > len(cells[index][:_MAX_TESTED_VALUES]) and not is_counter and 1 < median(numbers) < 10**6:
+            medians[index] = median(numbers)
+    if 0 < len(medians) <= 3 and len(medians) >= len(taken):
+        for index in taken:
+            del assignments[index]
+        assignments[max(medians, key=medians.__getitem__)] = "price", MappingReason.MONEY
+
+
 def _find_amount_column(header: Sequence[str], fields: Mapping[int, str]) -> int | None:
     """Return the column that may be the stock or the pack size: a mere "quantity" beside a unit and a price."""
     columns = {field: index for index, field in fields.items()}
@@ -340,6 +363,12 @@ def _reinterpret_amounts(header: Sequence[str], cells: Sequence[Sequence[str]], 
     units = {cell.casefold() for index in fields if fields[index] == "unit" for cell in cells[index]}
     if (column := _find_amount_column(header, fields)) is not None and units & {"g", "gr", "ml", "cl"}:
         assignments[column] = "pack", MappingReason.SIZES
+    for index in (index for index in fields if fields[index] == "quantity" and not units):
+        is_fractional = (
+            _matching_fraction(list(cells[index]), lambda cell: bool(re.search(r"[.,]\d?[1-9]0?$", cell))) > 0.4
+        )
+        if is_fractional and not _PREFERRED_NAMES["quantity"].search(header[index].casefold()):
+            del assignments[index]  # pieces are whole
 
 
 def _find_variant_column(cells: Sequence[Sequence[str]], assignments: _Assignments) -> None:
@@ -446,6 +475,8 @@ def _score_name(words: str) -> dict[str, int]:
         scores.pop("unit", None)  # the unit of another column, not the unit of sale
     if {"category", "brand", "tax_percent", "image_urls", "unit"} & scores.keys():  # "Category name", "Brand ID"
         scores = {field: score for field, score in scores.items() if field not in ("title", "sku")}
+    if "id" in tokens:  # it refers to another table
+        scores = {field: score for field, score in scores.items() if field in ("sku", "gtin", "mpn", "category")}
     if "option" in tokens and "name" in tokens:
         return {IGNORED: _NAMED_SCORE}  # "Size", whereas a variant is named after the value
     if "variant_name" in scores and set(scores) - {"title", "variant_name"}:
@@ -506,6 +537,8 @@ def _values_fit_field(field: str, cells: list[str]) -> bool:
     """Return whether the values are plausible for `field`; for example, prices must be numeric."""
     if field in _STRICT_PARSERS:  # optional, so not worth an invalid row
         return all(_can_parse(_STRICT_PARSERS[field], cell) for cell in set(cells))
+    if field in ("sale_price", "deposit") and cells and set(cells) <= {"0", "1"}:  # yes or no
+        return False
     if field in ("price", "sale_price", "quantity", "base_quantity", "deposit"):
         return _matching_fraction(cells, _is_number) > 0.5 or not cells
     if field == "discount_percent":  # without a percent sign, it could be an amount

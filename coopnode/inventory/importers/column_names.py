@@ -7,6 +7,7 @@ import re
 from msgspec import Struct
 
 from coopnode.common import units
+from coopnode.common.money import find_currencies
 
 NOT_SELLING_PRICE = re.compile(
     r"cost|purchas|\bbuy|wholesale|supplier|vendor|\btrade|dealer|\b(rrp|msrp|srp|map|cogs|was|old|last|min|max)\b"
@@ -35,8 +36,6 @@ _GROSS = re.compile(
 )
 _CURRENCY = re.compile(r"\b(eur|usd|gbp|chf|cad|aud|nzd|jpy|sek|nok|dkk|pln|czk|huf|ron|inr|zar|mxn|brl|cny)\b")
 _MINOR_UNITS = re.compile(r"\b(cents?|centimes|pence|rappen)\b")
-_CURRENCY_SYMBOLS = {"€": "EUR", "£": "GBP", "$": "USD"}
-_DOLLARS = frozenset({"USD", "CAD", "AUD", "NZD", "SGD", "HKD", "MXN"})
 _PRICE_UNIT = re.compile(r"(?:\b(?:per|pro|je|par|au|le|les) |/ ?)(\d{1,6})? ?([a-z]+2?)?")
 
 
@@ -62,8 +61,9 @@ def describe_price_column(name: str, default_currency: str = "") -> PriceColumn:
     words = normalize_name(name)
     is_net, is_gross = bool(_NET.search(words)), bool(_GROSS.search(words))
     code = _CURRENCY.search(words)
-    symbol = next((symbol for symbol in _CURRENCY_SYMBOLS if symbol in name), "")
-    currency = "" if symbol == "$" and default_currency in _DOLLARS else _CURRENCY_SYMBOLS.get(symbol, "")
+    symbols = re.findall(r"(?:\b[A-Z]{1,2})?\$|[^\w\s]|\b(?:zł|Kč|Rs|kr)\b|(?<=[(\[])[A-Z]{3}(?=[)\]])", name[:200])
+    codes = next(filter(None, map(find_currencies, symbols)), ("",))
+    currency = "" if len(codes) > 1 and default_currency in codes else codes[0]
     per = _PRICE_UNIT.search(units.normalize_word(name[:200]))
     amount, unit_name = (per[1] or "", per[2] or "") if per else ("", "")
     alias = units.find_unit(unit_name)

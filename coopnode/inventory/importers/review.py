@@ -132,6 +132,8 @@ class FileReading:
             yield Message(
                 "This layout is new. Its columns are read as: {columns}.", columns=_join(pairs), key=self.layout_id
             )
+            if "title" in mapping.values() and "price" not in mapping.values():
+                yield Message("No column is read as the price.", key=self.layout_id)
         examples = _find_examples(table, [name for name in unread if _hash(self.layout_id, name) not in self._answers])
         if names := sorted(filter(self._is_new, examples)):
             columns = _join(f"{name} ({example[:30]})" for name, example in examples.items())
@@ -200,6 +202,8 @@ def _describe_offer(row: ImportedListing) -> Iterator[Message]:
     for dated in (row.dated_prices or ())[:3]:
         price = money.format_minor(dated.price_minor, dated.currency, dated.base_quantity or 1)
         yield Message("{detail}", detail=f"{price} ({dated.valid_from or '…'} \u2013 {dated.valid_until or '…'})")
+    if "deposit_minor" in listing and "currency" in listing:
+        yield Message("deposit: {price}", price=money.format_minor(listing["deposit_minor"], listing["currency"]))
     if "tax_bp" in listing:
         yield Message("tax rate {percent} %", percent=money.format_tax_rate(listing["tax_bp"]))
     if counts := [level.quantity_milli for level in row.stock if level.quantity_milli is not None]:

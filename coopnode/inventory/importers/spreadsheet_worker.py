@@ -120,7 +120,7 @@ def _encode_rows(sheet: CalamineSheet, appearance: _Appearance, summary: dict[st
 def format_cell(value: object, number_format: str = "") -> str:
     """Format a value as its cell shows it, but with a decimal point and without grouping.
 
-    Rounding that would change a number by more than 1 % is not applied, so that 5.5 % does not become 6 %.
+    A typed number is not rounded by more than 1 %, so that 5.5 does not become 6.
     """
     if isinstance(value, bool):
         return "yes" if value else "no"
@@ -139,7 +139,8 @@ def format_cell(value: object, number_format: str = "") -> str:
         return "".join("".join(next(digits) for _ in part) if index % 2 else part for index, part in enumerate(parts))
     number, (integer, _, fraction) = Decimal(text).scaleb(2 * is_percent), parts[1].partition(".")
     rounded = number.quantize(Decimal(1).scaleb(-len(fraction[:9])), ROUND_HALF_UP)
-    if not (is_percent or integer.isalpha()) and abs(rounded - number) * 100 <= number:
+    is_calculated = len(text.partition(".")[2]) > 4
+    if not (is_percent or integer.isalpha()) and (is_calculated or abs(rounded - number) * 100 <= number):
         number = rounded
     whole, point, decimals = f"{number:f}".partition(".")
     return f"{parts[0]}{whole.zfill(integer.count('0'))}{point}{decimals}{parts[2]}".strip()

@@ -113,6 +113,8 @@ class FieldTable:
         """Field -> column name as written."""
         self._format = table_format
         min_cells = fields.index(table_format.last_fixed) + 2 if table_format.last_fixed in fields else None
+        if table_format.rules.is_mapped:  # a row may lack the last columns if they are not read
+            min_cells = max(index for index, name in enumerate(("", *fields)) if not name.startswith(UNREAD))
         self._table = replace(table, parsed_header=TableHeader(table.header_row, table.header, fields, min_cells))
         self._cleaner = CellCleaner(table_format, fields)
 
