@@ -20,7 +20,13 @@ from coopnode.common.schemas import (
     describe_field,
 )
 from coopnode.protocol.decimals import Quantity
-from coopnode.sales.orders.rpc_schemas import CustomerDetails, InvoiceSummary, OrderLineView, TaxRateTotal
+from coopnode.sales.orders.rpc_schemas import (
+    CustomerDetails,
+    InvoiceSummary,
+    OrderLineView,
+    RemovableDetail,
+    TaxRateTotal,
+)
 from coopnode.sales.payments.schemas import OrderPaymentSchema
 from coopnode.sales.schemas import (
     DisplayStatus,
@@ -337,6 +343,8 @@ class CustomerCorrectionInput(ApiRequest, frozen=True, kw_only=True):
     """The details to replace. Those that are left out, also within an address, stay as they are."""
 
     customer: CustomerDetails
+
+    remove: tuple[RemovableDetail, ...] = ()
 
 
 class ShipmentUpdateInput(OrderActionInput, frozen=True, kw_only=True):

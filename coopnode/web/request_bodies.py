@@ -161,9 +161,14 @@ async def read_posted_form(
                     else parse_form(data, charset)
                 )
         request[_FORM_KEY] = form
-        if check := request.get(FORM_CHECK_KEY):
-            await check(form)
+        await check_resubmission(request, form)
     return request[_FORM_KEY]
+
+
+async def check_resubmission(request: web.Request, form: PostedForm) -> None:
+    """End the request with the earlier response if it repeats a form. Only a handler that streams must call this."""
+    if check := request.get(FORM_CHECK_KEY):
+        await check(form)
 
 
 def parse_form(data: bytes, charset: str = "utf-8") -> PostedForm:

@@ -219,9 +219,12 @@ def create_order(
 @add_command(order, "correct", "2027-00012 --address 'Lake Street 11'", "2027-00012 --email cafe@example.org")
 @click.argument("reference", metavar="ORDER")
 @_customer_options
-def correct_customer(state: CliContext, /, reference: str, **details: str) -> None:
+@click.option("--remove", type=click.Choice(rpc_schemas.REMOVABLE_DETAILS), multiple=True, help="Delete this detail.")
+def correct_customer(
+    state: CliContext, /, reference: str, remove: tuple[rpc_schemas.RemovableDetail, ...], **details: str
+) -> None:
     """Correct some of a customer's details on an order, and keep the others."""
-    view = state.execute_and_broadcast(rpc_schemas.CorrectCustomer(reference, _parse_customer(details)))
+    view = state.execute_and_broadcast(rpc_schemas.CorrectCustomer(reference, _parse_customer(details), remove))
     output.exit_if_json(view)
     print_order(view)
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from hashlib import sha256
 from typing import Any
 from urllib.parse import quote
 
@@ -42,6 +43,8 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.headers import download_response
 from coopnode.web.request_bodies import (
     MultipartBody,
+    PostedForm,
+    check_resubmission,
 )
 
 Form = Mapping[str, str]
@@ -142,7 +145,10 @@ async def read_upload(request: web.Request, session_token: str | None = None) ->
                 content += chunk
             if len(content) <= MAX_FILE_BYTES:
                 await body.next_part()  # Fails if the upload was cut off.
-            return (part.filename or "").encode(errors="replace").decode(), bytes(content)
+            name, posted = (part.filename or "").encode(errors="replace").decode(), PostedForm()
+            posted.texts = {key: [text] for key, text in form.items()} | {"file": [name, sha256(content).hexdigest()]}
+            await check_resubmission(request, posted)
+            return name, bytes(content)
     if session_token is not None:
         csrf.check_csrf_token(session_token, form)
     raise InvalidInputError("Choose a file first.")

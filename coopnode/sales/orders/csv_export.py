@@ -26,6 +26,7 @@ from coopnode.sales.orders.rpc_schemas import (
     ListOrders,
     OrderCsvBatch,
 )
+from coopnode.sales.payments.status import mark_overdue
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderRow
 
@@ -34,6 +35,7 @@ UTF8_BOM = "\ufeff"
 EXPORT_COLUMNS = (
     *("order", "ordered", "status", "buyer", "member", "sku", "title", "quantity", "unit_price", "amount", "currency"),
     *("tax_percent", "tax_included", "shipped", "received", "returned", "invoices", "purchase_order_number"),
+    "payment_status",
 )
 _UNSOLD_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELED)
 """Orders in these statuses are exported with quantity 0."""
@@ -57,8 +59,9 @@ def export_orders(tx: Transaction, context: NodeContext, request: ExportOrders) 
         order = load_order(mailbox, order_row.thread_id)
         numbers = escape_csv_formula(" ".join(issued.number for issued in (*order.invoices, *order.credit_notes)))
         purchase_order = escape_csv_formula(order.purchase_order_number)
+        payment = mark_overdue(order_row.payment_status, order_row.payment_due_ms, context.env.now_ms())
         writer.writerows(
-            (*cells, numbers, purchase_order)
+            (*cells, numbers, purchase_order, payment)
             for cells in _iter_csv_rows(order_row, order, catalog, context.config.zone)
         )
     return OrderCsvBatch(len(order_rows), output.getvalue())
@@ -72,7 +75,7 @@ def _iter_csv_rows(
     order_cells = (
         order_row.number,
         date,
-        order_row.status,
+        order_row.display_status,
         escape_csv_formula(order_row.customer or member),
         escape_csv_formula(member),
     )

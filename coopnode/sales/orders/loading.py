@@ -22,7 +22,7 @@ from coopnode.protocol.orders.bodies import PickupReport, select_fields
 from coopnode.protocol.orders.events import OrderEventKind, PickupStatus
 from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
-from coopnode.sales.orders.rpc_schemas import CustomerDetails
+from coopnode.sales.orders.rpc_schemas import REMOVABLE_DETAILS, CustomerDetails
 from coopnode.sales.payments.status import iter_events
 from coopnode.storage.tables.orders import GUEST_SIDE
 
@@ -92,7 +92,11 @@ def load_customer(mailbox: MessageBox, order: OrderState, *, is_corrected: bool 
         if event.side is OrderSide.BUYER and event.kind in _CUSTOMER_EVENTS:
             customer |= load_private_part(mailbox, event)
         elif is_corrected and event.kind is OrderEventKind.CORRECT_CUSTOMER and event.reason is None:
-            customer |= select_fields(load_private_part(mailbox, event), *CORRECTABLE_FIELDS)
+            correction = load_private_part(mailbox, event)
+            customer |= select_fields(correction, *CORRECTABLE_FIELDS)
+            if isinstance(removed := correction.get("removed"), list):
+                for name in filter(removed.__contains__, REMOVABLE_DETAILS):
+                    customer.pop(name, None)
     if email := normalize_email(str(customer.pop("email", ""))):  # the buyer's node may not have checked it
         customer["email"] = email
     return customer

@@ -6,7 +6,7 @@ it defaults to the side that this member is on. Amounts are None until there is 
 
 from __future__ import annotations
 
-from typing import Annotated, Any
+from typing import Annotated, Any, Literal, get_args
 
 from msgspec import Meta, Struct, field
 
@@ -363,6 +363,10 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
         return [self.permission, *(permission for permission, is_needed in further.items() if is_needed)]
 
 
+RemovableDetail = Literal["email", "phone", "billing_address"]
+REMOVABLE_DETAILS: tuple[RemovableDetail, ...] = get_args(RemovableDetail)
+
+
 class CorrectCustomer(RpcRequest[OrderView], tag="order.correct"):
     """Correct a sale's name, email, phone or addresses. Empty fields stay as they are, and so do issued invoices."""
 
@@ -370,6 +374,8 @@ class CorrectCustomer(RpcRequest[OrderView], tag="order.correct"):
 
     order: str
     customer: CustomerDetails
+
+    remove: tuple[RemovableDetail, ...] = ()
 
 
 class SalesTotal(Struct):

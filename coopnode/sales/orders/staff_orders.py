@@ -144,7 +144,8 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
     if request.customer.vat_id or request.customer.peppol:
         raise InvalidInputError("Enter a VAT ID or Peppol ID with the billing details of the invoice.")
     before = loading.load_customer_details(mailbox, order)
-    after = customers.correct_details(before, request.customer)
+    kept = msgspec.structs.replace(before, **{name: getattr(CustomerDetails(), name) for name in request.remove})
+    after = customers.correct_details(kept, request.customer)
     _check_destination(SellerTerms(tx, context, context.member_id), order, before, after)
     if (
         after.shipping_address != before.shipping_address
@@ -153,6 +154,8 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
         raise InvalidInputError("This address is outside the delivery radius.")
     if changed := [name for name in loading.CORRECTABLE_FIELDS if getattr(before, name) != getattr(after, name)]:
         private = select_fields(msgspec.to_builtins(after), *changed)
+        if removed := [name for name in changed if name not in private]:
+            private["removed"] = removed
         with sending.checking_event():
             events.validate_private_fields(private)
             get_next_status(OrderSide.SELLER, OrderEventKind.CORRECT_CUSTOMER, order.status)

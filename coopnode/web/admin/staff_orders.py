@@ -15,7 +15,14 @@ from coopnode.common.schemas import Json
 from coopnode.inventory.operations import list_inventory
 from coopnode.inventory.rpc_schemas import ListInventory
 from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.orders.rpc_schemas import CorrectCustomer, CreateOrder, CustomerDetails, GetOrder, ListCustomers
+from coopnode.sales.orders.rpc_schemas import (
+    REMOVABLE_DETAILS,
+    CorrectCustomer,
+    CreateOrder,
+    CustomerDetails,
+    GetOrder,
+    ListCustomers,
+)
 from coopnode.sales.payments.methods import list_staff_methods
 from coopnode.sales.schemas import OrderItemInput, PostalAddress
 from coopnode.sales.shipping.delivery_days import load_schedules
@@ -105,7 +112,9 @@ def _list_rows(form: Form) -> list[int]:
 
 
 def _parse_correction(form: Form) -> CorrectCustomer:
-    return CorrectCustomer(form["order"], _parse_customer(form, FormErrors()))
+    customer = _parse_customer(form, FormErrors())
+    shown = (name for name in REMOVABLE_DETAILS if name.replace("_address", "_street") in form)
+    return CorrectCustomer(form["order"], customer, tuple(name for name in shown if not getattr(customer, name)))
 
 
 def _parse_customer(form: Form, errors: FormErrors) -> CustomerDetails:

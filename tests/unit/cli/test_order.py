@@ -171,6 +171,11 @@ def test_orders_are_exported_as_csv(market: OrderEnvironment) -> None:
     }
     assert "'=1+1" in {row["buyer"] for row in rows}, "customer input must not run as a spreadsheet formula"
 
+    listed = anna.run_json("order", "list")["orders"]
+    assert {(row["status"], row["payment_status"]) for row in rows} == {
+        (order["display_status"], order["payment_status"]) for order in listed
+    }
+
 
 @pytest.mark.usefixtures("assume_synced")
 @pytest.mark.parametrize(

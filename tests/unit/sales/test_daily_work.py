@@ -198,6 +198,9 @@ def test_correction_reaches_the_buyer_but_does_not_redirect_another_sites_email(
     assert contact.email == "clara@example.org"
     with pytest.raises(InvalidInputError, match="tax or the shipping rate"):
         run(env, CorrectCustomer, order=order, customer={"shipping_address": {"country": "AT"}})
+    corrected = run(env, CorrectCustomer, order=order, customer={"phone": "0761 123456"}, remove=["email"])["customer"]
+    assert (corrected.get("email"), corrected["phone"]) == (None, "0761 123456")
+    assert env.list_orders("anna", query="new@example")["total"] == 0
     run(env, EraseCustomerData, order=order, force=True)
     assert env.view_order("anna", order)["customer"] == {}
     assert run(env, ListCustomers)["total"] == 0

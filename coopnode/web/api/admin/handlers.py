@@ -253,7 +253,7 @@ def _create_order(call: ApiCall, body: schemas.NewOrderInput) -> AdminOrder:
 
 
 def _correct_customer(call: ApiCall, body: schemas.CustomerCorrectionInput) -> AdminOrder:
-    call.execute(CorrectCustomer(call.order_id, body.customer))
+    call.execute(CorrectCustomer(call.order_id, body.customer, body.remove))
     return get_order(call)
 
 

@@ -104,9 +104,9 @@ async def test_attachments_are_downloads_and_bad_uploads_get_a_message(room: str
         for name, content, expected in (
             ("page.html", page, "is not an accepted file"),
             ("big.txt", bytes(10 * 2**20 + 1), "larger than 10 MB"),
-            ("notes.txt", page, "notes.txt"),
+            *[("notes.txt", page, "notes.txt")] * 2,  # a double click
         ):
-            data = aiohttp.FormData()
+            data = aiohttp.FormData({"page_id": "1"})
             data.add_field("file", io.BytesIO(content), filename=name)
             async with session.post(f"{link[0]}/files?tab=messages", data=data) as response:
                 assert expected in await response.text()
