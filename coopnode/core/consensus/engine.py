@@ -438,7 +438,10 @@ class ConsensusEngine:
             or self._rounds_identities is not identities
         ):
             base_state, self._rounds_identities = ctx.roster, identities
-            self._rounds = ConsensusRounds(base_state, self._make_block_context(ctx), self._member_id)
+            evidence = () if self._rounds is None else self._rounds.get_evidence()
+            self._rounds = ConsensusRounds(
+                base_state, self._make_block_context(ctx), self._member_id, evidence=evidence
+            )
             self._recovery_rounds = None
             self._last_seq = 0
         new_items = ctx.tx.gossip_items.list_by_topic(CONSENSUS_TOPIC, after=self._last_seq)

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import NodeError
+from coopnode.core.consensus import mempool
 from coopnode.core.ingest.pipeline import IngestStatus
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import LeaveCoop, ReactivateMembership, RotateKey
@@ -14,7 +15,7 @@ from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.state import ACTIVE, DORMANT, EXPELLED, LEFT
+from coopnode.protocol.governance.state import ACTIVE, DORMANT, EXPELLED, LEFT, CoopState
 from coopnode.protocol.governance.statements import FINAL
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from coopnode.protocol.p2p.items import ItemKind
@@ -248,6 +249,28 @@ def test_equivocating_teller_is_recorded_and_replaced(net: InMemoryCoop) -> None
     assert net[offender].member_id not in get_coop_state(net).tellers
     assert entry.status == ACTIVE
     run_poll(net, dict.fromkeys(NAMES, "yes"))
+    assert_quiescent(net)
+
+
+def test_double_vote_is_recorded_although_its_slot_is_finalized_without_it(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    net.create_coop(*NAMES)
+    state = get_coop_state(net)
+    offender = net[get_member_name(net, state.tellers[3])]
+    select = mempool.select_actions
+
+    def select_too_early(block: CoopState, *args: Any) -> list[Any]:
+        is_finalized = get_coop_state(net).slot > state.slot
+        return [action for action in select(block, *args) if action["kind"] != "evidence" or is_finalized]
+
+    monkeypatch.setattr(mempool, "select_actions", select_too_early)
+    fields: dict[str, Any] = {"teller_epoch": state.teller_epoch, "slot": state.slot + 1}
+    skip = sign_statement(offender, statements.SKIP, revision=net.clock.now_us, **fields)
+    final = sign_statement(offender, statements.FINAL, revision=net.clock.now_us, **fields, block=bytes(32))
+    net.submit_items("anna", None, ItemKind.STATEMENT, skip, final)
+    run_poll(net, dict.fromkeys(NAMES, "yes"))
+    assert get_coop_state(net).members[offender.member_id].fault_slot == state.slot + 1
     assert_quiescent(net)
 
 
