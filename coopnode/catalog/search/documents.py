@@ -40,6 +40,10 @@ KEY, SELLER, BRAND, CATEGORY, BREVITY = "key", "seller", "brand", "category", "b
 """KEY is the member ID followed by the SKU, and the only stored field of a listing."""
 ATTRIBUTES = "attributes"
 """A column of "name:value" labels, for the facet."""
+FACET_CODE, BRAND_ID = "facet_code", "brand_id"
+"""The `hash_label` of the category and of the brand. Unlike text, Tantivy can read these for single matches."""
+HAS_BRAND, HAS_ATTRIBUTES, FACET_FLAGS = 1, 2, 3
+"""Flags in the lowest bits of FACET_CODE."""
 INTEGER_COLUMNS = LISTING_HASH, PRODUCT, FAMILY, PRICE, PRICE_BAND, UNIT_PRICE = (
     *("listing_hash", "product", "family", "price", "price_band", "unit_price"),
 )
@@ -108,6 +112,8 @@ class IndexDocument(msgspec.Struct, omit_defaults=True, gc=False):
     brand: str = ""
     category: str = ""
     attributes: tuple[str, ...] | None = None
+    facet_code: int = 0
+    brand_id: int | None = None
     price: int | None = None
     price_band: int | None = None
     unit_price: int | None = None
@@ -227,6 +233,7 @@ def _add_title(document: IndexDocument, listing: SearchableListing) -> None:
 def _add_category(mappings: CategoryMappings, document: IndexDocument, listing: SearchableListing) -> None:
     if path := classify_listing(listing.category, listing.title, listing.language, mappings):
         document.category, category_terms = _analyze_coop_category(path)
+        document.facet_code |= hash_label(document.category)
         document.terms += category_terms
 
 
@@ -253,9 +260,11 @@ def _add_descriptions(document: IndexDocument, listing: SearchableListing) -> No
             choices += choice
             label, text, terms = label + sizes, f"{text} {name} {value}", terms + term
         document.attributes = choices[:_MAX_FACET_ATTRIBUTES]
+        document.facet_code |= HAS_ATTRIBUTES
     if listing.brand:
         words, term = _analyze_brand(listing.brand)
         label, terms, document.brand = label + words, terms + term, listing.brand
+        document.facet_code, document.brand_id = document.facet_code | HAS_BRAND, hash_label(listing.brand)
     if listing.category:
         label += _analyze_category(listing.category)
     if listing.tags:
@@ -288,6 +297,12 @@ def hash_listing(member_id: bytes, key: bytes) -> int:
     # Two CRCs are five times faster than a cryptographic hash. A collision affects only the seller's own listings.
     key_hash = crc32(key) << 8 | crc_hqx(key, 0) & 255
     return key_hash << SELLER_BITS | int.from_bytes(member_id[: SELLER_BITS // 8])
+
+
+@lru_cache(maxsize=4_096)
+def hash_label(label: str) -> int:
+    """Return the 64-bit ID of a category or brand, with the FACET_FLAGS clear."""
+    return int.from_bytes(sha256(label.encode()).digest()[:8]) & ~FACET_FLAGS
 
 
 def get_bucket(listing_hash: int) -> int:

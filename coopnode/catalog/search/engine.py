@@ -7,6 +7,7 @@ below 2^24, so Tantivy's float sums are exact and equivalent offers tie.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from itertools import repeat
 
 import tantivy
 from tantivy import FieldType, Occur, Query
@@ -14,6 +15,7 @@ from tantivy import FieldType, Occur, Query
 from coopnode.catalog.search import documents
 from coopnode.common.inline_work import check_deadline
 
+_MUST, _SHOULD, _MUST_NOT = Occur.Must, Occur.Should, Occur.MustNot
 _TERM_SET_THRESHOLD = 64
 """For fewer terms, a Boolean query is up to ten times faster than a term set query."""
 
@@ -27,7 +29,13 @@ def _build_schema() -> tantivy.Schema:
     builder.add_bytes_field(documents.KEY, stored=True, indexed=True)
     for name in (documents.SELLER, documents.BRAND, documents.CATEGORY, documents.ATTRIBUTES):
         builder.add_text_field(name, tokenizer_name="raw", index_option="basic", fast=True)
-    for name in (*documents.INTEGER_COLUMNS, documents.POSITION, documents.DIGEST):
+    for name in (
+        *documents.INTEGER_COLUMNS,
+        documents.FACET_CODE,
+        documents.BRAND_ID,
+        documents.POSITION,
+        documents.DIGEST,
+    ):
         builder.add_unsigned_field(name, fast=True)
     builder.add_float_field(documents.BREVITY, fast=True)
     builder.add_unsigned_field(documents.CHECKPOINT, stored=True)
@@ -54,7 +62,7 @@ def match_any(queries: Sequence[Query], min_matches: int = 1) -> Query:
     """Return a query that requires *min_matches* of the queries and sums their scores."""
     if len(queries) == 1:
         return queries[0]
-    return Query.boolean_query([(Occur.Should, query) for query in queries], min_matches if min_matches > 1 else None)
+    return Query.boolean_query([(_SHOULD, query) for query in queries], min_matches if min_matches > 1 else None)
 
 
 def match_best(queries: Sequence[Query]) -> Query:
@@ -64,9 +72,7 @@ def match_best(queries: Sequence[Query]) -> Query:
 
 def combine(required: Iterable[Query], optional: Iterable[Query] = (), excluded: Iterable[Query] = ()) -> Query:
     """Return a query that sums the scores of the *required* queries, at least one, and the *optional* ones."""
-    clauses = [(Occur.Must, query) for query in required]
-    clauses += [(Occur.Should, query) for query in optional]
-    clauses += [(Occur.MustNot, query) for query in excluded]
+    clauses = [*zip(repeat(_MUST), required), *zip(repeat(_SHOULD), optional), *zip(repeat(_MUST_NOT), excluded)]
     return clauses[0][1] if len(clauses) == 1 else Query.boolean_query(clauses)
 
 

@@ -8,10 +8,11 @@ other offers of the page's products. It does not read the database; seller and s
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property, partial
 from hashlib import blake2b
 from itertools import chain, groupby, islice, takewhile
+from operator import attrgetter
 from typing import Any
 
 from msgspec.structs import replace
@@ -22,6 +23,7 @@ from coopnode.catalog.models import (
     MAX_PAGE_SIZE,
     FacetCount,
     OfferHit,
+    ProductGrouping,
     ProductHit,
     SearchFacet,
     SearchQuery,
@@ -85,7 +87,13 @@ class SearchExecutor:
         self._keys: dict[tuple[int, int], bytes] = {}
         self._is_relaxed_for_rivals = False
         """Whether other sellers have only looser matches. Together they then get one share of the first page."""
-        self._get_group_id = partial(get_group_id, search.grouping)
+        self._get_group_id: Callable[[RankedHit], int] = (
+            attrgetter("product_id")
+            if search.grouping is ProductGrouping.SIMILAR
+            else lambda hit: get_group_id(search.grouping, hit.listing_hash, hit.product_id)
+        )
+        self._shared_products = vocabulary.shared_products
+        self._is_scored = search.sort is SearchSort.RELEVANCE
         self._limit = min(max(search.limit, 0), MAX_PAGE_SIZE)
         self._currency = search.currency or vocabulary.get_default_currency(context.own_seller)
         self._has_many_currencies = vocabulary.has_many_currencies and not search.currency
@@ -206,18 +214,23 @@ class SearchExecutor:
         total = counter.count_total(search.in_stock)
         if not (search.facets and hits.total):
             return total, counter.is_exact, ()
-        text = self._match_text(self._text.build_filter(level))
 
-        def count_without(skipped: str, name: str, query: Query = text) -> dict[str, SearchFacet]:
+        def match_text(*conditions: Query) -> Query:
+            return engine.combine([self._match_text(self._text.build_filter(level)), *conditions])
+
+        def count_without(skipped: str, name: str, *conditions: Query) -> dict[str, SearchFacet]:
+            query = match_text(*conditions)
             others = self._rank(query, hits.seed, _MIN_WINDOW, skipped, is_text=False)
             wider = ResultCounter(others, search, self._context, self._find_stocked)
-            return wider.count_facets(self._searcher, self._filter(query, skipped), [name])
+            return wider.count_facets(self._searcher, partial(self._filter, query, skipped), [name])
 
-        counts = counter.count_facets(self._searcher, self._filter(text), (CATEGORY, BRAND, SELLER, PRICE, ATTRIBUTES))
+        counts = counter.count_facets(
+            self._searcher, lambda: self._filter(match_text()), (CATEGORY, BRAND, SELLER, PRICE, ATTRIBUTES)
+        )
         for name in self._filters.keys() & {SELLER, BRAND}:
             counts[name] = count_without(name, name)[name]
         if (search.price_from, search.price_to) != (None, None) or self._has_many_currencies:
-            counts |= count_without(PRICE, PRICE, engine.combine([text, filters.match_currency(self._currency, None)]))
+            counts |= count_without(PRICE, PRICE, filters.match_currency(self._currency, None))
         selected = {
             name: count_without(documents.attribute_term(name, value), ATTRIBUTES)[ATTRIBUTES]
             for name, value in search.attributes[: facets.MAX_FACET_ATTRIBUTES]
@@ -360,7 +373,7 @@ class SearchExecutor:
     def _list_groups(self, hit: RankedHit) -> list[int]:
         """Return the IDs of the product and the family that count as shown with a hit."""
         return [
-            self._get_group_id(hit.listing_hash, hit.product_id),
+            self._get_group_id(hit),
             *([hit.family_id] if hit.family_id and self._search.group_variants else []),
         ]
 
@@ -386,7 +399,7 @@ class SearchExecutor:
         while batch := list(islice(best_hits, self._limit)):
             offers_by_product, variants_by_family = self._fetch_offers(batch), self._fetch_variants(batch)
             for hit in batch:
-                offers = offers_by_product.get(self._get_group_id(hit.listing_hash, hit.product_id), ())
+                offers = offers_by_product.get(self._get_group_id(hit), ())
                 if self._search.in_stock and not any(map(is_in_stock, (hit.listing_hash, *dict(offers)))):
                     continue
                 products.append((hit, self._build_product(hit, offers, variants_by_family.get(hit.family_id or 0, ()))))
@@ -401,7 +414,7 @@ class SearchExecutor:
         families: set[int] = set()
         search, cursor = self._search, self._cursor
         for hit in hits:
-            group_id = self._get_group_id(hit.listing_hash, hit.product_id)
+            group_id = self._get_group_id(hit)
             if group_id in products:
                 continue
             if hit.family_id is not None and search.group_variants:
@@ -419,15 +432,13 @@ class SearchExecutor:
 
     def _fetch_offers(self, hits: Sequence[RankedHit]) -> Mapping[int, _Offers]:
         """Return the offers of the hits' products that pass the filters, whether or not they match the text."""
-        grouped = [hit for hit in hits if self._get_group_id(hit.listing_hash, hit.product_id) != hit.listing_hash]
+        grouped = [hit for hit in hits if self._get_group_id(hit) != hit.listing_hash]
         prices: Any = self._searcher.fast_field_values(PRICE, [hit.address for hit in grouped])
         offers = {hit.product_id: [(hit.listing_hash, price)] for hit, price in zip(grouped, prices, strict=True)}
         return {**offers, **self._fetch_shared_offers(offers)}
 
-    def _fetch_shared_offers(self, product_ids: Iterable[int]) -> Mapping[int, _Offers]:
-        # Most products have one offer, which is the hit. Counting is cheaper than searching.
-        terms = map(documents.product_term, product_ids)
-        return self._fetch_by_column(PRODUCT, [term for term in terms if self._searcher.doc_freq(TERMS, term) > 1])
+    def _fetch_shared_offers(self, product_ids: Collection[int]) -> Mapping[int, _Offers]:
+        return self._fetch_by_column(PRODUCT, self._shared_products.list_terms(product_ids))
 
     def _fetch_variants(self, hits: Sequence[RankedHit]) -> Mapping[int, _Offers]:
         """Return the variants of the hits that pass the filters, by family ID."""
@@ -458,11 +469,11 @@ class SearchExecutor:
         key = self._get_key(hit)
         member_id = key[:MEMBER_ID_BYTES]
         seller = self._context.sellers.get(member_id.hex())
-        score = SOLD_OUT_OFFSET * hit.is_sold_out - hit.sort_value if self._search.sort is SearchSort.RELEVANCE else 0
+        score = SOLD_OUT_OFFSET * hit.is_sold_out - hit.sort_value if self._is_scored else 0
         return OfferHit(member_id, key[MEMBER_ID_BYTES:].decode(), score, None if seller is None else seller.distance_m)
 
     def _build_product(self, hit: RankedHit, offers: _Offers, variants: _Offers) -> ProductHit:
-        is_grouped = self._get_group_id(hit.listing_hash, hit.product_id) != hit.listing_hash
+        is_grouped = self._get_group_id(hit) != hit.listing_hash
         kind = product_identity.get_match_kind(hit.product_id) if is_grouped else None
         if len(offers) == 1 and not variants:
             return ProductHit(self._build_offer(hit), hit.product_id, kind, 1, offers[0][1])

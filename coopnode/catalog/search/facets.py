@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from itertools import chain, zip_longest
 from operator import itemgetter
 from typing import Any
@@ -21,6 +21,7 @@ from coopnode.catalog.search.documents import (
     PRICE_BAND,
     PRICE_BOUNDS,
     SELLER,
+    hash_label,
 )
 from coopnode.common.inline_work import check_deadline
 
@@ -39,12 +40,31 @@ _AGGREGATIONS = {
         (PRICE, PRICE_BAND, len(PRICE_BOUNDS) + 1),
     )
 }
+_MAX_LABELS = 20_000
+_labels: dict[int, str] = {}
+"""Labels by their hash, which is the same in every index."""
+
+
+def get_labels(
+    searcher: tantivy.Searcher, build_query: Callable[[], Query], name: str, label_ids: Collection[int]
+) -> dict[int, str]:
+    """Return the categories or brands with these IDs, which occur among the at most MAX_COUNTED matches of a query."""
+    try:
+        return {label_id: _labels[label_id] for label_id in label_ids}
+    except KeyError:
+        check_deadline()
+    result = searcher.aggregate(build_query(), {name: {"terms": {"field": name, "size": MAX_COUNTED}}})
+    labels = {hash_label(bucket["key"]): bucket["key"] for bucket in result[name]["buckets"]}
+    if len(_labels) > _MAX_LABELS:
+        _labels.clear()
+    _labels.update(labels)
+    return labels
 
 
 def count_values(searcher: tantivy.Searcher, query: Query, names: Collection[str]) -> dict[str, dict[Any, int]]:
     """Count the matches of *query* by the values of each named facet, in one pass."""
     check_deadline()
-    results = searcher.aggregate(query, {name: _AGGREGATIONS[name] for name in names}) if names else {}
+    results = searcher.aggregate(query, {name: _AGGREGATIONS[name] for name in names})
     return {
         name: {bucket["key"]: bucket["doc_count"] for bucket in result["buckets"]} for name, result in results.items()
     }
@@ -81,7 +101,7 @@ def list_listings(searcher: tantivy.Searcher, query: Query, names: Collection[st
     """Like `count_values`, with the listing hashes instead of their number. For up to MAX_COUNTED matches."""
     check_deadline()
     nested = {"aggs": {"hashes": {"terms": {"field": LISTING_HASH, "size": MAX_COUNTED}}}}
-    results = searcher.aggregate(query, {name: _AGGREGATIONS[name] | nested for name in names}) if names else {}
+    results = searcher.aggregate(query, {name: _AGGREGATIONS[name] | nested for name in names})
     get_key = itemgetter("key")
     return {
         name: {bucket["key"]: list(map(get_key, bucket["hashes"]["buckets"])) for bucket in result["buckets"]}

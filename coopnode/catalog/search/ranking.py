@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from hashlib import blake2b
 
 from msgspec import Struct
@@ -131,6 +132,7 @@ def explain_seller_score(
 # Tie-break keys for equal scores
 
 
+@lru_cache(maxsize=8)
 def derive_daily_seed(block_id: bytes, day: int) -> int:
     """Return the public random seed that orders tied search results on one day.
 

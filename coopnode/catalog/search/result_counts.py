@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from functools import cached_property, lru_cache
-from itertools import compress, starmap
-from operator import itemgetter, not_
+from functools import cached_property, lru_cache, reduce
+from itertools import compress, repeat, starmap
+from operator import itemgetter, not_, or_
 from typing import Any
 
 from tantivy import Query, Searcher
@@ -17,7 +17,15 @@ from tantivy import Query, Searcher
 from coopnode.catalog.models import FacetCount, ProductGrouping, SearchFacet, SearchQuery
 from coopnode.catalog.product_identity import ProductMatchKind, get_match_kind
 from coopnode.catalog.search import documents, engine, facets, tokenizer
-from coopnode.catalog.search.documents import ATTRIBUTES, CATEGORY, CATEGORY_SEPARATOR, PRICE, PRICE_BOUNDS, SELLER
+from coopnode.catalog.search.documents import (
+    ATTRIBUTES,
+    BRAND,
+    CATEGORY,
+    CATEGORY_SEPARATOR,
+    PRICE,
+    PRICE_BOUNDS,
+    SELLER,
+)
 from coopnode.catalog.search.facets import MAX_COUNTED, MAX_FACET_ATTRIBUTES, MAX_FACET_VALUES
 from coopnode.catalog.search.ranking_context import RankingContext
 from coopnode.catalog.search.top_k import RankedHits
@@ -71,13 +79,15 @@ class ResultCounter:
         shared, size = self._shared.keys() - removed, len(self._products)
         return (size - len(removed) - len(shared) + self._count(shared)) * self._hits.total // max(size, 1)
 
-    def count_facets(self, searcher: Searcher, query: Query, names: Sequence[str]) -> dict[str, SearchFacet]:
-        """Return the named facets of the matches, which *query* selects. "criterion" comes with "seller"."""
+    def count_facets(
+        self, searcher: Searcher, build_query: Callable[[], Query], names: Sequence[str]
+    ) -> dict[str, SearchFacet]:
+        """Return the named facets of the matches, which the query selects. "criterion" comes with "seller"."""
         removed, results = self._out_of_stock if self._search.in_stock else set(), {}
         if self.is_complete:
-            counts, listed = self._count_listings(searcher, query, names, removed)
+            counts, listed = self._count_listings(searcher, build_query, names, removed)
         else:
-            counts, listed = facets.count_values(searcher, query, names), {}
+            counts, listed = facets.count_values(searcher, build_query(), names), {}
         for name in (*names, "criterion") if SELLER in names else names:
             column = SELLER if name == "criterion" else name
             if not (offers := counts[column]):
@@ -90,8 +100,9 @@ class ResultCounter:
                 listings = listings and {
                     label: [key for value in values for key in listings.get(value, ())] for label, values in groups
                 }
-            for label in listings.keys() & totals.keys():
-                if hashes := set(listings[label]):
+            for label, keys in listings.items():
+                if len(keys) > (0 if removed else 1) and label in totals:
+                    hashes = set(keys)
                     totals[label] += (self._count(kept) if (kept := hashes - removed) else 0) - len(hashes)
             choices = list(filter(itemgetter(1), totals.items()))
             if name != PRICE:
@@ -100,27 +111,30 @@ class ResultCounter:
         return results
 
     def _count_listings(
-        self, searcher: Searcher, query: Query, names: Sequence[str], removed: set[int]
+        self, searcher: Searcher, build_query: Callable[[], Query], names: Sequence[str], removed: set[int]
     ) -> tuple[dict[str, dict[Any, int]], dict[str, dict[Any, list[int]]]]:
         """Return, by facet and value, the number of listings, and at least the shared and the *removed* ones."""
-        affected, columns = removed.union(self._shared), self._read_columns(names)
-        counts: dict[str, dict[Any, int]] = {name: Counter(values) for name, values in columns.items()}
-        counts.get(PRICE, {}).pop(None, 0)
+        affected, columns = removed.union(self._shared), self._read_columns(searcher, build_query, names)
+        is_affected = list(map(affected.__contains__, self._hashes)) if affected else ()
+        counts: dict[str, dict[Any, int]] = {}
+        listed = {}
+        for name, values in columns.items():
+            counts[name] = Counter(values) if values else {}
+            counts[name].pop(None, 0)
+            if affected and values:
+                listed[name] = _group_keys(compress(zip(self._hashes, values, strict=True), is_affected))
+        if not (names := [name for name in names if name not in columns]):
+            return counts, listed
+        query = build_query()
         if not affected:
-            return counts | facets.count_values(searcher, query, set(names) - counts.keys()), {}
-        is_affected = list(map(affected.__contains__, self._hashes))
-        listed = {
-            name: _group_keys(compress(zip(self._hashes, values, strict=True), is_affected))
-            for name, values in columns.items()
-        }
-        names = [name for name in names if name not in columns]
+            return counts | facets.count_values(searcher, query, names), listed
         if len(self._hashes) <= _LISTINGS_PER_QUERY:
             for name, groups in facets.list_listings(searcher, query, names).items():
                 counts[name] = {value: len(keys) for value, keys in groups.items()}
                 listed[name] = {value: [*affected.intersection(keys)] for value, keys in groups.items()}
             return counts, listed
         counts |= facets.count_values(searcher, query, names)
-        names, products = [name for name in names if counts[name]], {self._products[key] for key in removed}
+        products = {self._products[key] for key in removed}
         # A listing that is its own product has no product term.
         if len(affected) * _LISTINGS_PER_TERM < len(self._hashes) * len(names) and products.isdisjoint(removed):
             terms = list(map(documents.product_term, products.union(self._offers.values())))
@@ -128,9 +142,24 @@ class ResultCounter:
             query = engine.combine([query, engine.match_terms(documents.TERMS, terms)])
         return counts, listed | facets.list_listings(searcher, query, names)
 
-    def _read_columns(self, names: Sequence[str]) -> dict[str, Sequence[Any]]:
-        """Return each match's value for those facets that need no aggregation."""
+    def _read_columns(
+        self, searcher: Searcher, build_query: Callable[[], Query], names: Sequence[str]
+    ) -> dict[str, Sequence[Any]]:
+        """Return each match's value for those facets that need no aggregation, or no values if none has one."""
         columns = {PRICE: self._hits.read_column(documents.PRICE_BAND)} if PRICE in names else {}
+        codes = self._hits.read_column(documents.FACET_CODE)
+        category_ids = {code: code & ~documents.FACET_FLAGS for code in set(codes) if code}
+        flags = reduce(or_, category_ids, 0)
+        if CATEGORY in names:
+            labels = facets.get_labels(searcher, build_query, CATEGORY, set(category_ids.values()) - {0})
+            columns[CATEGORY] = list(map(labels.get, map(category_ids.get, codes, repeat(0))))
+        if BRAND in names:
+            ids = self._hits.read_column(documents.BRAND_ID) if flags & documents.HAS_BRAND else ()
+            columns[BRAND] = ids and list(
+                map(facets.get_labels(searcher, build_query, BRAND, set(ids) - {None}).get, ids)
+            )
+        if not flags & documents.HAS_ATTRIBUTES:
+            columns[ATTRIBUTES] = ()
         if SELLER in names:
             sellers = list(map(self._context.sellers_by_bits.get, map(_SELLER_MASK.__and__, self._hashes)))
             if all(sellers):
@@ -140,8 +169,8 @@ class ResultCounter:
     @cached_property
     def _out_of_stock(self) -> set[int]:
         """The listings that the stock filter removes."""
-        products = self._products
-        lacking = set(compress(products, map(not_, self._context.stock.look_up(products))))
+        products, states = self._products, self._hits.look_up_stock(self._context.stock, self._hashes)
+        lacking = set(compress(states, map(not_, states.values())))
         if self.is_complete and (plain := lacking.difference(self._families)):
             covered = {product for key, product in self._offers.items() if key not in lacking}
             if stocked := self._find_stocked({products[key] for key in plain} - plain - covered):

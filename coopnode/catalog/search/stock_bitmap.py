@@ -13,7 +13,6 @@ from __future__ import annotations
 from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Collection, Iterable, Mapping
-from itertools import filterfalse
 from typing import Any
 
 from coopnode.catalog.search.documents import SELLER_BITS, hash_listing
@@ -21,8 +20,7 @@ from coopnode.catalog.search.documents import SELLER_BITS, hash_listing
 _MIN_PENDING_CHANGES, _COMPACTION_DIVISOR = 32, 64
 """Pending changes are merged once they exceed both this minimum and 1/N of the member's array."""
 _SELLER_MASK = (1 << SELLER_BITS) - 1
-_MAX_RECENT = 40_000
-"""Lookups that are cached until the next revision. They take about 3 MB."""
+_MAX_BUCKETS = 512
 _STATES = {0: True, 1: False}
 
 
@@ -33,33 +31,39 @@ class MemberStockSet:
     """
 
     def __init__(self, listing_hashes: array[int] | None = None) -> None:
-        self._state: tuple[array[int], dict[int, bool | None]] = listing_hashes or array("Q"), {}
+        self._replace(listing_hashes or array("Q"))
+
+    def _replace(self, hashes: array[int]) -> None:
+        # Where each value of the highest bits starts. A lookup then searches only one such bucket.
+        shift = 64 - min(len(hashes) // 128, _MAX_BUCKETS - 1).bit_length()
+        starts = array("I", [bisect_left(hashes, first) for first in range(0, 2**64 + 1, 2**shift)])
+        # A single assignment, so readers see either the old state or the new one.
+        self._state = hashes, dict[int, bool | None](), starts, shift
 
     def count_in_stock(self, seller_bits: int) -> int:
         """Return the number of listings in stock. Reads the whole array."""
-        return sum(entry & _SELLER_MASK == seller_bits for entry in _merge_changes(*self._state))
+        return sum(entry & _SELLER_MASK == seller_bits for entry in _merge_changes(*self._state[:2]))
 
     def get(self, listing_hash: int) -> bool | None:
         """Return whether the listing is in stock, or None if that is unknown."""
-        hashes, pending = self._state
+        hashes, pending, starts, shift = self._state
         if listing_hash in pending:
             return pending[listing_hash]
-        return _STATES.get(hashes[bisect_right(hashes, listing_hash | 1) - 1] ^ listing_hash) if hashes else None
+        bucket = listing_hash >> shift
+        end = bisect_right(hashes, listing_hash | 1, starts[bucket], starts[bucket + 1])
+        return _STATES.get(hashes[end - 1] ^ listing_hash) if end else None
 
     def update(self, changes: Iterable[tuple[int, bool | None]]) -> None:
         """Apply (listing hash, in stock) changes."""
-        sorted_hashes, pending = self._state
+        sorted_hashes, pending = self._state[:2]
         pending.update(changes)
         if len(pending) > max(_MIN_PENDING_CHANGES, len(sorted_hashes) // _COMPACTION_DIVISOR):
             self.compact()
 
     def compact(self) -> array[int]:
         """Merge pending stock changes into the sorted array of listing hashes, and return that array."""
-        sorted_hashes, pending = self._state
-        self._state = (
-            _merge_changes(sorted_hashes, pending),
-            {},
-        )  # A single assignment, so readers see either the old pair or the new one.
+        if self._state[1]:
+            self._replace(_merge_changes(*self._state[:2]))
         return self._state[0]
 
 
@@ -73,7 +77,6 @@ class StockBitmap:
         The bits can collide, by chance or on purpose, and one member must not be able to clear another's stock.
         """
         self._sole_sets: dict[int, MemberStockSet | None] = {}
-        self._recent: tuple[int, dict[int, bool | None]] = 0, {}
         self.revision = 0
         """Grows after a listing has come into stock or sold out. Most changes of quantity do neither."""
 
@@ -90,16 +93,14 @@ class StockBitmap:
 
     def look_up(self, listing_hashes: Collection[int]) -> list[bool | None]:
         """Return for each listing whether it is in stock, or None if its seller does not say."""
-        revision, states = self._recent
-        if revision != self.revision or len(states) > _MAX_RECENT:
-            self._recent = self.revision, (states := {})
-        for key in filterfalse(states.__contains__, listing_hashes):
+        states = []
+        for key in listing_hashes:
             if (stock_set := self._sole_sets.get(key & _SELLER_MASK)) is not None:
-                states[key] = stock_set.get(key)
+                states.append(stock_set.get(key))
             else:  # If seller bits collide, neither member can mark the other's listing as sold out.
                 others = self._stock_sets.get(key & _SELLER_MASK)
-                states[key] = True if others and any(other.get(key) for other in others.values()) else None
-        return list(map(states.__getitem__, listing_hashes))
+                states.append(True if others and any(other.get(key) for other in others.values()) else None)
+        return states
 
     def update(self, member_id: bytes, records: Iterable[tuple[bytes, Any]]) -> None:
         """Update which of a member's listings are in stock, from stock records given as (key, decoded value).

@@ -131,6 +131,10 @@ class ProductThesaurus:
             start += length
         return tuple(phrases)
 
+    def starts_long_name(self, word: str) -> bool:
+        """Return whether a name of several words starts with *word*. If no word does, `segment` joins none."""
+        return any(self._get_max_name_length(word, language) > 1 for language in LANGUAGES)
+
     def get_narrower_concepts(self, concepts: Iterable[int]) -> frozenset[int]:
         """Return the given thesaurus concepts and all of their more specific kinds of product."""
         return frozenset().union(*(self._narrower.get(concept, frozenset((concept,))) for concept in concepts))

@@ -84,6 +84,11 @@ class TextQuery:
         ]
         self._matches = [list(expansion.matches) for expansion in expansions]
         self._bonuses: list[ScoredClause] = []
+        self._compounds = [
+            vocabulary.look_up(MatchKind.COMPOUND, _join_words(first.text, second.text))
+            for first, second in pairwise(parsed.words)
+        ]
+        """The matches of each two adjacent words, written as one."""
         self._add_spanning_matches(expansions)
         if sum([match.doc_count for matches in self._matches for match in matches]) > MAX_INLINE_POSTINGS:
             require_thread()
@@ -171,8 +176,7 @@ class TextQuery:
         """Add the matches that stand for several query words at once to each of these words."""
         vocabulary, texts = self._vocabulary, [word.text for word in self._parsed.words]
         spans: list[tuple[Sequence[str], Sequence[WordMatch]]] = []
-        for first, second in pairwise(texts):
-            spans.append(((first, second), vocabulary.look_up(MatchKind.COMPOUND, _join_words(first, second))))
+        spans += zip(pairwise(texts), self._compounds, strict=True)
         if (
             len(texts) > 1
             and self._parsed.is_open_ended
@@ -181,7 +185,7 @@ class TextQuery:
             # The words that follow the previous one in titles are likelier completions than the most frequent ones.
             pairs = vocabulary.complete(TERMS, PAIR + to_key(texts[-2]) + texts[-1])
             spans.append((texts[-1:], vocabulary.look_up_derived(MatchKind.PREFIX, pairs)))
-        if len(texts) > 1:
+        if len(texts) > 1 and any(map(load_thesaurus().starts_long_name, texts[:-1])):
             phrases = (phrase for phrase in load_thesaurus().segment(texts) if len(phrase.words) > 1)
             spans += [(phrase.words, vocabulary.expand_phrase(phrase).matches) for phrase in phrases]
         for chunk in dict.fromkeys((self._parsed.text, *self._parsed.text.split()[: len(texts)])):
@@ -207,7 +211,7 @@ class TextQuery:
             texts = [word.text for word in self._parsed.words[position : position + 2]]
             mark = REPEATED_PAIR if first.keys == second.keys else PAIR  # As in "half and half".
             pairs = [mark + start + end for start in first.keys for end in second.keys]
-            joined = self._vocabulary.look_up(MatchKind.EXACT, _join_words(*texts), (TITLE,))
+            joined = [match for match in self._compounds[position] if match.field == TITLE]
             for match in (*self._vocabulary.look_up_derived(MatchKind.EXACT, pairs), *joined):
                 clause.add(match.query, score, "rank_adjacency", "The title has '{}' in this order.", " ".join(texts))
             self._add_bonus(clause)

@@ -9,7 +9,7 @@ end only after ties are broken, so that no listing's position depends on the sto
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from itertools import accumulate, groupby, takewhile
 from operator import itemgetter
@@ -87,6 +87,8 @@ class RankedHits:
         # Fetching more hits costs far less than repeating the query. Their columns are read only when needed.
         result = self._search(query, max(window, facets.MAX_COUNTED))
         self._hits = result.hits
+        self._addresses = list(map(itemgetter(1), self._hits))
+        self._stock_states: dict[int, bool | None] = {}
         self._columns: dict[str, Sequence[Any]] = {}
         self.total: int = result.count  # type: ignore[attr-defined]  # Missing from the type stubs.
         self.first_page_total = self.total
@@ -110,8 +112,13 @@ class RankedHits:
     def read_column(self, name: str) -> Sequence[Any]:
         """Return an integer column of the first MAX_COUNTED matches or more."""
         if name not in self._columns:
-            self._columns[name] = self._searcher.fast_field_values(name, list(map(itemgetter(1), self._hits)))
+            self._columns[name] = self._searcher.fast_field_values(name, self._addresses)
         return self._columns[name]
+
+    def look_up_stock(self, stock: StockBitmap, listing_hashes: Sequence[int]) -> Mapping[int, bool | None]:
+        """Return whether each listing is in stock. The order of the hits then rests on the same answers."""
+        self._stock_states = dict(zip(listing_hashes, stock.look_up(listing_hashes), strict=True))
+        return self._stock_states
 
     def starts_with_one_seller(self) -> bool:
         """Return whether the first window seems to hold only one seller's matches. Runs no query."""
@@ -123,10 +130,11 @@ class RankedHits:
             yield from self._iter_ranked()
             return
         hashes = list(map(itemgetter(1), self._first_window))
-        states = dict(zip(hashes, stock.look_up(hashes), strict=True))
+        states = self._stock_states
         by_code = hashes[: bisect_left(self._first_window, _CODE_VALUE, key=itemgetter(0))]
-        if set(map(states.get, by_code)) == {False}:  # The product that a code names stays first even if nobody has it.
-            states |= dict.fromkeys(by_code)
+        # The product that a code names stays first even if nobody has it.
+        if by_code and set(stock.look_up(by_code)) == {False}:
+            states = states | dict.fromkeys(by_code)
         for hit in self._iter_ranked():
             key = hit.listing_hash
             if (states[key] if key in states else stock.look_up([key])[0]) is False:

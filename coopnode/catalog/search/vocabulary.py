@@ -31,6 +31,7 @@ from coopnode.catalog.search.documents import (
     language_term,
 )
 from coopnode.catalog.search.query_parser import QueryWord
+from coopnode.catalog.search.shared_products import SharedProducts
 from coopnode.catalog.search.stemming import LANGUAGES, generate_inflections, stem_word
 from coopnode.catalog.search.synonyms import ConceptName, ConceptPhrase, load_thesaurus
 from coopnode.catalog.search.title_terms import ABSENT, PAIR, PART, to_key
@@ -101,7 +102,7 @@ class Vocabulary:
     """The words of one index snapshot. Thread-safe."""
 
     def __init__(self, searcher: tantivy.Searcher) -> None:
-        self.searcher = searcher
+        self.searcher, self.shared_products = searcher, SharedProducts(searcher)
         self.unranked_count = engine.count_matches(searcher, engine.match_term(TERMS, QUICK_TERM))
         """The number of quick documents."""
         self._quick_fields = QUICK_FIELDS if self.unranked_count else {}

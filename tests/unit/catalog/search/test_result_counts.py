@@ -10,6 +10,8 @@ from typing import Any
 import pytest
 
 from coopnode.catalog.models import ProductHit, SearchSort, parse_attributes
+from coopnode.catalog.search.ranking_context import index_seller_bits
+from coopnode.catalog.search.text_query import TextQuery
 from tests.unit.catalog.builders import Listing, SearchHarness, make_member_id
 
 
@@ -88,6 +90,10 @@ def test_each_facet_count_is_the_number_of_its_results(
             shops.set_quantity(seller, sku, 0)
     options = selected | {"group_variants": True}
     facets = {facet.name: facet.counts for facet in shops.search(text, **options).facets}
+    shops.update_context(
+        sellers_by_bits=index_seller_bits(make_member_id(name).hex() for name in ("anna", "bert", "cora"))
+    )
+    assert facets == {facet.name: facet.counts for facet in shops.search(text, **options).facets}
     assert sorted(entry.value.lower() for entry in facets["attributes"]) == ["size:1.5", "size:15", "size:m"]
     for name, counts in facets.items():
         for entry in counts:
@@ -106,3 +112,27 @@ def test_estimates_are_marked(shops: SearchHarness) -> None:
     shops.add_listings("anna", {f"{n}": make_shirt(n) for n in range(1_001)})
     results = shops.search("shirt")
     assert (results.total, results.is_exact, {facet.is_exact for facet in results.facets}) == (1_001, False, {False})
+
+
+def test_sellers_with_the_same_bits_are_not_told_apart_by_them() -> None:
+    assert index_seller_bits(["00000100", "000001ff", "00000200"]) == {1: "", 2: "00000200"}
+
+
+def test_known_brands_are_counted_without_running_the_query_again(
+    shops: SearchHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shops.add_listings("anna", {f"{n}": make_shirt(n) for n in range(7)} | {"plain": "Shirt"})
+    shops.update_context(sellers_by_bits=index_seller_bits([make_member_id("anna").hex()]))
+    first = shops.search("shirt")
+    monkeypatch.delattr(TextQuery, "build_filter")
+    assert shops.search("shirt") == first
+    [brands] = (facet.counts for facet in first.facets if facet.name == "brand")
+    assert [(entry.value, entry.count) for entry in brands] == [("Brand 0", 3), ("Brand 1", 2), ("Brand 2", 2)]
+
+
+def test_offers_are_found_alike_once_the_shared_products_are_listed(shops: SearchHarness) -> None:
+    shops.add_listings("anna", {f"{n}": make_shirt(n) for n in range(1_001)})
+    shops.add_listings("bert", {"1": make_shirt(1, title="Hemd")})
+    for _ in range(10):  # 20 lookups each; the list is made after 100
+        products = shops.search("linen", sort=SearchSort.PRICE).products
+        assert [product.offer_count for product in products[:3]] == [1, 2, 1]

@@ -52,3 +52,11 @@ def test_member_with_similar_id_cannot_clear_other_stock() -> None:
     assert bitmap.is_in_stock(make_tie_break_key("anna", "a"))
     bitmap.set_member_stock(mallory, MemberStockSet())
     assert bitmap.is_in_stock(make_tie_break_key("anna", "a"))
+
+
+def test_large_stock_is_found_in_every_bucket() -> None:
+    states = {make_tie_break_key("anna", f"{number}"): (True, False, None)[number % 3] for number in range(3_000)}
+    stock_set = MemberStockSet()
+    stock_set.update(states.items())
+    assert len(stock_set.compact()) == 2_000
+    assert {key: stock_set.get(key) for key in states} == states
