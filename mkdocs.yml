@@ -80,6 +80,7 @@ nav:
       - members/secret-ballots.md
       - members/holds.md
       - members/treasury.md
+      - members/ownership.md
       - members/group-buys.md
   - Operators:
       - operators/installation.md

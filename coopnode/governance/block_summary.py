@@ -62,6 +62,9 @@ class BlockChange(Struct, frozen=True):
     amended: SignedStatement | None = None
     """For an amendment: the proposal as amended. `poll` has the wording that it replaced."""
 
+    member_change: int = 0
+    """1 if someone became a member, and -1 if they ceased to be one."""
+
 
 def summarize_block(
     block: Block, before: CoopState, after: CoopState, load_ballots: BallotLoader
@@ -282,10 +285,13 @@ def _iter_membership_changes(before: CoopState, after: CoopState) -> Iterator[Bl
             yield BlockChange(
                 "joined",
                 make_phrase("{member} joins{inviter}{ending}", member=member_id, inviter=inviter, ending=ending),
+                member_change=int(entry.is_current),
             )
         else:
-            for phrase in _describe_member_change(previous, entry):
-                yield BlockChange("member", phrase)
+            for index, phrase in enumerate(_describe_member_change(previous, entry)):
+                yield BlockChange(
+                    "member", phrase, member_change=0 if index else entry.is_current - previous.is_current
+                )
             if entry.fault_slot != previous.fault_slot:
                 text = make_phrase(
                     "{member} certified two conflicting versions of the minutes and cannot be a teller until "

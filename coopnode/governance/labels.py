@@ -92,6 +92,7 @@ def get_parameter_label(name: str) -> str:
         "central_billing": _("whether members pay each other through the monthly statement"),
         "refund_basis": _("how the annual surplus is shared among the members"),
         "reserve_bp": _("the share of the surplus that stays in the treasury"),
+        "share_price": _("the price of the one share that each member owns"),
         "branding": _("the logo and colors of the co-op's web pages"),
         "show_sponsors": _("whether web pages name donors to the treasury"),
         "publicity": _("who sees named ballots, discussion and proposals about a person in later votes"),

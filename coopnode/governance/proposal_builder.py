@@ -15,6 +15,7 @@ from coopnode.catalog import member_names
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.branding import BRANDING_PARAMETER, parse_branding
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.money import format_minor, parse_money
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.governance import parsing, proposal_checks, rpc_schemas
@@ -28,7 +29,7 @@ from coopnode.protocol.governance.effect_types import (
     OfficeElection,
     Spending,
 )
-from coopnode.protocol.governance.parameters import CATEGORY_PREFIX, CRITERION_PREFIX, PARAMETERS
+from coopnode.protocol.governance.parameters import CATEGORY_PREFIX, CRITERION_PREFIX, PARAMETERS, SHARE_PRICE
 from coopnode.protocol.governance.secret_ballots import secrecy
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction
@@ -156,6 +157,8 @@ def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffe
             return {"kind": "resolve"}
         case rpc_schemas.SetPolicyEffect(name, value):
             name = _require_parameter(context, name)
+            if name == SHARE_PRICE:
+                value = format_minor(*parse_money(str(value), context.config.currency))
             value = parse_parameter_value(name, value) if isinstance(value, str) else value
             return {"kind": "set_parameter", "name": name, "value": value}
         case rpc_schemas.MedianEffect(name):
@@ -288,7 +291,9 @@ def parse_parameter_value(name: str, text: str) -> int | str:
     if name == BRANDING_PARAMETER:
         return parse_branding(text).to_policy_value()
     parameter = PARAMETERS.get(name)
-    if name.startswith((CATEGORY_PREFIX, CRITERION_PREFIX)) or (parameter is not None and parameter.choices):
+    if name.startswith((CATEGORY_PREFIX, CRITERION_PREFIX, SHARE_PRICE)) or (
+        parameter is not None and parameter.choices
+    ):
         return text
     return parsing.parse_policy_value(name, text)
 

@@ -39,7 +39,7 @@ from coopnode.treasury.rpc_schemas import (
 )
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
 
-STATEMENT_AMOUNTS = ("sold", "sales_credits", "bought", "purchase_credits", "fee", "balance", "outstanding")
+STATEMENT_AMOUNTS = ("sold", "sales_credits", "bought", "purchase_credits", "fee", "balance", "outstanding", "rebates")
 """The amount columns of the CSV export."""
 DUE_DAY = 14
 """A statement is due on this day of the following month."""
@@ -139,6 +139,7 @@ def _build_statement_views(run: StatementRun, catalog: CatalogReader) -> list[Me
             sales_credits=PriceSchema.from_minor(statement.sales_credits_minor, currency),
             bought=PriceSchema.from_minor(statement.bought_minor, currency),
             purchase_credits=PriceSchema.from_minor(statement.purchase_credits_minor, currency),
+            rebates=PriceSchema.from_minor(statement.rebate_minor, currency),
             fee=PriceSchema.from_minor(statement.fee_minor, currency),
             balance=PriceSchema.from_minor(statement.balance_minor, currency),
             outstanding=PriceSchema.from_minor(statement.outstanding_minor, currency),
@@ -178,6 +179,7 @@ def _build_sections(
 ) -> list[StatementSectionView]:
     """Group a statement's items. They add up to its balance, with an adjustment for what does not count yet."""
     price, rows = partial(PriceSchema.from_minor, currency=statement.currency), list(items)
+    rows.append(("rebates", statement.rebates.minor, None, None, ""))
     rows.append(("adjustments", statement.balance.minor - sum(row[1] for row in rows), None, None, ""))
     sections = []
     titles = {
@@ -185,6 +187,7 @@ def _build_sections(
         "commissions_earned": _("Commissions earned"),
         "purchases": _("Purchases"),
         "commissions_owed": _("Commissions owed"),
+        "rebates": _("Supplier rebates"),
         "fees": _("Fees"),
         "adjustments": _("Unconfirmed amounts and fee adjustments"),
     }

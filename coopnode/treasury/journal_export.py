@@ -23,6 +23,8 @@ CONTRA_ACCOUNTS = {
     JournalEntryKind.PATRONAGE_REFUND: "Expenses:PatronageRefunds",
     JournalEntryKind.PAYMENT: "Liabilities:Members",
     JournalEntryKind.PAYOUT: "Liabilities:Members",
+    JournalEntryKind.SHARE_PAYMENT: "Equity:Shares",
+    JournalEntryKind.SHARE_REPAYMENT: "Equity:Shares",
 }
 
 
@@ -46,7 +48,7 @@ def export_journal(
                 output.write(
                     f"{date} * ({entry_id.hex()}) {_sanitize(payee) or 'unknown'} | {_sanitize(text)}\n"
                     f"    Assets:Treasury  {format_minor(amount_minor, entry.currency)}\n"
-                    f"    {CONTRA_ACCOUNTS[entry.kind]}\n\n"
+                    f"    {CONTRA_ACCOUNTS[JournalEntryKind.PAYMENT if entry.is_pass_through else entry.kind]}\n\n"
                 )
     return output.getvalue()
 

@@ -75,9 +75,11 @@ def get_spending_cover(tx: Transaction, context: NodeContext, request: GetSpendi
 
 def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJournalEntry) -> RecordedJournalEntry:
     """Record a payment to or from the co-op. Raises NodeError if it is invalid or this member is not the treasurer."""
-    _require_treasurer(tx, context)
+    require_treasurer(tx, context)
     entry = _build_journal_entry(tx, context, request)
-    if entry.kind not in journal.INCOME_KINDS and not request.allow_excess:
+    if entry.kind is journal.JournalEntryKind.REBATE:
+        _check_new_rebate(tx, context, entry)
+    if (entry.kind not in journal.INCOME_KINDS or entry.kind in journal.CAPITAL_KINDS) and not request.allow_excess:
         is_year_open = entry.accounting_month // 100 >= to_month(context.env.now_ms()) // 100
         if entry.kind is journal.JournalEntryKind.PATRONAGE_REFUND and is_year_open:
             raise InvalidInputError("A patronage refund is due only after the end of its year. Enter a past year.")
@@ -88,12 +90,25 @@ def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
                 "money has really been paid, record it as an excess payment.",
                 amount=format_minor(remaining_minor, entry.currency),
             )
-    return _publish(tx, context, dict(entry.record))
+    return publish_journal_records(tx, context, dict(entry.record))
+
+
+def _check_new_rebate(tx: Transaction, context: NodeContext, rebate: journal.JournalEntry) -> None:
+    def describe(entry: journal.JournalEntry) -> object:
+        texts = [entry.record.get(name, "").casefold().split() for name in ("name", "description")]
+        return entry.kind, entry.member_id, entry.amount_minor, entry.currency, entry.accounting_month // 100, texts
+
+    for entry in reports.load_journal(tx, context).valid_entries:
+        if describe(entry) == describe(rebate):
+            raise InvalidInputError(
+                "This rebate is already recorded as {id}. If it is another one, give it its own description.",
+                id=entry.entry_id.hex(),
+            )
 
 
 def reverse_journal_entry(tx: Transaction, context: NodeContext, request: ReverseJournalEntry) -> RecordedJournalEntry:
     """Void any treasurer's journal entry. Both stay visible. Treasurer only."""
-    _require_treasurer(tx, context)
+    require_treasurer(tx, context)
     prefix, reason = request.entry.strip().lower(), " ".join(request.reason.split())
     entries = reports.load_journal(tx, context).entries if len(prefix) >= _MIN_ID_CHARS else ()
     matches = [entry for entry in entries if entry.entry_id.hex().startswith(prefix)]
@@ -105,19 +120,21 @@ def reverse_journal_entry(tx: Transaction, context: NodeContext, request: Revers
         raise InvalidInputError("This entry has already been reversed.")
     if not 0 < len(reason.encode()) <= 500 or not reason.isprintable():
         raise InvalidInputError("Enter a short reason for the reversal.")
-    return _publish(tx, context, {"kind": journal.REVERSAL, "reverses": matches[0].entry_id, "description": reason})
+    return publish_journal_records(
+        tx, context, {"kind": journal.REVERSAL, "reverses": matches[0].entry_id, "description": reason}
+    )
 
 
 def set_treasury_account(tx: Transaction, context: NodeContext, request: SetTreasuryAccount) -> RecordedJournalEntry:
     """Publish the account into which members pay their statements. Treasurer only."""
-    _require_treasurer(tx, context)
+    require_treasurer(tx, context)
     party = parse_party(request.account.name, request.account.iban, request.account.bic)
-    return _publish(
+    return publish_journal_records(
         tx, context, {"kind": journal.BANK_ACCOUNT, "name": party.name, "iban": party.iban, "bic": party.bic}
     )
 
 
-def _publish(tx: Transaction, context: NodeContext, *values: Json) -> RecordedJournalEntry:
+def publish_journal_records(tx: Transaction, context: NodeContext, *values: Json) -> RecordedJournalEntry:
     """Add records to the journal, dated now unless they have a date, and return the ID of the first."""
     now_ms = context.env.now_ms()
     rows = [
@@ -183,7 +200,7 @@ def export_statements(tx: Transaction, context: NodeContext, request: ExportStat
 
 def mark_statement_paid(tx: Transaction, context: NodeContext, request: MarkStatementPaid) -> StatementSettlement:
     """Record the payments that settle a member's monthly billing statement. Treasurer only."""
-    _require_treasurer(tx, context)
+    require_treasurer(tx, context)
     period, member_id = parse_statement_period(request.period, context.env.now_ms()), parse_member_id(request.member)
     if period.first != period.last:
         raise InvalidInputError("A statement covers one month. Specify it like 2026-12.")
@@ -201,7 +218,7 @@ def mark_statement_paid(tx: Transaction, context: NodeContext, request: MarkStat
     values = [
         fields | {"kind": kind.value, "amount_minor": minor} for kind, minor in statement.get_settlement_entries()
     ]
-    _publish(tx, context, *values)
+    publish_journal_records(tx, context, *values)
     amount = PriceSchema.from_minor(statement.outstanding_minor, currency)
     return StatementSettlement(get_publication_status(tx, context), amount)
 
@@ -258,7 +275,8 @@ def parse_period(text: str, now_ms: int) -> AccountingPeriod:
     return AccountingPeriod(first + month, first + month) if month else AccountingPeriod(first + 1, first + 12)
 
 
-def _require_treasurer(tx: Transaction, context: NodeContext) -> None:
+def require_treasurer(tx: Transaction, context: NodeContext) -> None:
+    """Raise NodeError unless this member is a treasurer."""
     if not reports.is_treasurer(tx, context):
         raise NodeError(
             "Only the treasurer can record journal entries. To elect one, run `coopnode vote propose --elect "

@@ -10,7 +10,13 @@ from coopnode.common.i18n import _
 from coopnode.common.money import format_minor
 from coopnode.core.context import NodeContext
 from coopnode.protocol.governance.statements import SignedStatement
-from coopnode.protocol.treasury.journal import INCOME_KINDS, JournalEntry, JournalEntryKind, summarize_journal
+from coopnode.protocol.treasury.journal import (
+    CAPITAL_KINDS,
+    INCOME_KINDS,
+    JournalEntry,
+    JournalEntryKind,
+    summarize_journal,
+)
 from coopnode.protocol.treasury.statements import MemberStatement
 from coopnode.storage import Transaction
 from coopnode.treasury import billing_statements, reports
@@ -26,6 +32,7 @@ class PayoutCheck:
 
     def __init__(self, tx: Transaction, context: NodeContext) -> None:
         self._entries = reports.load_journal(tx, context).valid_entries
+        self._roster = context.require_membership().roster
         self._approved = reports.list_approved_spending(tx, context.require_membership())
         self._load_statements = cache(
             lambda month: billing_statements.load_statements(tx, context, AccountingPeriod(month, month)).statements
@@ -55,7 +62,7 @@ class PayoutCheck:
         return self._paid[JournalEntryKind.PATRONAGE_REFUND, currency, member_id, year]
 
     def get_remaining_minor(self, entry: JournalEntry) -> int:
-        """Return the most that a new outflow may pay. Patronage refunds overpaid for other years are deducted."""
+        """Return the most that an outflow or a share payment may be, less refunds overpaid for other years."""
         claim = _get_claim(entry)
         remaining_minor = self._get_due_minor(claim) - self._paid[claim]
         if entry.kind is JournalEntryKind.PATRONAGE_REFUND:
@@ -69,6 +76,11 @@ class PayoutCheck:
             return sum(row.amount_minor for row in self._approved if (row.poll_id, row.currency) == (subject, currency))
         if kind is JournalEntryKind.PATRONAGE_REFUND:
             return self.get_refunds(period, currency).get(subject, 0)
+        if kind in CAPITAL_KINDS:
+            price_minor = reports.get_share_price(self._roster)[currency] if self._roster.is_member(subject) else 0
+            if kind is JournalEntryKind.SHARE_PAYMENT:
+                return price_minor + self._paid[JournalEntryKind.SHARE_REPAYMENT, currency, subject, 0]
+            return self._paid[JournalEntryKind.SHARE_PAYMENT, currency, subject, 0] - price_minor
         statement: MemberStatement = self._load_statements(period).get((subject, currency), MemberStatement())
         fee_credit_minor = statement.fee_paid_minor - statement.fee_minor
         if kind is JournalEntryKind.FEE_REFUND:
@@ -80,7 +92,7 @@ def _get_claim(entry: JournalEntry) -> _Claim:
     if entry.kind is JournalEntryKind.EXPENSE:
         return entry.kind, entry.currency, entry.poll_id or b"", 0
     period = entry.accounting_month // (100 if entry.kind is JournalEntryKind.PATRONAGE_REFUND else 1)
-    return entry.kind, entry.currency, entry.member_id or b"", period
+    return entry.kind, entry.currency, entry.member_id or b"", 0 if entry.kind in CAPITAL_KINDS else period
 
 
 def get_spending_cover(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> SpendingCover:

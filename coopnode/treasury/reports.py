@@ -5,12 +5,14 @@ Read-only, and computed from replicated records, so every node gets the same res
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterator
 
 from msgspec import Struct
 
 from coopnode.catalog.queries import CatalogReader
+from coopnode.common.money import currency_exponent
 from coopnode.core.context import NodeContext
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.governance import countersignatures, offices, parameter_history
@@ -19,6 +21,7 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.office_records import OfficeTerm
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury import journal, refunds
 from coopnode.protocol.treasury.journal import COST_COLLECTION, COST_KEY, MAX_MONTH, TREASURER_OFFICE, JournalEntryKind
@@ -126,6 +129,14 @@ def compute_clawback_fees(
             added -= compute_clawbacks(tx, context, year, currency, period.first - 1)
             fees.update({(member_id, currency): minor for member_id, minor in added.items()})
     return fees
+
+
+def get_share_price(roster: CoopState) -> Counter[str]:
+    """Return the price of a share in minor units, under its currency. Empty if shares are free."""
+    match = re.fullmatch(r"([0-9]{1,12})(?:\.([0-9]+))? ([A-Z]{3})", str(roster.policy.get(parameters.SHARE_PRICE)))
+    if match is None or len(match[2] or "") != currency_exponent(match[3]):
+        return Counter()
+    return +Counter({match[3]: int(match[1] + (match[2] or ""))})
 
 
 def get_treasurer_terms(tx: Transaction, membership: CoopMembership) -> dict[bytes, list[OfficeTerm]]:

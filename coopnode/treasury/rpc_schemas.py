@@ -93,6 +93,7 @@ class CurrencyReportView(Struct):
     balance: PriceSchema
     pass_through: PriceSchema
     """The part of the balance that is owed to members; negative if the co-op has advanced money."""
+    share_capital: PriceSchema
     income: PriceSchema
     expenses: PriceSchema
     totals_by_kind: dict[str, PriceSchema]
@@ -181,6 +182,7 @@ class MemberStatementView(Struct):
     sales_credits: PriceSchema
     bought: PriceSchema
     purchase_credits: PriceSchema
+    rebates: PriceSchema
     fee: PriceSchema
     balance: PriceSchema
     outstanding: PriceSchema

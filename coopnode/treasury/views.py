@@ -13,7 +13,6 @@ from coopnode.core.context import NodeContext
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.treasury.journal import (
     INCOME_KINDS,
-    PASS_THROUGH_KINDS,
     PER_MEMBER_KINDS,
     JournalEntry,
     JournalSummary,
@@ -62,8 +61,7 @@ class TreasuryReport:
     def _build_currency_view(self, currency: str) -> rpc_schemas.CurrencyReportView:
         price, period = partial(PriceSchema.from_minor, currency=currency), self._period
         summary = summarize_journal(self._journal.valid_entries, currency, period.first, period.last)
-        # Pass-through payments between members are neither income nor expenses.
-        by_kind = {kind: minor for kind, minor in summary.totals_by_kind.items() if kind not in PASS_THROUGH_KINDS}
+        by_kind = summary.totals_by_kind
         income_minor = sum(minor for kind, minor in by_kind.items() if kind in INCOME_KINDS)
         costs = {member_id: price(minor) for member_id, minor, code in self._costs if code == currency}
         entries = [
@@ -74,6 +72,7 @@ class TreasuryReport:
             currency=currency,
             balance=price(summary.balance_minor),
             pass_through=price(summary.pass_through_minor),
+            share_capital=price(summary.capital.total()),
             income=price(income_minor),
             expenses=price(sum(by_kind.values()) - income_minor),
             totals_by_kind={kind.value: price(minor) for kind, minor in by_kind.items()},
@@ -97,7 +96,7 @@ class TreasuryReport:
         """Yield fees due, income and expenses for each month with activity."""
         rows = {month: [minor, 0, 0] for (month, code), minor in self._reconciliation.fees.items() if code == currency}
         for entry in entries:
-            if entry.reversal is None and entry.kind not in PASS_THROUGH_KINDS:
+            if entry.reversal is None and entry.affects_surplus:
                 column = 1 if entry.kind in INCOME_KINDS else 2
                 rows.setdefault(entry.payment_month, [0, 0, 0])[column] += entry.amount_minor
         for month, amounts in sorted(rows.items()):

@@ -268,6 +268,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "own-discounts": "/admin/discounts",
         "admin-price-lists": "/admin/price-lists",
         "quick-order": "/quick-order",
+        **{f"admin-{name}": f"/admin/ownership/{name}" for name in ("shares", "rebates", "report")},
         "own-treasury": "/admin/treasury",
         "own-statement": "/admin/treasury/statement",
         "own-pools": "/admin/group-buys",

@@ -23,6 +23,8 @@ CATEGORY_PREFIX = "category_"
 SECRECY_PREFIX = "secret_"
 """Followed by a class of decision, the parameter that says whether its ballots are secret."""
 
+SHARE_PRICE = "share_price"
+"""The parameter that holds an amount and its currency, such as "250.00 EUR". Any other text means a free share."""
 PolicyValue = int | str
 
 
@@ -108,6 +110,7 @@ PARAMETERS: dict[str, PolicyParameter] = {
         "no", "whether web pages name donors to the treasury", choices=("no", "yes"), decision=ORDINARY
     ),
     "branding": PolicyParameter("", "the logo and colors of the co-op's web pages", decision=ORDINARY),
+    SHARE_PRICE: PolicyParameter("", "the price of the one share that each member owns"),
     "central_billing": PolicyParameter(
         "no",
         "whether members pay each other through one monthly statement from the co-op",

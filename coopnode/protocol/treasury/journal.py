@@ -17,6 +17,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from coopnode.protocol import validation
+from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.catalog import records
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError
@@ -31,7 +32,7 @@ COST_COLLECTION = "cost"
 """The collection in which a member reports its node's running cost, under COST_KEY."""
 COST_KEY = b"self"
 MAX_MONTH = 999_912
-REVERSAL, BANK_ACCOUNT = "reversal", "bank_account"
+REVERSAL, BANK_ACCOUNT, REBATE_BASIS = "reversal", "bank_account", "rebate_basis"
 """Kinds of journal record that are not payments."""
 ENTRY_ID_BYTES = 8
 
@@ -53,15 +54,18 @@ class JournalEntryKind(StrEnum):
     PAYOUT = "payout"
     """A member receives what others paid for its goods."""
 
+    SHARE_PAYMENT = "share_payment"
+    SHARE_REPAYMENT = "share_repayment"
 
-INCOME_KINDS = frozenset(
-    {JournalEntryKind.FEE, JournalEntryKind.CONTRIBUTION, JournalEntryKind.REBATE, JournalEntryKind.PAYMENT}
-)
+
+INCOME_KINDS = frozenset(map(JournalEntryKind, ("fee", "contribution", "rebate", "payment", "share_payment")))
+CAPITAL_KINDS = frozenset({JournalEntryKind.SHARE_PAYMENT, JournalEntryKind.SHARE_REPAYMENT})
+"""The members' shares, which are no part of any surplus."""
 PASS_THROUGH_KINDS = frozenset({JournalEntryKind.PAYMENT, JournalEntryKind.PAYOUT})
 """Money in transit between members, which never belongs to the co-op."""
 FEE_KINDS = frozenset({JournalEntryKind.FEE, JournalEntryKind.FEE_REFUND})
-PER_MEMBER_KINDS = PASS_THROUGH_KINDS | FEE_KINDS | {JournalEntryKind.PATRONAGE_REFUND}
-"""Kinds that are recorded for a member and a period."""
+PER_MEMBER_KINDS = PASS_THROUGH_KINDS | FEE_KINDS | CAPITAL_KINDS | {JournalEntryKind.PATRONAGE_REFUND}
+"""Kinds that are recorded for a member."""
 FIELDS: dict[str, validation.FieldValidator] = {
     "kind": validation.one_of(*JournalEntryKind),
     "at_ms": validation.integer(0, 2**53),
@@ -79,6 +83,11 @@ OPTIONAL_FIELDS: dict[str, validation.FieldValidator] = {
 }
 _OTHER_FIELDS: dict[str, dict[str, validation.FieldValidator]] = {
     REVERSAL: {"reverses": validation.binary(ENTRY_ID_BYTES), "description": OPTIONAL_FIELDS["description"]},
+    REBATE_BASIS: {
+        "rebate": validation.binary(ENTRY_ID_BYTES),
+        "member": OPTIONAL_FIELDS["member"],
+        "purchases_minor": FIELDS["amount_minor"],
+    },
     BANK_ACCOUNT: {"name": validation.text(1, 280), "iban": validation.text(15, 34), "bic": validation.text(0, 11)},
 }
 
@@ -90,6 +99,14 @@ class JournalReversal(Struct, frozen=True):
     treasurer_id: bytes
     at_ms: int
     reason: str
+
+
+class RebateDivision(Struct, frozen=True):
+    """A treasurer's statement of what each member bought from the supplier who paid a rebate."""
+
+    treasurer_id: bytes
+    at_ms: int
+    purchases_minor: dict[bytes, int]
 
 
 class JournalEntry(Struct, frozen=True):
@@ -106,6 +123,25 @@ class JournalEntry(Struct, frozen=True):
     entry_id: bytes = b""
     treasurer_id: bytes = b""
     reversal: JournalReversal | None = None
+
+    division: RebateDivision | None = None
+
+    @property
+    def is_pass_through(self) -> bool:
+        """Whether the co-op only holds this money for members."""
+        return self.kind in PASS_THROUGH_KINDS or self.division is not None
+
+    @property
+    def affects_surplus(self) -> bool:
+        """Whether it is income or an expense of the co-op."""
+        return not self.is_pass_through and self.kind not in CAPITAL_KINDS
+
+    def divide_rebate(self) -> dict[bytes, int]:
+        """Return each member's part, which add up to the amount, or {} unless this is a divided rebate."""
+        if self.division is None:
+            return {}
+        members, weights = zip(*sorted(self.division.purchases_minor.items()), strict=True)
+        return dict(zip(members, allocate_by_weight(self.amount_minor, weights), strict=True))
 
     @property
     def payment_month(self) -> int:
@@ -172,13 +208,24 @@ def build_journal(
             dated.append((value["at_ms"], treasurer_id, key, derive_entry_id(treasurer_id, key), value, entry))
     dated.sort(key=lambda row: row[:3])
     reversals: dict[bytes, JournalReversal] = {}
+    divisions: dict[bytes, RebateDivision] = {}
     for at_ms, treasurer_id, _, entry_id, value, _ in dated:
         if value["kind"] == REVERSAL:
             reversals.setdefault(
                 value["reverses"], JournalReversal(entry_id, treasurer_id, at_ms, value["description"])
             )
+        elif value["kind"] == REBATE_BASIS:
+            division = divisions.setdefault(value["rebate"], RebateDivision(treasurer_id, at_ms, {}))
+            if (division.treasurer_id, division.at_ms) == (treasurer_id, at_ms):  # Only the first division counts.
+                division.purchases_minor.setdefault(value["member"], value["purchases_minor"])
     entries = tuple(
-        replace(entry, entry_id=entry_id, treasurer_id=treasurer_id, reversal=reversals.get(entry_id))
+        replace(
+            entry,
+            entry_id=entry_id,
+            treasurer_id=treasurer_id,
+            reversal=reversals.get(entry_id),
+            division=divisions.get(entry_id) if entry.kind is JournalEntryKind.REBATE else None,
+        )
         for _, treasurer_id, _, entry_id, _, entry in dated
         if entry is not None
     )
@@ -193,7 +240,9 @@ class JournalSummary(Struct):
     pass_through_minor: int = 0
     """The part of the balance that is owed to members; negative if the co-op has advanced money."""
     totals_by_kind: Counter[JournalEntryKind] = msgspec.field(default_factory=Counter)
-    """The period's totals, all positive."""
+    """The period's income and expenses, all positive."""
+    capital: Counter[bytes] = msgspec.field(default_factory=Counter)
+    """What each member has paid for their share and not got back, at the end of the period."""
     fees_paid: Counter[bytes] = msgspec.field(default_factory=Counter)
     """Fees received for the period less those paid back, by member, regardless of payment date."""
     spent_by_poll: Counter[bytes] = msgspec.field(default_factory=Counter)
@@ -213,9 +262,11 @@ def summarize_journal(
         if entry.payment_month > last:
             continue
         summary.balance_minor += entry.signed_minor
-        summary.pass_through_minor += entry.signed_minor if entry.kind in PASS_THROUGH_KINDS else 0
+        summary.pass_through_minor += entry.signed_minor if entry.is_pass_through else 0
+        if entry.kind in CAPITAL_KINDS:
+            summary.capital[entry.member_id or b""] += entry.signed_minor
         if entry.kind is JournalEntryKind.EXPENSE:
             summary.spent_by_poll[entry.poll_id or b""] += entry.amount_minor
-        if entry.payment_month >= first:
+        if entry.payment_month >= first and entry.affects_surplus:
             summary.totals_by_kind[entry.kind] += entry.amount_minor
     return summary

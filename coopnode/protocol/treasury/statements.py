@@ -1,7 +1,7 @@
 """Monthly billing statements: what each member owes or is owed for its trade with other members.
 
 Every amount is a debit on one statement and a credit on another, so all balances and the co-op's fees sum to exactly
-zero. See protocol/spec/treasury.md.
+the divided rebates. See protocol/spec/treasury.md.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from msgspec import Struct
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.treasury.journal import FEE_KINDS, MAX_MONTH, PASS_THROUGH_KINDS, JournalEntry, JournalEntryKind
+from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.sales_reports import (
     NOT_BILLED,
     AccountEntry,
@@ -65,6 +66,9 @@ class MemberStatement:
     net_paid_minor: int = 0
     """Payments other than the fee, less payouts received."""
 
+    rebate_minor: int = 0
+    """Its part of the suppliers' rebates that were divided in the period."""
+
     @property
     def balance_minor(self) -> int:
         """The amount owed to the member: sales less purchases and the co-op's fee, after credits. May be negative."""
@@ -74,6 +78,7 @@ class MemberStatement:
             - self.bought_minor
             + self.purchase_credits_minor
             - self.fee_minor
+            + self.rebate_minor
         )
 
     @property
@@ -106,7 +111,7 @@ class StatementRun:
     lines: tuple[StatementLine, ...]
     discrepancies: tuple[StatementDiscrepancy, ...]
     coop_fees: Mapping[str, int]
-    """The co-op's fees by currency. Together with all balances they sum to zero."""
+    """The co-op's fees by currency. Together with all balances they sum to the divided rebates."""
 
 
 def is_central_billing_enabled(policy: Mapping[str, PolicyValue]) -> bool:
@@ -144,6 +149,9 @@ def build_statements(
     for (_, currency), fee_minor in reconciliation.fees.items():
         coop_fees[currency] += fee_minor
     for journal_entry in journal:
+        if journal_entry.division is not None and first <= to_month(journal_entry.division.at_ms) <= last:
+            for member_id, part_minor in journal_entry.divide_rebate().items():
+                statements[member_id, journal_entry.currency].rebate_minor += part_minor
         if (
             journal_entry.kind in SETTLEMENT_KINDS
             and journal_entry.member_id is not None

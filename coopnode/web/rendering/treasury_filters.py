@@ -26,6 +26,8 @@ def format_entry_kind(kind: str) -> str:
         JournalEntryKind.PATRONAGE_REFUND: _("Patronage refund"),
         JournalEntryKind.PAYMENT: _("Statement payment"),
         JournalEntryKind.PAYOUT: _("Statement payout"),
+        JournalEntryKind.SHARE_PAYMENT: _("Share payment"),
+        JournalEntryKind.SHARE_REPAYMENT: _("Share repayment"),
     }
     return labels[JournalEntryKind(kind)]
 

@@ -47,7 +47,8 @@ def op_journal(inputs: VectorInput) -> VectorOutput:
     author = unhex(inputs["treasurer"])
     rows = [(author, key.encode(), unhex(data)) for key, data in inputs["records"].items()]
     entries = journal.build_journal(rows, {author: [(0, inputs["until_ms"])]}).valid_entries
-    return {"counted": sorted(entry.entry_id.hex() for entry in entries)}
+    parts = sorted([member.hex(), minor] for entry in entries for member, minor in entry.divide_rebate().items())
+    return {"counted": sorted(entry.entry_id.hex() for entry in entries), "parts": parts}
 
 
 def op_accounts(inputs: VectorInput) -> VectorOutput:

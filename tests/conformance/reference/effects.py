@@ -102,7 +102,7 @@ def check_effect(state: ReferenceState, proposal: dict[str, Any]) -> str:
                 require(type(effect["value"]) is int and low <= effect["value"] <= high, "out_of_range")
             elif name in CHOICE_PARAMETERS:
                 require(effect["value"] in CHOICE_PARAMETERS[name], "out_of_range")
-            elif name == "branding":
+            elif name in ("branding", "share_price"):
                 require(type(effect["value"]) is str, "out_of_range")
             require(name in state.policy or len(state.policy) < 256, "out_of_range")
             decision = NUMERIC_PARAMETERS[name][4] if name in NUMERIC_PARAMETERS else "charter"

@@ -137,8 +137,21 @@ def op_journal(inputs: VectorInput) -> VectorOutput:
         if (value := decode_canonical(unhex(data), MAX_RECORD_BYTES))["at_ms"] <= inputs["until_ms"]
     }
     named = {value["reverses"] for value in records.values() if value["kind"] == "reversal"}
+    parts = []
+    for key, rebate in records.items():
+        rows = [value for value in records.values() if value.get("rebate") == key]
+        if rows and rebate["kind"] == "rebate" and key not in named:
+            first_ms = min(row["at_ms"] for row in rows)
+            bought = {row["member"]: row["purchases_minor"] for row in rows[::-1] if row["at_ms"] == first_ms}
+            exact = {
+                member: Fraction(rebate["amount_minor"] * bought[member], sum(bought.values())) for member in bought
+            }
+            spare = rebate["amount_minor"] - sum(map(int, exact.values()))
+            favored = [member for _, member in sorted((-(part % 1), member) for member, part in exact.items())][:spare]
+            parts += [[member.hex(), int(part) + (member in favored)] for member, part in exact.items()]
     return {
-        "counted": sorted(key.hex() for key, value in records.items() if "amount_minor" in value and key not in named)
+        "parts": sorted(parts),
+        "counted": sorted(key.hex() for key, value in records.items() if "amount_minor" in value and key not in named),
     }
 
 

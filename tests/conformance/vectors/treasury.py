@@ -178,6 +178,20 @@ def build_treasury_vectors() -> list[Vector]:
     add_journal("reversal of a reversal", "it has no effect", ("a", 2), ("r0", 3))
     add_journal("reversal after the term", "it has no effect", ("a", 10))
 
+    def add_rebate(name: str, description: str, *rows: tuple[bytes, int, int], kind: str = "rebate") -> None:
+        values = {"a": {"kind": kind, "at_ms": 1, "amount_minor": 101, "currency": "EUR"}}
+        for index, (member, minor, at_ms) in enumerate(rows):
+            basis = {"rebate": derive_entry_id(A, b"a"), "member": member, "purchases_minor": minor}
+            values[f"b{index}"] = {"kind": "rebate_basis", "at_ms": at_ms, **basis}
+        encoded = {key: encode(value).hex() for key, value in values.items()}
+        vectors.append(make_vector(name, description, "journal", treasurer=A.hex(), until_ms=9, records=encoded))
+
+    add_rebate("divided rebate", "the larger remainder gets the last cent", (A, 1, 2), (B, 2, 2))
+    add_rebate("equal purchases", "the lower member ID gets the last cent", (A, 5, 2), (B, 5, 2))
+    add_rebate("second division", "only the first counts", (A, 1, 3), (B, 2, 2))
+    add_rebate("member named twice", "the first record counts", (A, 1, 2), (B, 2, 2), (A, 9, 2))
+    add_rebate("division of a contribution", "it has no effect", (A, 1, 2), kind="contribution")
+
     def add_witnesses(
         name: str, description: str, lists: Mapping[str, tuple[int, ...]], at_ms: int = 600, office: str = ""
     ) -> None:

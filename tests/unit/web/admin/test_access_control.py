@@ -78,6 +78,7 @@ ACCESS = {
     "/admin/customers": ("OMA", "OMA"),
     "/admin/taxes": ("OMA", "OMA"),
     "/admin/invoice-settings": ("OMA", "OMA"),
+    "/admin/ownership": ("OMA", "OMA"),
     "/admin/treasury": ("OMA", "OMA"),
     "/admin/treasury/account": ("", "O!"),
     "/admin/treasury/direct-debit/grant": ("", "O!"),

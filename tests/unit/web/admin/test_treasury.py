@@ -20,7 +20,7 @@ from coopnode.protocol.treasury.sales_reports import (
 from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementLine, StatementRun
 from coopnode.treasury import billing_statements as treasury_statements
 from coopnode.treasury import reports
-from coopnode.treasury.rpc_schemas import TreasuryMonthView
+from coopnode.treasury.rpc_schemas import RecordJournalEntry, TreasuryMonthView
 from coopnode.treasury.totals import LedgerSnapshot
 from coopnode.web.rendering import treasury_filters
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
@@ -182,3 +182,16 @@ async def test_empty_statement_is_explained(member: AdminSession) -> None:
     assert "This statement has no entries." in page
     assert "Central billing is turned off." in page
     assert "the amounts may change" in parse_page(await member.get("/admin/treasury/statement?period=2999")).text
+
+
+async def test_treasurer_divides_a_rebate_and_prints_the_reports(member: AdminSession, treasurer: None) -> None:
+    path = "/admin/ownership/rebates"
+    assert "not recorded any rebate" in parse_page(await member.get(path)).text
+    entry = await member.node.node.execute(RecordJournalEntry("rebate", "30", name="Flour Works"))
+    rejected = await member.post_form(path, rebate=entry.id, report="anna\t900", total="1000")
+    assert "add up to 900.00 EUR" in parse_page(rejected, 400).text
+    assert "anna\t900" in rejected.text
+    assert (await member.post_form(path, rebate=entry.id, report="Name\tNet\r\nanna\t900", total="900")).status == 303
+    assert "€900.00" in parse_page(await member.get(path)).text
+    assert "€30.00" in parse_page(await member.get("/admin/ownership/report")).text
+    assert "voted price of €0.00" in parse_page(await member.get("/admin/ownership/shares")).text

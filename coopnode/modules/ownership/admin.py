@@ -1,0 +1,28 @@
+"""The pages of the share register, the rebates and the annual report."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.modules.ownership.rpc_schemas import DivideRebate, GetAnnualReport, GetShareRegister, ListRebates
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.pages import AdminPage, PageValues
+from coopnode.web.rendering.flash import SAVED
+
+PATH = "/admin/ownership"
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes."""
+
+    async def load_report(request: web.Request, _form: Form) -> PageValues:
+        """Show the annual report for a `year`."""
+        return {"report": await admin.execute(request, GetAnnualReport(request.query.get("year", "")))}
+
+    yield AdminPage(admin, f"{PATH}/shares", "admin/share_register.html", GetShareRegister).route(GetShareRegister)
+    yield AdminPage(admin, f"{PATH}/report", "admin/annual_report.html", load_report).route(GetAnnualReport)
+    rebates = AdminPage(admin, f"{PATH}/rebates", "admin/rebates.html", ListRebates)
+    yield rebates.route(ListRebates)
+    yield rebates.action("", DivideRebate, SAVED)

@@ -1,0 +1,79 @@
+"""The `coopnode ownership` commands."""
+
+from __future__ import annotations
+
+from typing import TextIO
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.operations import add_operation
+from coopnode.common.i18n import format_month
+from coopnode.modules.ownership import rpc_schemas as schemas
+
+
+@click.group("ownership")
+@with_examples("coopnode ownership shares", "coopnode ownership rebates", "coopnode ownership report 2027")
+def ownership() -> None:
+    """Shares, supplier rebates and the annual report. Record their payments with `coopnode treasury record`."""
+
+
+@add_command(ownership, "divide", "3f2a9c1e purchases.csv --total 60000")
+@click.argument("rebate")
+@click.argument("file", type=click.File(encoding="utf-8", errors="replace"))
+@click.option("--total", required=True, help="All members' purchases, as the supplier states them.")
+def divide_rebate(state: CliContext, rebate: str, file: TextIO, *, total: str) -> None:
+    """Divide a rebate by a CSV FILE of members and their purchases (treasurer only)."""
+    result = state.execute(schemas.DivideRebate(rebate, file.read(), total))
+    output.exit_if_json(result)
+    _print_rebate(result)
+
+
+def _print_rebate(rebate: schemas.RebateView) -> None:
+    state = "not divided" if rebate.month is None else f"on the statements for {format_month(rebate.month)}"
+    output.print_line(f"{rebate.id}: {rebate.amount.text} from {rebate.supplier or 'a supplier'}, {state}.")
+    if rows := [(part.member_name, part.purchases.text, part.amount.text) for part in rebate.parts]:
+        output.print_table(("member", ">purchases", ">rebate"), rows)
+
+
+def _print_rebates(result: schemas.RebateList) -> None:
+    for rebate in result.rebates:
+        _print_rebate(rebate)
+    if not result.rebates:
+        output.print_line("No rebates yet. The treasurer records one with `coopnode treasury record rebate`.")
+
+
+def _print_register(register: schemas.ShareRegister) -> None:
+    output.print_line(f"A share costs {register.price.text}.")
+    rows = (
+        (
+            row.member_name,
+            row.subscribed.text,
+            row.paid.text,
+            row.repaid.text,
+            row.outstanding.text,
+            "" if row.is_current else "left",
+        )
+        for row in register.shares
+    )
+    output.print_table(("member", ">subscribed", ">paid", ">repaid", ">outstanding", "note"), rows)
+
+
+def _print_report(report: schemas.AnnualReport) -> None:
+    output.print_line(f"Annual report {report.year}{'' if report.has_ended else ' (provisional)'}")
+    output.print_line(f"Members: {report.member_count} ({report.joined_count} joined, {report.left_count} left)")
+    if report.turnout_percent is not None:
+        output.print_line(f"Turnout: {report.turnout_percent} %")
+    rows = (
+        (row.title, "yes" if row.is_passed else "no", f"{row.voter_count} of {row.eligible_count}")
+        for row in report.decisions
+    )
+    output.print_table(("vote", "passed", ">voters"), rows, empty="No votes.")
+    for figures in report.finances.values():
+        output.print_table(("item", ">amount"), ((str(row.label), row.amount.text) for row in figures))
+
+
+add_operation(ownership, schemas.GetShareRegister, _print_register, "")
+add_operation(ownership, schemas.ListRebates, _print_rebates, "")
+add_operation(ownership, schemas.GetAnnualReport, _print_report, "2027")

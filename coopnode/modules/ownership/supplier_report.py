@@ -1,0 +1,71 @@
+"""Read a supplier's report of what each member has bought."""
+
+from __future__ import annotations
+
+import csv
+from collections import Counter, defaultdict
+from collections.abc import Mapping
+
+from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
+from coopnode.common.money import format_minor, parse_amount
+from coopnode.core.trading_names import SHORT_ID_LENGTH
+
+
+def parse_purchases(text: str, names: Mapping[bytes, str], currency: str, total_minor: int) -> dict[bytes, int]:
+    """Return the purchases by member, in minor units, from CSV rows of a member's full name or ID and an amount.
+
+    A heading and a last row with the total are skipped. A member's rows are added, so credit notes may be negative.
+
+    Raises:
+        InvalidInputError: A row is malformed or names no single member, or the sum is not *total_minor*.
+    """
+    members = defaultdict(set)
+    for member_id, name in names.items():
+        for label in (name, member_id.hex(), member_id.hex()[:SHORT_ID_LENGTH]):
+            members[_normalize(label)].add(member_id)
+    purchases, rows = Counter[bytes](), _read_rows(text)
+    for line, name, amount in rows:
+        matches = members[_normalize(name)]
+        try:
+            amount_minor = parse_amount(amount, currency)
+        except ParseError as error:
+            if line == rows[0][0] and not matches:
+                continue
+            raise InvalidInputError("Line {line}: {reason}", line=line, reason=error.message) from error
+        if len(matches) == 1:
+            purchases[min(matches)] += amount_minor
+        elif line != rows[-1][0] or not amount_minor == purchases.total() == total_minor:
+            raise InvalidInputError(
+                "Line {line}: no single member is named '{name}'. Enter the full name or the member ID.",
+                line=line,
+                name=truncate_input(name),
+            )
+    if purchases.total() != total_minor:
+        raise InvalidInputError(
+            "The purchases add up to {sum}, not to {total}. Check the report for missing or repeated rows.",
+            sum=format_minor(purchases.total(), currency),
+            total=format_minor(total_minor, currency),
+        )
+    if -purchases or not +purchases:
+        raise InvalidInputError("The report needs purchases, and no member's sum may be negative.")
+    return +purchases
+
+
+def _read_rows(text: str) -> list[tuple[int, str, str]]:
+    """Return (line number, name, amount) for each row that is not empty."""
+    delimiter = next((mark for mark in "\t;" if mark in text), ",")
+    reader, rows = csv.reader(text.lstrip("\ufeff").splitlines(), delimiter=delimiter), []
+    try:
+        for row in reader:
+            if cells := [cell.strip() for cell in row if cell.strip()]:
+                name, amount = cells
+                rows.append((reader.line_num, name, amount))
+    except (csv.Error, ValueError) as error:
+        raise InvalidInputError(
+            "Line {line} needs a member and an amount, separated by a semicolon.", line=reader.line_num
+        ) from error
+    return rows
+
+
+def _normalize(name: str) -> str:
+    return " ".join(name.casefold().split())
