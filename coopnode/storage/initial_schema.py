@@ -709,6 +709,7 @@ CREATE TABLE treasury_totals (
     shares_fee_minor INTEGER NOT NULL DEFAULT 0,
     group_buy_fee_minor INTEGER NOT NULL DEFAULT 0,
     supplier_fee_minor INTEGER NOT NULL DEFAULT 0,
+    guest_purchases_minor INTEGER NOT NULL DEFAULT 0,
     PRIMARY KEY (month, member_id, currency)
 ) STRICT, WITHOUT ROWID;
 

@@ -70,6 +70,8 @@ class MemberTotalsView(Struct):
     sold: PriceSchema
     guest_sales: PriceSchema
     bought: PriceSchema
+    guest_purchases: PriceSchema
+    """What guests ordered from other members on this member's site. It is not part of `bought`."""
     fee: PriceSchema
     fee_paid: PriceSchema
     fee_outstanding: PriceSchema
@@ -126,6 +128,8 @@ class DisputedTradeView(TradeDiscrepancyView):
     currency: str
     sold_fee: PriceSchema | None
     bought_fee: PriceSchema | None
+    is_awaiting_confirmation: bool = False
+    """Whether the difference may be only the delay between the two reports."""
     proof_deadline_ms: int | None = None
     """Set while this node awaits the members' signed orders."""
     proven: PriceSchema | None = None

@@ -270,6 +270,6 @@ def _load_account(tx: Transaction, member_id: bytes) -> MemberAccount:
             continue
     amounts = [
         *((total.net_minor, total.fee_minor) for entry in entries.values() for total in (entry.sold, entry.bought)),
-        *(astuple(entry.group_buy_fees) for entry in entries.values()),
+        *((*astuple(entry.group_buy_fees), entry.guest_purchases) for entry in entries.values()),
     ]
     return entries if sum(abs(amount_minor) for row in amounts for amount_minor in row) <= MAX_ACCOUNT_MINOR else {}

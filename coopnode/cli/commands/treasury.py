@@ -158,7 +158,8 @@ def _print_treasury(response: rpc_schemas.TreasuryReportView) -> None:
 
 def _print_dispute(trade: rpc_schemas.DisputedTradeView) -> None:
     month = format_month(trade.month)
-    output.print_line(f"Disputed: sales by {trade.seller_name} to {trade.buyer_name} in {month}")
+    label = "Awaiting confirmation" if trade.is_awaiting_confirmation else "Disputed"
+    output.print_line(f"{label}: sales by {trade.seller_name} to {trade.buyer_name} in {month}")
     for name, amount, fee in (
         (trade.seller_name, trade.sold, trade.sold_fee),
         (trade.buyer_name, trade.bought, trade.bought_fee),
@@ -170,7 +171,7 @@ def _print_dispute(trade: rpc_schemas.DisputedTradeView) -> None:
         )
     elif trade.proof_deadline_ms is not None:
         output.print_line("  Unproven. Proof has been requested; both members have a week to respond.")
-    else:
+    elif not trade.is_awaiting_confirmation:
         output.print_line("  Unproven: each report binds only its author. The treasurer can ask for the signed orders:")
         output.print_line(
             f"  coopnode treasury request-proof {trade.seller} {trade.buyer} {month} --currency {trade.currency}"
@@ -186,12 +187,13 @@ def _print_currency(totals: rpc_schemas.CurrencyReportView, member_count: int) -
         output.print_line(
             f"{reporting} of {member_count} members report node costs of {totals.node_costs.total.text} per month."
         )
-    columns = ("member", ">sold", ">bought", ">fee", ">paid", ">outstanding", ">patronage refund")
+    columns = ("member", ">sold", ">bought", ">guests bought", ">fee", ">paid", ">outstanding", ">patronage refund")
     rows = []
     for member in totals.members:
         amounts = (
             member.sold,
             member.bought,
+            member.guest_purchases,
             member.fee,
             member.fee_paid,
             member.fee_outstanding,

@@ -12,9 +12,10 @@ from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import COMMISSION
+from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
-from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.protocol.treasury import sales
+from coopnode.sales.payments.status import iter_events
 
 
 def record_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
@@ -22,7 +23,7 @@ def record_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) 
     referrer = (order.request or {}).get("referrer")
     if order.number and referrer is not None and referrer["member"] == mailbox.context.member_id:
         mailbox.tx.table(StorefrontTable).add_order(thread_id, referrer["storefront"], mailbox.context.env.now_ms())
-    commission = _get_commission(order, thread_id, mailbox.context.env.now_ms())
+    commission = _get_commission(order, thread_id)
     if commission is not None and mailbox.context.member_id in (commission.seller, commission.curator):
         mailbox.tx.table(StorefrontTable).save_commission(commission)
 
@@ -32,7 +33,7 @@ def report_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) 
 
     Nothing is sent if the owner's node placed the order and so derives the amount itself.
     """
-    commission = _get_commission(order, thread_id, mailbox.context.env.now_ms())
+    commission = _get_commission(order, thread_id)
     if commission is None or commission.curator == get_party_member_id(order.buyer):
         return
     body = {
@@ -50,13 +51,16 @@ def report_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) 
         mailbox.send(COMMISSION, body, thread_id=commission_thread_id, to=[messages.make_party_id(commission.curator)])
 
 
-def _get_commission(order: OrderState, thread_id: bytes, now_ms: int) -> CommissionRow | None:
+def _get_commission(order: OrderState, thread_id: bytes) -> CommissionRow | None:
     """Return an order's commission, or None if there is none or the order is not yet accepted."""
     recipient = (order.quote or {}).get("commission")
     if recipient is None or (accrual_ms := sales.get_accrual_ms(order)) is None:
         return None
     latest_ms = max(event.message.sent_at_ms for event in order.history)
-    is_due = accrual_ms <= max(now_ms, latest_ms) and order.status is not OrderStatus.CANCELED
+    due_minor = commissions.calculate_due_commission_minor(order)
+    # It belongs to the month of the payment, since an earlier month may have been billed.
+    paid_ms = next((event.message.sent_at_ms for event in iter_events(order, OrderEventKind.CONFIRM_PAYMENT)), 0)
+    is_due = due_minor > 0 or order.refunded_minor > 0 or (order.paid_minor > 0 and not order.total.total_minor)
     return CommissionRow(
         get_party_member_id(order.seller),
         thread_id,
@@ -64,8 +68,8 @@ def _get_commission(order: OrderState, thread_id: bytes, now_ms: int) -> Commiss
         recipient["storefront"],
         order.number,
         order.currency,
-        commissions.calculate_commission_minor(order),
+        due_minor if is_due else commissions.calculate_commission_minor(order),
         is_due,
-        accrual_ms if is_due else latest_ms,
+        max(accrual_ms, paid_ms) if is_due else latest_ms,
         on_statement=bool(recipient.get("on_statement")),
     )

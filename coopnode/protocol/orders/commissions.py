@@ -21,6 +21,7 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_KEY_BYTES, MAX_PRICE_MINOR, MAX_TEXT_BYTES
 from coopnode.protocol.messaging.messages import THREAD_ID_BYTES, hash_thread_subject, make_thread_id
 from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderStatus
 
 LICENSE = "license"
 """Kind of the catalog records that grant a storefront license, and of the messages that request one."""
@@ -47,17 +48,21 @@ def get_commission_bp(
 ) -> int | None:
     """Return the storefront's commission in basis points, or None if it has no license for the listing.
 
-    If several licenses match, the highest rate applies.
+    If several licenses match, the most specific applies, and of equally specific ones the highest rate.
     """
     rates = [
-        int(rule.get("commission_bp", 0))
+        (_get_specificity(rule), int(rule.get("commission_bp", 0)))
         for rule in rules
         if operator.member_id in rule.get("members", (operator.member_id,))
         and operator.country in rule.get("countries", (operator.country,))
         and discounts.matches_listing(rule, sku, listing)
         and now_ms <= rule.get("until_ms", now_ms)
     ]
-    return max(rates, default=None)
+    return max(rates)[1] if rates else None
+
+
+def _get_specificity(rule: LicenseRule) -> tuple[int, ...]:
+    return "skus" in rule, "tag" in rule, len(rule.get("category", ())), "members" in rule, "countries" in rule
 
 
 def calculate_commission_minor(order: OrderState) -> int:
@@ -70,6 +75,20 @@ def calculate_commission_minor(order: OrderState) -> int:
         if not line.is_deposit:
             net_by_rate[line.quoted.get("commission_bp", 0)] += max(0, line.net_minor - line.allowance_net_minor)
     return sum(round_half_up(Fraction(net_minor * rate_bp, BASIS_POINTS)) for rate_bp, net_minor in net_by_rate.items())
+
+
+def calculate_due_commission_minor(order: OrderState) -> int:
+    """Return the part of the commission that the seller's confirmed payments cover, rounded down.
+
+    Nothing that a guest says counts, because the storefront's own node may speak for them. A member who pays through
+    the monthly statement is charged for the goods once they are received, which covers all of it.
+    """
+    commission_minor, total_minor = calculate_commission_minor(order), order.total.total_minor
+    is_delivered = order.status in (OrderStatus.RECEIVED, OrderStatus.COMPLETED)
+    if order.is_centrally_billed and is_delivered and not order.dispute:
+        return commission_minor
+    paid_minor = min(order.paid_minor - order.refunded_minor, total_minor)
+    return commission_minor * paid_minor // total_minor if paid_minor > 0 else 0
 
 
 # Messages

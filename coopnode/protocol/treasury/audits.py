@@ -217,5 +217,11 @@ def apply_proof(
     buyer_fees = replace(proven_purchases.group_buy_fees, sold_minor=buyer_entry.group_buy_fees.sold_minor)
     return (
         replace(seller_entry, sold=sold, billed_sales=billed, group_buy_fees=seller_fees),
-        replace(buyer_entry, bought=proven_purchases.bought, billed_purchases=billed, group_buy_fees=buyer_fees),
+        replace(
+            buyer_entry,
+            bought=proven_purchases.bought,
+            billed_purchases=billed,
+            group_buy_fees=buyer_fees,
+            guest_purchases=proven_purchases.guest_purchases,
+        ),
     )

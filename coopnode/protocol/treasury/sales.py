@@ -100,7 +100,7 @@ def derive_referral_sales(thread_id: bytes, order: OrderState, now_ms: int) -> l
     if not referrer.get("on_statement") or referrer["member"] != curator or curator == seller:
         return []
     amounts = (
-        (checkpoint.at_ms, order.currency, commissions.calculate_commission_minor(checkpoint.order))
+        (checkpoint.at_ms, order.currency, commissions.calculate_due_commission_minor(checkpoint.order))
         for checkpoint in _iter_checkpoints(order, now_ms)
     )
     commission_thread_id = commissions.derive_commission_thread_id(thread_id, seller, curator)

@@ -42,6 +42,7 @@ OPTIONAL_FIELDS: dict[str, validation.FieldValidator] = {
     "billed_sales": _BILLED,
     "billed_purchases": _BILLED,
     "group_buy_fees": _GROUP_BUY_FEES,
+    "guest_purchases": _AMOUNT,
 }
 
 
@@ -117,10 +118,15 @@ class AccountEntry:
     billed_purchases: BilledAmounts = field(default=BilledAmounts())
     group_buy_fees: GroupBuyFees = field(default=GroupBuyFees())
 
+    guest_purchases: int = 0
+    """The part of the net amount of `bought` that guests ordered, in minor units."""
+
     def to_value(self) -> dict[str, Any]:
         """Encode these monthly totals as the value of a catalog record."""
-        rows = {name: list(astuple(getattr(self, name))) for name in FIELDS | OPTIONAL_FIELDS}
-        return {name: row for name, row in rows.items() if name in FIELDS or any(row)}
+        names = (name for name in FIELDS | OPTIONAL_FIELDS if name != "guest_purchases")
+        rows = {name: list(astuple(getattr(self, name))) for name in names}
+        guests = {"guest_purchases": self.guest_purchases} if self.guest_purchases else {}
+        return {name: row for name, row in rows.items() if name in FIELDS or any(row)} | guests
 
 
 NO_ENTRY = AccountEntry()
@@ -157,6 +163,7 @@ def parse_account_entry(value: Mapping[str, Any]) -> AccountEntry:
         BilledAmounts(*value.get("billed_sales", ())),
         BilledAmounts(*value.get("billed_purchases", ())),
         GroupBuyFees(*value.get("group_buy_fees", ())),
+        value.get("guest_purchases", 0),
     )
 
 
@@ -194,6 +201,7 @@ def build_account_entry(sold: Sequence[RecognizedSale], bought: Sequence[Recogni
             sum(sale.share_fee_minor for sale in bought),
             sum(sale.group_buy_fee_minor for sale in bought),
         ),
+        sum(sale.net_minor for sale in bought if sale.for_guest),
     )
 
 
@@ -243,6 +251,9 @@ class MemberTotals:
     """The fee on the goods that the member bought for its group buys, as it reports it."""
     supplier_fee_minor: int = 0
     """The fees that sellers owe on all of this member's purchases; an upper bound for `group_buy_fee_minor`."""
+
+    guest_purchases_minor: int = 0
+    """The part of `bought_minor` that guests ordered on the member's node."""
 
     def add(self, other: MemberTotals, sign: int = 1) -> None:
         """Add other totals of the same member, or subtract them with sign -1."""
@@ -333,6 +344,7 @@ def compare_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]]
             seller_totals.guest_fee_minor += fee_minor
             continue
         buyer_totals.bought_minor += bought.net_minor
+        buyer_totals.guest_purchases_minor += buyer_entry.guest_purchases if bought.count else 0
         seller_totals.shares_fee_minor += shares_minor
         buyer_totals.group_buy_fee_minor += goods_minor
         buyer_totals.supplier_fee_minor += fee_minor

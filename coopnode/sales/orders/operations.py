@@ -15,6 +15,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
@@ -278,7 +279,11 @@ def find_order(tx: Transaction, text: str, side: str) -> OrderRow:
     if not matches:
         raise NotFoundError("Order '{order}' does not exist.", order=truncate_input(text))
     if len({row.thread_id for row in matches}) > 1:
-        raise InvalidInputError("Several orders start with '{prefix}'. Enter more characters.", prefix=text)
+        sides = {OrderSide.SELLER.value: _("Sales")}
+        choices = (f"{row.thread_id.hex()} ({sides.get(row.side) or _('Purchases')})" for row in matches[:10])
+        raise InvalidInputError(
+            "Several orders match '{text}'. Enter one of these IDs: {choices}.", text=text, choices=", ".join(choices)
+        )
     return min(matches, key=lambda row: row.side != OrderSide.SELLER)
 
 

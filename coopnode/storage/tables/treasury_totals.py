@@ -94,7 +94,7 @@ class TreasuryTotalsTable(Table):
         """Add *deltas*, keyed by (member ID, currency), to the treasury's trade totals for a month."""
         assignments = ", ".join(f"{column} = treasury_totals.{column} + excluded.{column}" for column in _TOTAL_COLUMNS)
         self._execute_many(
-            "INSERT INTO treasury_totals VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
+            "INSERT INTO treasury_totals VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
             f" ON CONFLICT (month, member_id, currency) DO UPDATE SET {assignments}",
             [(month, member_id, currency, *astuple(totals)) for (member_id, currency), totals in deltas.items()],
         )

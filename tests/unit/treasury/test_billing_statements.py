@@ -221,6 +221,8 @@ def test_storefront_commission_appears_on_both_statements(transport: FakeTranspo
     order = transport.execute("bert" if by_guest else "cara", place_order)
     transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="shipment")
     transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="complete")
+    if by_guest:
+        transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="confirm_payment")
     publish_all_accounts(transport)
     bought = 0 if by_guest else 2_140
     balances_by_member = get_balances(transport)

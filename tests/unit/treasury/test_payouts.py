@@ -8,9 +8,11 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.context import NodeContext
+from coopnode.core.own_records import publish_records
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.storefronts.rpc_schemas import GrantLicense, ListCommissions
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION, AccountEntry, AccountKey, SalesTotal
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.storage import Transaction
@@ -175,7 +177,7 @@ def test_fee_and_commission_follow_partial_and_full_refunds(transport: FakeTrans
 
 
 def test_statement_lists_each_order_commission_and_fee(transport: FakeTransport) -> None:
-    sell(transport, "tools", "blog", 2)
+    act(transport, "tools", sell(transport, "tools", "blog", 2), "confirm_payment")
     sell(transport, "tools", "blog", is_guest=False)  # no commission on the storefront's own purchase
     sell(transport, "blog", "tools", 3, is_guest=False)
     account = {"name": "Valley Co-op", "iban": "DE02120300000000202051", "bic": ""}
@@ -195,3 +197,25 @@ def test_statement_lists_each_order_commission_and_fee(transport: FakeTransport)
     assert not any(item["order_number"] for section in view["statements"][0]["sections"] for item in section["items"])
     sell(transport, "blog", "tools", is_guest=False)
     assert list_items(transport, "tools")[-1] == ("adjustments", "", "", 11_900), "not published yet"
+
+
+def test_unpaid_guest_order_earns_no_commission_and_is_not_the_sites_purchase(transport: FakeTransport) -> None:
+    order = sell(transport, "tools", "blog")
+    publish_all_accounts(transport)
+    assert [row[0] for row in list_items(transport, "tools")] == ["fees"]
+    assert [get_figure(transport, "blog", name) for name in ("bought", "guest_purchases")] == [0, 10_000]
+    act(transport, "tools", order, "confirm_payment")
+    publish_all_accounts(transport)
+    assert [(row[0], row[-1]) for row in list_items(transport, "blog")] == [("commissions_earned", 1_000)]
+
+
+def test_report_is_disputed_only_after_the_other_side_could_have_answered(transport: FakeTransport) -> None:
+    def claim(tx: Transaction, context: NodeContext) -> None:
+        key = AccountKey(202701, "EUR", transport.net["blog"].member_id).to_key()
+        publish_records(tx, context, [(ACCOUNT_COLLECTION, key, AccountEntry(SalesTotal(100, 1, 1)).to_value())])
+
+    transport.execute("tools", claim)
+    for is_awaiting in (True, False):
+        [trade] = transport.net.run_operation("mill", rpc(GetTreasuryReport))["discrepancies"]
+        assert trade["is_awaiting_confirmation"] is is_awaiting
+        transport.net.clock.tick(121)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -14,6 +15,7 @@ from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.protocol.orders.commissions import StorefrontOperator
 from coopnode.protocol.orders.models import OrderLine, OrderState
+from coopnode.protocol.orders.transitions import OrderStatus
 from tests.unit.protocol.builders import FAST_SETTINGS, raises_rejection
 
 BERT = StorefrontOperator(b"b" * 20, "CH")
@@ -77,6 +79,21 @@ def test_commission_is_independent_of_license_order(rules: list[dict[str, Any]],
     drawn.shuffle(shuffled)
     matching_rates = [rule["commission_bp"] for rule in rules if rule["tag"] == "organic"]
     assert get_commission_bp(*rules) == get_commission_bp(*shuffled) == max(matching_rates, default=None)
+
+
+def test_more_specific_license_applies_even_with_a_lower_rate() -> None:
+    scopes: list[dict[str, Any]] = [{}, {"members": [BERT.member_id]}, {"tag": "organic"}, {"skus": ["loaf"]}]
+    rules = [scope | {"commission_bp": 900 - index} for index, scope in enumerate(scopes)]
+    assert [get_commission_bp(*rules[:count]) for count in (1, 2, 3, 4)] == [900, 899, 898, 897]
+
+
+@pytest.mark.parametrize(
+    ("paid_minor", "refunded_minor", "due_minor"), [(0, 0, 0), (499, 0, 49), (5_000, 0, 100), (1_000, 300, 70)]
+)
+def test_commission_is_due_only_on_confirmed_payments(paid_minor: int, refunded_minor: int, due_minor: int) -> None:
+    order = make_order({"unit_price_minor": 1_000, "quantity": 1, "commission_bp": 1_000})
+    order = replace(order, status=OrderStatus.RECEIVED, paid_minor=paid_minor, refunded_minor=refunded_minor)
+    assert commissions.calculate_due_commission_minor(order) == due_minor
 
 
 def make_order(*lines: dict[str, Any], number: str = "1") -> OrderState:

@@ -89,7 +89,7 @@ async def test_report_shows_members_chart_approvals_and_discrepancies(
     me, other = member.node.node.context.member_id, b"o" * 20
     reconciliation = AccountReconciliation(
         {(me, "EUR"): MemberTotals(10_000, fee_minor=200, guest_sales_minor=300)},
-        (AccountDiscrepancy(202612, "EUR", me, other, SalesTotal(700, 14, 1), None),),
+        (AccountDiscrepancy(202611, "EUR", me, other, SalesTotal(700, 14, 1), None),),
         {(202611, "EUR"): 150, (202612, "EUR"): 50},
     )
     approval = reports.ApprovedSpending(bytes(32), "Leaflets", 500, "EUR")
@@ -112,7 +112,7 @@ async def test_report_shows_members_chart_approvals_and_discrepancies(
         "Unproven.",
     ):
         assert text in parse_page(response).text
-    trade = {"seller": me.hex(), "buyer": other.hex(), "period": "2026-12", "currency": "EUR"}
+    trade = {"seller": me.hex(), "buyer": other.hex(), "period": "2026-11", "currency": "EUR"}
     assert {*trade.values()} <= {*parse_page(response).attribute_values("input", "value")}
     assert "no dispute in that month" in (await member.post_form("/admin/treasury/proof", **trade)).text
     assert '<rect class="expenses"' in response.text
