@@ -50,6 +50,6 @@ def main(context: click.Context, home: Path | None) -> None:
     from coopnode.cli.context import CliContext
     from coopnode.common.data_dir import DataDirectory, get_default_data_dir
 
-    data_dir = DataDirectory(home if home is not None else get_default_data_dir())
+    data_dir = DataDirectory((home or get_default_data_dir()).absolute())  # other processes read the socket's path
     data_dir.check_accessible()
     context.obj = CliContext(data_dir)
