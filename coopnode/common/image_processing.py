@@ -47,7 +47,7 @@ def resize_image(data: bytes, max_side_px: int) -> bytes:
     except InvalidInputError:
         raise
     except Exception as error:  # malformed files make Pillow raise many exception types
-        raise InvalidInputError("This image cannot be read. Use a JPEG, PNG, WebP or GIF file.") from error
+        raise InvalidInputError("This image cannot be read. Use a JPEG, PNG, WebP, GIF or HEIC file.") from error
     return output.getvalue()
 
 
@@ -69,7 +69,7 @@ def convert_heic(data: bytes) -> bytes:
             image.save(output, "PNG", compress_level=1)
             return output.getvalue()
     except (ValueError, EOFError, SyntaxError, RuntimeError, OSError) as error:
-        raise InvalidInputError("This image cannot be read. Use a JPEG, PNG, WebP or GIF file.") from error
+        raise InvalidInputError("This image cannot be read. Use a JPEG, PNG, WebP, GIF or HEIC file.") from error
     raise InvalidInputError("This image is too large. Resize it first.")
 
 

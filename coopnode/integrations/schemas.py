@@ -311,17 +311,21 @@ class CancelOrderInput(OrderActionInput, frozen=True, kw_only=True):
     reason: _Text | None = None
 
 
-class ImageInput(ApiRequest, frozen=True, kw_only=True):
+class ImageInput(AdminInput, frozen=True, kw_only=True):
     """A photo for a product. It is resized, and its location data is removed."""
 
     sku: str
     content: Annotated[bytes, describe_field("A JPEG, PNG, WebP, GIF or HEIC file of up to 12 MB, in base64.")]
 
 
-class NewOrderInput(ApiRequest, frozen=True, kw_only=True):
+class NewOrderItem(OrderItemInput, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """A SKU and quantity, sold at its listed price."""
+
+
+class NewOrderInput(AdminInput, frozen=True, kw_only=True):
     """An order that a customer has given you directly. It is refused unless it can be supplied in full."""
 
-    items: Annotated[list[OrderItemInput], Meta(min_length=1, max_length=1_000)]
+    items: Annotated[list[NewOrderItem], Meta(min_length=1, max_length=1_000)]
     customer: CustomerDetails = field(default_factory=CustomerDetails)
     shipping_method: Annotated[str, describe_field("Its name; empty for pickup.")] = ""
     payment_method: Annotated[
@@ -333,7 +337,7 @@ class NewOrderInput(ApiRequest, frozen=True, kw_only=True):
     is_handed_over: Annotated[bool, describe_field("Record the delivery too. Needs shipments:write.")] = False
 
 
-class CustomerCorrectionInput(ApiRequest, frozen=True, kw_only=True):
+class CustomerCorrectionInput(AdminInput, frozen=True, kw_only=True):
     """The details to replace. Those that are left out, also within an address, stay as they are."""
 
     customer: CustomerDetails

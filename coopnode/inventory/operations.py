@@ -121,6 +121,8 @@ def _end_repriced_sale(tx: Transaction, context: NodeContext, key: bytes, listin
 def set_sale_price(tx: Transaction, context: NodeContext, request: SetSalePrice) -> InventoryItem:
     """Start, change or end a product's sale."""
     key, _value = require_listing(tx, context, request.sku)
+    if not request.price and (request.first_day or request.last_day):
+        raise InvalidInputError("Give the sale price with its dates. To end the sale, give neither.")
     if state := sale_prices.load_product(tx, context, key):
         sale_prices.queue_sale(tx, context, key, state, SalePrice(request.price, request.first_day, request.last_day))
     own_records.publish_records(tx, context, ())

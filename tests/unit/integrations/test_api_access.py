@@ -172,3 +172,19 @@ async def test_changes_are_audited_once_under_the_tokens_name(market: OrderEnvir
         ("till", "order.submit_action", f"action=reject order={order}", "127.0.0.1"),
         ("till", "stock.change", "sku=flour,salt", "203.0.113.9"),
     ]
+
+
+async def test_misspelled_field_is_never_ignored(market: OrderEnvironment) -> None:
+    requests = [(re.sub("{.*?}", "1", route), body | {"typo": 1}) for route, body, _ in SCRIPT if body is not None]
+    requests.append(("POST /orders", {"items": [{"sku": "salt", "quantity": 1, "typo": 1}]}))
+    async with serve_shop(market) as shop:
+        for route, body in requests:
+            response = await shop.call(route, body)
+            assert (response.status, "typo" in response.text) == (400, True), route
+
+
+async def test_dates_without_a_price_do_not_end_a_sale(market: OrderEnvironment) -> None:
+    async with serve_shop(market) as shop:
+        await shop.call("POST /sale-prices", {"sku": "salt", "price": "0.80"})
+        assert (await shop.call("POST /sale-prices", {"sku": "salt", "last_day": "2099-01-01"})).status == 400
+        assert (await shop.call("GET /products/salt")).json()["listing"]["price_minor"] == 80
