@@ -52,7 +52,7 @@ def serialize_procedure(
         notes.append(_("Not shown on any site until {time}.", time=format_datetime(hold.until_ms)))
     return ProposalProcedure(
         notes=tuple(notes),
-        pending=() if in_notice is None else tuple(_iter_pending_amendments(tx, governance, in_notice, member_id)),
+        pending=() if in_notice is None else tuple(iter_pending_amendments(tx, governance, in_notice, member_id)),
         adopted=tuple(_iter_adopted_amendments(governance, poll_id)),
         candidates=candidates,
         can_withdraw=is_controller or (stage == "proposed" and proposal.member_id == member_id),
@@ -89,9 +89,10 @@ def _iter_candidates(governance: GovernanceView, poll: PollState | None) -> Iter
             yield ElectionCandidate(member_id.hex(), governance.get_member_name(member_id), status, texts[status])
 
 
-def _iter_pending_amendments(
+def iter_pending_amendments(
     tx: Transaction, governance: GovernanceView, poll: PollState, member_id: bytes
 ) -> Iterator[PendingAmendment]:
+    """Yield a poll's amendments that are not adopted yet, as a member sees them."""
     get_name, endorsements = governance.get_member_name, list_pending(tx, statements.ENDORSEMENT)
     for amendment in list_pending(tx, statements.AMENDMENT):
         if amendment.fields["proposal"] != poll.poll_id:

@@ -9,6 +9,9 @@ from coopnode.common.i18n import _
 from coopnode.core import hooks
 from coopnode.core.context import NodeContext
 from coopnode.core.hooks import MemberTask
+from coopnode.governance.operator_alerts import get_term_end_warning
+from coopnode.governance.procedure.views import iter_pending_amendments
+from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.effect_types import list_candidates
 from coopnode.protocol.treasury.models import to_month
@@ -43,16 +46,25 @@ def _iter_base_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTa
     yield MemberTask(
         _("Applicants"), len(applicants.difference(roster.current)), "/admin/invitations", "governance:vote"
     )
-    count = len(roster.probations.keys() - {member_id})
+    count = roster.is_active(member_id) * sum(
+        entry.supporter_id != member_id and newcomer_id not in roster.objections
+        for newcomer_id, entry in roster.probations.items()
+    )
     yield MemberTask(_("New members without a vote"), count, "/admin/membership", "governance:read")
     if roster.members[member_id].status == "dormant":
         yield MemberTask(_("Restore my voting rights"), 1, "/admin/membership", "governance:vote")
+    if get_term_end_warning(roster, context.env.now_ms()):
+        yield MemberTask(_("The tellers' term ends soon. Propose an election."), 1, "/admin/propose", "governance:vote")
     for poll in roster.polls.values():
+        title, path = poll.proposal.fields["title"], f"/votes/{poll.poll_id.hex()}"
+        if context.env.now_ms() < poll.opens_at_ms:
+            amendments = iter_pending_amendments(tx, GovernanceView(tx, context), poll, member_id)
+            count = sum(amendment.can_endorse for amendment in amendments)
+            yield MemberTask(_("Amendments to “{title}”", title=title), count, f"{path}#amendments", "governance:vote")
         is_nominated = member_id in list_candidates(poll.effect) and context.env.now_ms() < poll.closes_at_ms
         if is_nominated and member_id not in dict(poll.revisions.responses):
-            title = poll.proposal.fields["title"]
             text = _("You are nominated in “{title}”. Accept or decline before voting closes.", title=title)
-            yield MemberTask(text, 1, f"/votes/{poll.poll_id.hex()}", "governance:vote")
+            yield MemberTask(text, 1, path, "governance:vote")
 
 
 def _iter_treasury_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTask]:

@@ -9,6 +9,7 @@ import pytest
 
 from coopnode.governance import offices
 from coopnode.node.notifications.scheduler import get_due_reminders
+from tests.support.dashboard import get_tasks
 from tests.support.members import InMemoryCoop
 from tests.support.voting import advance_time, assert_quiescent, get_coop_state
 from tests.unit.cli.network_runner import NetworkCliRunner, create_cli_runners
@@ -85,6 +86,8 @@ def test_majority_amends_against_the_proposer(net: InMemoryCoop, members: Member
     assert "no 'amount' to amend" in bert.run_failing("vote", "amend", poll, "--amount", "5")
     (pending,) = bert.run_json("vote", "amend", poll, "--value", "0.5%")["procedure"]["pending"]
     assert "proposer or 3 voters" in carl.run_ok("vote", "endorse", pending["id"])
+    awaited = ["Amendments to “Fee”" in get_tasks(net[name].context) for name in ("anna", "bert", "carl", "dora")]
+    assert awaited == [True, False, False, True]
     anna.run_ok("vote", "amend", poll, "--text", "We need a van.")
     assert "“Fee” has been amended" in list_notices(net, "emil")
     dora.run_ok("vote", "endorse", pending["id"])

@@ -17,6 +17,7 @@ from coopnode.governance.rpc_schemas import CreateProposal, SecondProposal
 from coopnode.governance.views import GovernanceView
 from coopnode.node.notifications.scheduler import get_due_reminders, mark_reminder_sent
 from coopnode.protocol.durations import DAY_MS
+from tests.support.dashboard import get_tasks
 from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, get_coop_state, open_poll, run_poll
@@ -57,6 +58,7 @@ def take_notifications(net: InMemoryCoop, name: str) -> str:
 
 def test_one_member_cannot_create_voters(coop: InMemoryCoop) -> None:
     invite(coop, "dora", by="cora")
+    assert [get_tasks(coop[name].context) for name in ("anna", "cora")] == [{"New members without a vote": 1}, {}]
     invite(coop, "emil", by="dora")
     assert "dora has joined, invited by cora" in take_notifications(coop, "anna")
     coop.run_operation("cora", rpc(SupportMember), member="emil")

@@ -90,6 +90,7 @@ def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypat
     (note,) = net.run_operation("anna", rpc(GetStatus))["warnings"]
     assert "The elected tellers' term ends on" in note
     context = net["anna"].context
+    assert "Propose an election" in str(get_tasks(context))
     reminders = context.database.read(get_due_reminders, context, "http://anna.test")
     (reminder,) = [entry for entry in reminders if entry.body["kind"] == "term_ending"]
     assert (reminder.body["kind"], note in reminder.body["text"]) == ("term_ending", True)
@@ -98,6 +99,7 @@ def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypat
     assert context.database.read(get_due_reminders, context, "http://anna.test") == []
     open_poll(net, effect=effect, window_ms=DAY_MS, secret=False)
     assert net.run_operation("anna", rpc(GetTellers))["warning"] is None, "an election is in progress"
+    assert "Propose an election" not in str(get_tasks(context))
 
     net.clock.tick(30 * 24 * 60)
     advance_time(net, 9)

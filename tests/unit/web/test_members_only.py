@@ -359,3 +359,12 @@ async def test_former_member_cannot_submit_ballots_as_an_application(net: InMemo
         stored = await node.node.read(lambda tx: tx.gossip_items.list_by_topic(bytes.fromhex(poll)))
     assert_problem(response, 400, "unknown_kind")
     assert stored == []
+
+
+async def test_policies_and_minutes_open_in_the_admin_for_members_only(net: InMemoryCoop) -> None:
+    net.create_coop("anna")
+    open_poll(net)
+    async with serve_member(net) as node:
+        admin = await log_in_admin(node)
+        for path in ("/votes", "/policy", "/policy/fee_bp", "/minutes", "/minutes/1"):
+            assert ['id="sidebar"' in (await get(path)).text for get in (admin.get, node.get)] == [True, False], path
