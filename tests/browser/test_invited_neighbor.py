@@ -55,13 +55,13 @@ async def become_hosted(potter: Person, baker: Person, site: str) -> None:
     await potter.click("Refresh")
     await check_languages(potter, "setup")
     await potter.fill({"Password": PASSWORD, "Address": "Mill Street 6", "Country": "DE"})
-    await potter.click("Join the co-op")
+    await potter.click("Continue")
     await check_languages(potter, "sheet")
     async with potter.page.expect_download() as download:
         await potter.page.get_by_role("link", name="Download the printable sheet").click()
     assert "Blue Pottery" in await asyncio.to_thread((await (await download.value).path()).read_text, "utf-8")
     await potter.fill({"I have stored it safely": True})
-    await potter.click("Finish")
+    await potter.click("Join the co-op")
     await potter.click("Seller login")
     await potter.fill({"Username": "potter@example.org", "Password": PASSWORD})
     await potter.click("Log in")
@@ -73,6 +73,7 @@ async def test_neighbor_is_hosted_sells_and_seconds(browser: Browser, link: str,
     site = link.partition("/setup")[0]
     await potter.open(await invite(baker, link, site, mail.port))
     await become_hosted(potter, baker, site)
+    await wait_until(lambda: any(f"{site}/admin/hosting" in text for text in mail.texts), 90)
     await potter.click("Add product", within="main")
     await potter.fill({"Product name": "Blue jug", "Price": "18"})
     await potter.click("Save")

@@ -9,10 +9,16 @@ from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.permissions import Permission
-from coopnode.modules.hosting import applications
 from coopnode.modules.hosting.operations import remove_moved, summarize_tenant
-from coopnode.modules.hosting.rpc_schemas import MAX_TENANT_LIMIT, AddTenant, CreateTenantLogin, StartTenant, StopTenant
-from coopnode.modules.hosting.service import HostingService
+from coopnode.modules.hosting.rpc_schemas import (
+    MAX_TENANT_LIMIT,
+    AddTenant,
+    CreateTenantLogin,
+    DecideHostingRequest,
+    ListHostingRequests,
+    StartTenant,
+    StopTenant,
+)
 from coopnode.modules.hosting.tenants import DEFAULT_MAX_DISK_MB, DEFAULT_MAX_LISTINGS, TenantRegistry
 from coopnode.web.admin import joining
 from coopnode.web.admin.auth import AdminAuth, Form
@@ -35,7 +41,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return {
             "tenants": summaries,
             "urls": {tenant.name: tenant.get_public_url("", config.tenant_url_pattern) for tenant in tenants},
-            "applications": await node.read(applications.load_all),
+            "applications": (await admin.execute(request, ListHostingRequests())).requests,
             "is_member": node.context.is_member,
             "is_hosted": bool(config.hosting_url),
             "has_public_url": bool(config.public_url),
@@ -85,14 +91,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def decide_application(request: web.Request, form: Form) -> web.StreamResponse:
         """Approve or decline an application to be hosted."""
         name = None if "decline" in form else form.get("name", "").strip().lower()
-        async with node.services.get(HostingService).supervisor.lock:
-            await node.write(applications.decide, node.context, form.get("id", ""), name)
+        await admin.execute(request, DecideHostingRequest(form.get("id", ""), name))
         return see_other(PATH)
 
     page = AdminPage(admin, PATH, "admin/tenants.html", load)
     yield page.route(Permission.SECURITY_WRITE)
     yield page.form("/{action:start|stop|remove|login}", manage_tenant, StopTenant, refill=False)
-    yield page.form("/decide", decide_application, StartTenant, refill=False)
+    yield page.form("/decide", decide_application, DecideHostingRequest, refill=False)
     yield admin.form_route(PATH, add_tenant, AddTenant)
 
 

@@ -11,18 +11,23 @@ from contextlib import suppress
 import msgspec
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.i18n import _, use_locale
 from coopnode.core.context import NodeContext
 from coopnode.governance.members.founding import list_invitations
 from coopnode.governance.members.rpc_schemas import ListInvitations
 from coopnode.modules.hosting import MODULE
 from coopnode.modules.hosting.tenants import TenantRegistry
+from coopnode.node.notifications.builders import describe_sender
+from coopnode.node.notifications.channels import OutgoingNotification, publish_webhook
 from coopnode.node.setup.draft import SetupDraft, load_draft, save_draft
 from coopnode.p2p.join import decode_invitation
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.governance.invitation import format_invitation
+from coopnode.protocol.governance.invitation import format_invitation, parse_invitation
+from coopnode.sales.guests import emails
 from coopnode.storage import Transaction
 
 META_KEY = "hosting_applications"
+CODE_CHARS = 8
 MAX_PENDING, MAX_AGE_MS = 20, 30 * DAY_MS
 MAX_EXTRA_PER_INVITATION = 2
 """Applications beyond an invitation's uses, for people who have lost their private link."""
@@ -43,6 +48,12 @@ class HostingApplication(msgspec.Struct):
     def is_open(self) -> bool:
         """Whether it can still become a shop."""
         return self.status in ("pending", "approved")
+
+    @property
+    def expires_at_ms(self) -> int:
+        """When it is deleted. An open one is of no use once its invitation has expired."""
+        end_ms = self.created_at_ms + MAX_AGE_MS
+        return min(end_ms, parse_invitation(self.invitation).statement.fields["until_ms"]) if self.is_open else end_ms
 
 
 def load_all(tx: Transaction) -> dict[str, HostingApplication]:
@@ -68,8 +79,8 @@ def count_pending(tx: Transaction) -> int:
     return sum(application.status == "pending" for application in load_all(tx).values())
 
 
-def add(tx: Transaction, context: NodeContext, application_id: str, application: HostingApplication) -> None:
-    """Store an application unless its ID is known. Raises NodeError."""
+def add(tx: Transaction, context: NodeContext, application_id: str, application: HostingApplication, url: str) -> None:
+    """Store an application and notify the host, whose site is at *url*, unless its ID is known. Raises NodeError."""
     if application_id in (stored := load_all(tx)):
         return
     if context.config.hosting_url:
@@ -87,10 +98,24 @@ def add(tx: Transaction, context: NodeContext, application_id: str, application:
         raise InvalidInputError("There are too many requests. Contact the member who invited you.")
     context.get_trading_names(tx).check_name(application.name, b"")
     save(tx, application_id, application)
+    _notify_host(tx, context, f"{application_id}.hosting", context.config.public_url.rstrip("/") or url)
 
 
-def decide(tx: Transaction, context: NodeContext, application_id: str, tenant_name: str | None) -> None:
+def _notify_host(tx: Transaction, context: NodeContext, key: str, url: str) -> None:
+    with use_locale(context.config.language):  # the shop's name is a stranger's text, so it is left out
+        subject = _("Someone with your invitation asks you to host their shop.")
+        text = f"{subject}\n\n{_('View details in your dashboard:')} {url}/admin/hosting"
+    emails.queue_email(tx, context, emails.QueuedEmail(None, context.config.language, subject, text), key=key)
+    body = {"id": key, "kind": "hosting_request", "text": text, **describe_sender(context)}
+    publish_webhook(tx, context, OutgoingNotification(key, body, subject))
+
+
+def decide(tx: Transaction, context: NodeContext, code: str, tenant_name: str | None) -> None:
     """Approve a pending application or, without a name, decline one that is not set up yet. Raises NodeError."""
+    matches = [key for key in load_all(tx) if code in (key, key[:CODE_CHARS])]
+    if len(matches) != 1:  # an applicant chooses their token, and so can imitate another's code
+        raise NotFoundError("No request, or more than one, has this code.")
+    application_id = matches[0]
     application, registry = require(tx, application_id), TenantRegistry(context.data_dir)
     if tenant_name is None:
         if application.status == "done" or not _release_name(registry, application_id, application):
@@ -99,6 +124,8 @@ def decide(tx: Transaction, context: NodeContext, application_id: str, tenant_na
     elif application.status == "pending":
         reserve_name(registry, application_id, tenant_name)
         application.status, application.tenant_name = "approved", tenant_name
+    elif not tenant_name or tenant_name != application.tenant_name:
+        raise InvalidInputError("This request has already been answered.")
     save(tx, application_id, application)
 
 
@@ -116,7 +143,7 @@ def expire(tx: Transaction, context: NodeContext) -> None:
     """Delete old applications, except those whose unfinished setup holds a member's only keys."""
     stored, registry = load_all(tx), TenantRegistry(context.data_dir)
     for key, application in list(stored.items()):
-        if application.created_at_ms + MAX_AGE_MS < context.env.now_ms() and _release_name(registry, key, application):
+        if application.expires_at_ms < context.env.now_ms() and _release_name(registry, key, application):
             del stored[key]
             tx.meta.set(META_KEY, msgspec.json.encode(stored))
 

@@ -15,7 +15,14 @@ from coopnode.cli.commands.init import get_new_passphrase, print_recovery_key
 from coopnode.cli.commands.run import wait_until_unlocked
 from coopnode.cli.context import CliContext, add_command, get_key_passphrase, with_examples
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.modules.hosting.rpc_schemas import AddTenant, CreateTenantLogin, StartTenant, StopTenant
+from coopnode.modules.hosting.rpc_schemas import (
+    AddTenant,
+    CreateTenantLogin,
+    DecideHostingRequest,
+    ListHostingRequests,
+    StartTenant,
+    StopTenant,
+)
 from coopnode.modules.hosting.tenants import (
     DEFAULT_MAX_DISK_MB,
     DEFAULT_MAX_LISTINGS,
@@ -102,6 +109,36 @@ def list_tenants(state: CliContext) -> None:
     if rows:
         output.print_table(("seller", "status", ">records", ">max listings", ">disk", ">max disk", ">memory"), rows)
     output.print_line(f"{output.pluralize(len(rows), 'seller')} hosted here.")
+
+
+@add_command(host, "requests", "")
+def list_requests(state: CliContext) -> None:
+    """List invited people's requests to be hosted."""
+    result = _require_running_node(state).execute(ListHostingRequests())
+    output.exit_if_json(result)
+    if rows := [(entry.code, entry.name, entry.email, entry.seller) for entry in result.requests]:
+        output.print_table(("code", "shop", "email", "approved as"), rows)
+    output.print_line(f"{output.pluralize(len(rows), 'request')}.")
+
+
+@add_command(host, "approve", "38eeeb59 pottery")
+@click.argument("code")
+@click.argument("seller")
+def approve_request(state: CliContext, code: str, seller: str) -> None:
+    """Approve a request to be hosted, under the name SELLER.
+
+    Anyone who has seen your invitation can ask, so have them tell you the CODE on their page.
+    """
+    _require_running_node(state).execute(DecideHostingRequest(code, seller))
+    _print_result("Approved. Tell them to continue on the page that they bookmarked.", {"code": code, "seller": seller})
+
+
+@add_command(host, "decline", "38eeeb59")
+@click.argument("code")
+def decline_request(state: CliContext, code: str) -> None:
+    """Decline a request to be hosted, or take back an approval."""
+    _require_running_node(state).execute(DecideHostingRequest(code, None))
+    _print_result("Declined.", {"code": code, "seller": None})
 
 
 @add_command(host, "login", "mill")

@@ -13,16 +13,17 @@ from pathlib import Path
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import keystore
-from coopnode.core.context import open_context
-from coopnode.core.rpc import node_operation
+from coopnode.core.context import NodeContext, open_context
+from coopnode.core.rpc import node_operation, query
 from coopnode.governance.members.rpc_schemas import CreateInvitation, JoinCoop, JoinResult
-from coopnode.modules.hosting import MODULE, rpc_schemas
+from coopnode.modules.hosting import MODULE, applications, rpc_schemas
 from coopnode.modules.hosting.service import HostingService
 from coopnode.modules.hosting.tenants import HostedTenant, TenantStatus
 from coopnode.node.control_client import SocketRpcClient
 from coopnode.node.https import addresses
 from coopnode.node.rpc_schemas import Acknowledgment, CreateLoginLink, GetStatus, LoginLink
 from coopnode.node.runtime import NodeRuntime
+from coopnode.storage import Transaction
 
 STARTUP_POLLS, STARTUP_POLL_INTERVAL_S = 1_200, 0.05
 
@@ -138,6 +139,28 @@ async def create_login(node: NodeRuntime, request: rpc_schemas.CreateTenantLogin
     raise NodeError("The node of '{name}' is not responding. Check {path}.", name=tenant.name, path=path)
 
 
+def list_requests(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.ListHostingRequests
+) -> rpc_schemas.HostingRequestList:
+    """Return the open applications to be hosted."""
+    return rpc_schemas.HostingRequestList(
+        [
+            rpc_schemas.HostingRequest(
+                key, key[: applications.CODE_CHARS], entry.name, entry.email, entry.created_at_ms, entry.tenant_name
+            )
+            for key, entry in applications.load_all(tx).items()
+            if entry.is_open
+        ]
+    )
+
+
+async def decide_request(node: NodeRuntime, request: rpc_schemas.DecideHostingRequest) -> Acknowledgment:
+    """Approve or decline an application to be hosted."""
+    async with node.services.get(HostingService).supervisor.lock:
+        await node.write(applications.decide, node.context, request.code, request.name)
+    return Acknowledgment()
+
+
 def summarize_tenant(tenant: HostedTenant) -> rpc_schemas.TenantSummary:
     """Return a tenant's state and resource use. Blocks while it asks the tenant's node."""
     client, node = SocketRpcClient.find(tenant.data_dir), None
@@ -179,6 +202,8 @@ def _get_memory_bytes(pid: int) -> int | None:
 
 
 OPERATIONS = (
+    query(rpc_schemas.ListHostingRequests, list_requests),
+    node_operation(rpc_schemas.DecideHostingRequest, decide_request),
     node_operation(rpc_schemas.AddTenant, add_tenant),
     node_operation(rpc_schemas.CreateTenantLogin, create_login),
     node_operation(rpc_schemas.StartTenant, start_tenant),

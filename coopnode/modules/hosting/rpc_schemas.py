@@ -87,3 +87,36 @@ class StopTenant(RpcRequest[Acknowledgment], tag="host.stop"):
     permission = Permission.SECURITY_WRITE
     sensitive_action = Message("Managed a hosted shop or created a login link for it")
     name: str
+
+
+class HostingRequest(Struct):
+    """An invited visitor's request to be hosted. `seller` is empty until it is approved."""
+
+    id: str
+    code: str
+    name: str
+    email: str
+    created_at_ms: int
+    seller: str
+
+
+class HostingRequestList(Struct):
+    """Requests to be hosted, oldest first."""
+
+    requests: list[HostingRequest]
+
+
+class ListHostingRequests(RpcRequest[HostingRequestList], tag="host.requests"):
+    """List the requests to be hosted that await an answer or their setup."""
+
+    permission = Permission.SECURITY_WRITE
+
+
+class DecideHostingRequest(RpcRequest[Acknowledgment], tag="host.decide"):
+    """Approve or decline a request to be hosted, given by its code or ID."""
+
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Managed a hosted shop or created a login link for it")
+    code: str
+    name: str | None
+    """The name in the seller's URL, or None to decline."""

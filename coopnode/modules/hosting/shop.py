@@ -7,17 +7,19 @@ import hashlib
 from collections.abc import Iterator
 
 from aiohttp import web
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from coopnode.accounts import passwords, users
 from coopnode.common.email_addresses import normalize_email
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import keystore
-from coopnode.governance.members.rpc_schemas import JoinCoop
+from coopnode.core.context import NodeContext
+from coopnode.governance.members.rpc_schemas import JoinCoop, RecoverySheet
 from coopnode.modules.hosting import applications
 from coopnode.modules.hosting.service import HostingService
 from coopnode.modules.hosting.tenants import HostedTenant, TenantRegistry
 from coopnode.node.setup.builder import NodeBuilder
+from coopnode.node.setup.draft import SetupDraft
 from coopnode.protocol.governance.invitation import format_invitation, parse_invitation
 from coopnode.web.admin import joining
 from coopnode.web.admin.auth import Form, read_form
@@ -32,20 +34,30 @@ PATH = "/join/{token:[0-9a-f]{32}}"
 
 
 class TenantSetup(wizard.SetupWizard):
-    """The wizard's account, shop and co-op steps as one form, then its last step. A visitor cannot restore anything."""
+    """The wizard's account and shop steps as one form, then the recovery sheet. A visitor cannot restore anything.
 
-    async def submit(self, request: web.Request, form: Form, errors: FormErrors, join: JoinCoop) -> None:
-        """Run the step that is due. A repeated form changes nothing. Raises NodeError."""
-        if self._draft.sheet is None:
-            await self._save_account(request, form, errors)
-            await self._save_shop(request, form, errors)
-            if not errors:
-                await asyncio.to_thread(self._builder.start_coop, join)
-        elif form.get("is_saved") and (owner := self._draft.owner):
-            await asyncio.to_thread(
-                self._builder.install,
-                lambda tx, _: tx.users.list_all() or users.create_first_owner(tx, owner.username, owner.password_hash),
-            )
+    Joining comes last: a member whose node never starts would block the votes of a small co-op.
+    """
+
+    async def save_details(self, request: web.Request, form: Form, errors: FormErrors) -> None:
+        """Save the login and the shop's details."""
+        await self._save_shop(request, form, errors)
+        await self._save_account(request, form, errors)  # saves nothing after an error
+
+    def finish(self, join: JoinCoop) -> None:
+        """Join the co-op and install the node. Blocks. Raises NodeError, after which the details can be changed."""
+        owner = self._draft.owner
+        assert owner is not None
+        try:
+            if self._draft.sheet is None:
+                self._builder.start_coop(join)
+        except NodeError:
+            self._draft.owner = None
+            self._builder.save_draft()
+            raise
+        self._builder.install(
+            lambda tx, _: tx.users.list_all() or users.create_first_owner(tx, owner.username, owner.password_hash)
+        )
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
@@ -61,7 +73,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             if not email:
                 raise InvalidInputError("Enter an email address such as shop@example.org.").for_field("email")
             application = applications.HostingApplication(name, email, form.get("invitation", ""), context.env.now_ms())
-            await node.write(applications.add, context, _get_id(request), application)
+            await node.write(applications.add, context, _get_id(request), application, node.url)
         if not errors:
             return see_other(f"/join/{token}")
         values = {"form": form, "errors": errors, "token": token, "is_hosted": False}
@@ -76,20 +88,33 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         async with node.services.get(HostingService).supervisor.lock:
             return await advance(request, form, FormErrors())
 
+    async def submit(request: web.Request, form: Form, errors: FormErrors, builder: NodeBuilder, code: str) -> None:
+        setup = TenantSetup(builder, context.config, lambda: None)
+        if _build_sheet(context, builder.draft) is None:
+            member_id = builder.ensure_keys().member_keys.identity.member_id
+            with errors.catch():
+                await node.read(lambda tx: context.get_trading_names(tx).check_name(form.get("name", ""), member_id))
+            await setup.save_details(request, form, errors)
+        elif form.get("is_saved"):
+            urls = tuple(dict.fromkeys([*node.reachability.advertised_urls, node.local_url]))
+            join = JoinCoop(format_invitation(replace(parse_invitation(code), endpoints=urls)))
+            await asyncio.to_thread(setup.finish, join)
+
     async def advance(request: web.Request, form: Form, errors: FormErrors) -> web.StreamResponse:
         application, sheet, shop_url = await node.read(applications.require, _get_id(request)), None, ""
         name, registry = application.tenant_name, TenantRegistry(context.data_dir)
         data_dir = registry.get_data_dir(name)
+        defaults = {"name": application.name, "email": application.email, "username": application.email}
         if application.status == "approved" and not data_dir.exists():
-            sheet = applications.reserve_name(registry, _get_id(request), name).sheet
-            if sheet and "download" in request.query:
-                return wizard.send_sheet(sheet, context.env.now_ms())
+            draft = applications.reserve_name(registry, _get_id(request), name)
             if form:
-                urls = tuple(dict.fromkeys([*node.reachability.advertised_urls, node.local_url]))
-                join = JoinCoop(format_invitation(replace(parse_invitation(application.invitation), endpoints=urls)))
                 with errors.catch(), data_dir.lock():
-                    setup = TenantSetup(NodeBuilder(data_dir, context.env), context.config, lambda: None)
-                    await setup.submit(request, form, errors, join)
+                    draft = (builder := NodeBuilder(data_dir, context.env)).draft
+                    await submit(request, form, errors, builder, application.invitation)
+            elif "download" in request.query and (sheet := _build_sheet(context, draft)):
+                return wizard.send_sheet(sheet, context.env.now_ms())
+            sheet = _build_sheet(context, draft)
+            defaults |= asdict(draft.shop) if draft.shop else {}
         if application.status == "approved" and data_dir.exists():
             if all(tenant.name != name for tenant in registry.list_all()):  # also after a crash just before this
                 data_dir.setup_draft.unlink(missing_ok=True)
@@ -103,10 +128,10 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             shop_url = registry.get(name).get_public_url("", context.config.tenant_url_pattern)
         if form and not errors:
             return see_other(request.path)
-        defaults = {"name": application.name, "email": application.email, "username": application.email}
         values = {
             "state": application.status,
-            "code": _get_id(request)[:8],
+            "code": _get_id(request)[: applications.CODE_CHARS],
+            "expires_at_ms": application.expires_at_ms,
             "sheet": sheet,
             "shop_url": shop_url,
             "path": request.path,
@@ -119,6 +144,13 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     yield web.post(f"{PATH}/apply", apply)
     yield web.get(PATH, set_up)
     yield web.post(PATH, set_up)
+
+
+def _build_sheet(context: NodeContext, draft: SetupDraft) -> RecoverySheet | None:
+    if not (draft.owner and draft.shop and draft.keys):
+        return None
+    coop, member = context.require_membership(), draft.keys.member_keys.identity.member_id.hex()
+    return RecoverySheet(draft.shop.name, member, draft.keys.recovery_key, coop.roster.name, coop.coop_id.hex())
 
 
 def _get_id(request: web.Request) -> str:

@@ -62,6 +62,14 @@ class NodeBuilder:
         """Save the wizard's progress."""
         save_draft(self.data_dir, self.draft)
 
+    def ensure_keys(self) -> DraftKeys:
+        """Return the new member's keys, generating and saving them on first use."""
+        if self.draft.keys is None:
+            keys, seed = keystore.generate_keys(self.env.random_bytes)
+            self.draft.keys = DraftKeys(keys, keystore.format_recovery_key(seed))
+            self.save_draft()
+        return self.draft.keys
+
     def start_coop(self, request: CreateCoop | JoinCoop) -> None:
         """Prepare a new member that creates a co-op or applies to one. Raises NodeError."""
         shop = self.draft.shop
@@ -186,12 +194,7 @@ class NodeBuilder:
     @contextmanager
     def _prepare_new(self, settings: Mapping[str, SettingValue]) -> Iterator[NodeContext]:
         """Yield a node without a co-op. Settings that were made before the first start are kept."""
-        if self.draft.keys is None:
-            keys, seed = keystore.generate_keys(self.env.random_bytes)
-            recovery_key = keystore.format_recovery_key(seed)
-            self.draft.keys = DraftKeys(keys, recovery_key)
-            self.save_draft()
-        keys = self.draft.keys.member_keys
+        keys = self.ensure_keys().member_keys
         with self._prepare():
             if self.data_dir.config.exists():
                 shutil.copy(self.data_dir.config, self._staging.config)

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 import hashlib
 from collections.abc import AsyncIterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -15,6 +17,8 @@ from coopnode.modules.hosting.rpc_schemas import AddTenant
 from coopnode.modules.hosting.supervisor import TenantSupervisor
 from coopnode.modules.hosting.tenants import TenantRegistry
 from coopnode.node.setup.draft import load_draft
+from coopnode.protocol.governance import statements
+from tests.unit.cli.runner import NodeCli
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.harness import HttpResponse, LocalCoop, RunningNode, running_node
 
@@ -100,19 +104,19 @@ async def test_repeated_and_restored_setup_creates_one_shop(host: RunningNode) -
     assert (await host.request("POST", PATH, data=SETUP)).status == 303
     draft = load_draft(data_dir)
     assert draft is not None
-    assert draft.sheet is not None
+    assert draft.keys is not None
     await host.request("POST", PATH, data=SETUP)
-    assert await decide(host, decline="1") == 400
-    assert draft.sheet.recovery_key in (await host.get(PATH)).text
+    assert draft.keys.recovery_key in (await host.get(PATH)).text
     for _ in range(2):
         assert (await host.request("POST", PATH, data={"is_saved": "1"})).status == 303
     assert not data_dir.setup_draft.exists()
+    assert await decide(host, decline="1") == 400
 
     await host.node.write(lambda tx: tx.meta.set(applications.META_KEY, backup))
     data_dir.path.with_suffix(".json").unlink()  # as after a crash before the tenant was registered
     await host.request("POST", PATH, data=SETUP)
     assert "Your shop is ready" in (await host.get(f"{PATH}?download")).text
-    assert [tenant.member for tenant in registry.list_all()] == [draft.sheet.member]
+    assert [tenant.member for tenant in registry.list_all()] == [draft.keys.member_keys.identity.member_id.hex()]
 
     registry.delete("pottery")
     assert (await host.request("POST", PATH, data=SETUP | {"name": "Second Shop"})).status == 404
@@ -127,3 +131,54 @@ async def test_old_request_is_deleted_with_its_reservation(host: RunningNode, mo
         assert (await host.get(PATH)).status == status
         monkeypatch.setattr(applications, "MAX_AGE_MS", -1)
     TenantRegistry(host.node.context.data_dir).check_name_available("pottery")
+
+
+async def test_abandoned_setup_leaves_no_member(host: RunningNode) -> None:
+    await ask(host, await invite(host))
+    await decide(host, name="pottery")
+    assert "could be mistaken" in (await host.request("POST", PATH, data=SETUP | {"name": "Harbour"})).text
+    await host.request("POST", PATH, data=SETUP)
+    assert "Save your recovery sheet" in (await host.get(PATH)).text
+    assert not await host.node.read(lambda tx: tx.gossip_items.list_statements(statements.APPLICATION.encode()))
+    assert len(host.node.context.require_membership().roster.current) == 1
+    assert await decide(host, decline="1") == 303
+    TenantRegistry(host.node.context.data_dir).check_name_available("pottery")
+
+
+async def test_refused_join_keeps_the_details(host: RunningNode) -> None:
+    await ask(host, await invite(host))
+    await decide(host, name="pottery")
+    await host.request("POST", PATH, data=SETUP)
+    await host.node.execute(RevokeInvitation((await host.node.execute(ListInvitations([]))).invitations[0].id))
+    response = await host.request("POST", PATH, data={"is_saved": "1"})
+    assert (response.status, "Lane 6" in response.text) == (400, True)
+    assert not TenantRegistry(host.node.context.data_dir).list_all()
+
+
+async def test_request_ends_with_its_invitation(host: RunningNode) -> None:
+    await ask(host, await invite(host))
+    (application,) = (await host.node.read(applications.load_all)).values()
+    assert application.expires_at_ms - application.created_at_ms == pytest.approx(86_400_000, abs=60_000)
+
+
+async def test_requests_are_answered_in_the_terminal(
+    host: RunningNode, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await ask(host, await invite(host))
+    cli, code = NodeCli(tmp_path / "cli"), hashlib.sha256(TOKEN.encode()).hexdigest()[:8]
+    cli.home, loop = host.node.context.data_dir.path, asyncio.get_running_loop()
+    client = SimpleNamespace(
+        execute=lambda request: asyncio.run_coroutine_threadsafe(host.node.execute(request), loop).result()
+    )
+    monkeypatch.setattr("coopnode.modules.hosting.cli._require_running_node", lambda _: client)
+
+    def answer() -> None:
+        assert code in cli.invoke("host", "requests").stdout
+        assert "No request" in cli.run_failing("host", "approve", code[:1], "pottery")
+        cli.run_json("host", "approve", code, "pottery")
+        assert cli.run_json("host", "requests")["requests"][0]["seller"] == "pottery"
+        cli.run_json("host", "decline", code)
+        assert "already been answered" in cli.run_failing("host", "approve", code, "pottery")
+        assert cli.run_json("host", "requests") == {"requests": []}
+
+    await asyncio.to_thread(answer)
