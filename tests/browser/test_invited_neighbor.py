@@ -45,6 +45,7 @@ async def become_hosted(potter: Person, baker: Person, site: str) -> None:
     await potter.fill({"Shop name": "Blue Pottery", "Email": "potter@example.org"})
     await potter.click("Ask to be hosted")
     await check_languages(potter, "waiting")
+    await expect(potter.page.locator("main")).to_contain_text(re.compile("Finish by .* CES?T"))
     await baker.open(f"{site}/admin")
     await check_languages(baker, "dashboard")
     await baker.click("Requests to be hosted")

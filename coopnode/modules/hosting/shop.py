@@ -12,6 +12,7 @@ from msgspec.structs import asdict, replace
 from coopnode.accounts import passwords, users
 from coopnode.common.email_addresses import normalize_email
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import use_zone
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.governance.members.rpc_schemas import JoinCoop, RecoverySheet
@@ -139,7 +140,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             "errors": errors,
             "min_password_length": passwords.MIN_PASSWORD_CHARS,
         }
-        return templates.render_standalone_page(request, "shop/hosting.html", values, status=400 if errors else 200)
+        with use_zone(context.config.zone):
+            return templates.render_standalone_page(request, "shop/hosting.html", values, status=400 if errors else 200)
 
     yield web.post(f"{PATH}/apply", apply)
     yield web.get(PATH, set_up)
