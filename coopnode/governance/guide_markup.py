@@ -1,7 +1,6 @@
-"""Parser for the minimal markup of guides (the co-op's own web pages): headings, lists, links and images.
+"""Render the Markdown of guides, storefronts and legal texts. See protocol/spec/catalog.md, section 1.10.2.
 
-Produces no HTML; the renderer must escape the text. Unrecognized markup is kept as text. Each line is parsed as
-Markdown on its own, so line breaks are kept and blocks never nest.
+The text is another member's, so HTML in it is escaped, links are checked, and images are served by this node.
 """
 
 from __future__ import annotations
@@ -9,66 +8,49 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Iterator
-from enum import StrEnum
 from functools import cache
-from itertools import groupby
+from html import escape
 from typing import TYPE_CHECKING
-
-from msgspec import Struct
 
 if TYPE_CHECKING:
     from markdown_it import MarkdownIt
     from markdown_it.token import Token
 
+MAX_TABLE_CELLS = 10_000
+"""Short rows are padded, so a few kilobytes of text could otherwise produce millions of cells."""
 # Allow local paths, but not "//" or "/\", which browsers treat as another host.
 _ALLOWED_URL = re.compile(r"https?://[^\s()<>]{1,500}|/(?![/\\])[^\s()<>]{0,500}")
 _BARE_URL = re.compile(r"(https?://[^\s()<>\[\]]{0,500}[^\s()<>\[\].,;:!?])")
 _IMAGE_NAME_LENGTH = 32
 
 
-class MarkupKind(StrEnum):
-    """The kind of a markup block."""
+def render_markdown(text: str, image_path: str = "", level: int = 2, *, has_emphasis: bool = True) -> str:
+    """Return safe HTML.
 
-    HEADING = "heading"
-    ITEMS = "items"
-    IMAGE = "image"
-    TEXT = "text"
-
-
-class MarkupSpan(Struct, frozen=True):
-    """Text with an optional link. For an image, its alt text and source URL."""
-
-    text: str
-    url: str = ""
-
-
-class MarkupBlock(Struct, frozen=True):
-    """A heading, list, image or paragraph."""
-
-    kind: MarkupKind
-    rows: tuple[tuple[MarkupSpan, ...], ...]
-
-    @property
-    def image_name(self) -> str:
-        """The name under which this node serves an image block's external image."""
-        return get_image_name(self.rows[0][0].url)
-
-
-def parse_markup(text: str) -> list[MarkupBlock]:
-    """Parse a guide's markup into headings, lists, images and paragraphs."""
-    blocks = []
-    for kind, lines in groupby(map(_parse_line, text.splitlines()), key=lambda line: line[0]):
-        rows = tuple(spans for _, spans in lines)
-        if kind in (MarkupKind.HEADING, MarkupKind.IMAGE):
-            blocks += [MarkupBlock(kind, (row,)) for row in rows]
-        elif kind:
-            blocks.append(MarkupBlock(kind, rows))
-    return blocks
+    Args:
+        text: The Markdown. Its line breaks are kept.
+        image_path: Where this node serves the images. Without it, they become links.
+        level: The level of all headings.
+        has_emphasis: Turn it off for legal texts, whose asterisks mark footnotes.
+    """
+    parts = []
+    for token in _parse(text, has_emphasis=has_emphasis):
+        tag = f"h{level}" if token.type.startswith("heading") else token.tag
+        if token.children is not None:
+            parts += "<bdi>", *_render_inline(token.children, image_path), "</bdi>"
+        elif token.type == "list_item_open" and token.info:  # Other clauses may refer to this number.
+            parts.append(f'<li value="{int(token.info)}">')
+        elif token.type == "table_open":
+            parts.append('<table class="markdown" tabindex="0">')
+        elif not token.hidden:
+            parts.append(f"<{tag}>" if token.nesting >= 0 else f"</{tag}>\n")
+    return "".join(parts)
 
 
 def extract_images(text: str) -> dict[str, str]:
-    """Return the source URLs of a guide's images, keyed by the names under which this node serves them."""
-    return {block.image_name: block.rows[0][0].url for block in parse_markup(text) if block.kind is MarkupKind.IMAGE}
+    """Return the source URLs of a text's images, keyed by the names under which this node serves them."""
+    urls = (_get_image_url(child) for token in _parse(text) for child in token.children or ())
+    return {get_image_name(url): url for url in urls if url}
 
 
 def get_image_name(url: str) -> str:
@@ -76,8 +58,14 @@ def get_image_name(url: str) -> str:
     return hashlib.sha256(url.encode()).hexdigest()[:_IMAGE_NAME_LENGTH]
 
 
+def _parse(text: str, *, has_emphasis: bool = True) -> list[Token]:
+    lines = text.splitlines()
+    has_tables = len(lines) * max((line.count("|") for line in lines), default=0) <= MAX_TABLE_CELLS
+    return _get_parser(*["emphasis", "backticks"] * has_emphasis, *["table"] * has_tables).parse(text)
+
+
 @cache
-def _get_parser() -> MarkdownIt:
+def _get_parser(*rules: str) -> MarkdownIt:
     from markdown_it import MarkdownIt  # imported on first use to keep startup fast
 
     class GuideParser(MarkdownIt):
@@ -88,44 +76,34 @@ def _get_parser() -> MarkdownIt:
             return url
 
     # The "zero" preset disables everything else, including HTML.
-    return GuideParser("zero").enable(["heading", "list", "link", "image"])
+    return GuideParser("zero").enable(["heading", "list", "blockquote", "link", "image", "newline", *rules])
 
 
-def _parse_line(line: str) -> tuple[MarkupKind | None, tuple[MarkupSpan, ...]]:
-    line = line.strip()
-    if not line:
-        return None, ()
-    parser, kind = _get_parser(), MarkupKind.TEXT
-    first, second, *_ = parser.parse(line)
-    if first.type == "heading_open" and second.content:
-        kind, line = MarkupKind.HEADING, second.content
-    elif first.type == "bullet_list_open" and line != first.markup:
-        kind, line = MarkupKind.ITEMS, line.removeprefix(first.markup).strip()
-    tokens = parser.parseInline(line)[0].children or []
-    if kind is MarkupKind.TEXT and [token.type for token in tokens] == ["image"]:
-        url = str(tokens[0].attrs["src"])
-        if url.startswith("http"):
-            return MarkupKind.IMAGE, (MarkupSpan(tokens[0].content, url),)
-    return kind, tuple(_iter_spans(tokens))
-
-
-def _iter_spans(tokens: list[Token]) -> Iterator[MarkupSpan]:
-    text = url = ""
+def _render_inline(tokens: list[Token], image_path: str) -> Iterator[str]:
+    is_in_link = False
     for token in tokens:
-        if token.type == "link_open":
-            yield from _split_bare_urls(text)
-            text, url = "", str(token.attrs["href"])
-        elif token.type == "link_close":
-            yield MarkupSpan(text or url, url)
-            text = ""
-        elif token.type == "image":  # shown only if it is external and on a line of its own
-            text += f"![{token.content}]({token.attrs['src']})"
+        text = escape(token.content)
+        if (url := _get_image_url(token)) and image_path:
+            source = escape(f"{image_path}/{get_image_name(url)}")
+            yield f'<img class="photo" src="{source}" alt="{text}" loading="lazy" decoding="async">'
+        elif token.type == "image":
+            yield f"{_open_link(url)}{text or escape(url)}</a>" if url and not is_in_link else text
+        elif token.tag == "a":
+            is_in_link = token.nesting > 0
+            yield _open_link(str(token.attrs["href"])) if is_in_link else "</a>"
+        elif token.tag == "code":
+            yield f"<code>{text}</code>"
+        elif token.tag:
+            yield f"<{token.tag}>" if token.nesting >= 0 else f"</{token.tag}>"
         else:
-            text += token.content
-    yield from _split_bare_urls(text)
+            for index, part in enumerate(_BARE_URL.split(token.content)):
+                yield f"{_open_link(part)}{escape(part)}</a>" if index % 2 and not is_in_link else escape(part)
 
 
-def _split_bare_urls(text: str) -> Iterator[MarkupSpan]:
-    for index, part in enumerate(_BARE_URL.split(text)):
-        if part:
-            yield MarkupSpan(part, part if index % 2 else "")
+def _open_link(url: str) -> str:
+    relation = ' rel="noopener noreferrer external"' if url.startswith("http") else ""
+    return f'<a href="{escape(url)}"{relation}>'
+
+
+def _get_image_url(token: Token) -> str:
+    return url if (url := str(token.attrs.get("src"))).startswith("http") else ""

@@ -336,3 +336,4 @@ def place_order(
 
 add_operation(order, rpc_schemas.GetOrder, print_order, "2027-00012")
 add_operation(order, rpc_schemas.ListCustomers, _print_customers, "--search cafe")
+add_operation(order, rpc_schemas.CloseOrder, print_order, "2027-00012 --not-collected", broadcast=True)

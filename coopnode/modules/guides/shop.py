@@ -13,7 +13,6 @@ from coopnode.common.errors import NotFoundError
 from coopnode.common.image_processing import LARGE_SIZE_PX, THUMBNAIL_SIZE_PX
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
-from coopnode.governance import guide_markup
 from coopnode.modules.guides import operations
 from coopnode.modules.guides.brands import operations as brands
 from coopnode.protocol.durations import HOUR_S
@@ -58,7 +57,6 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             guide = operations.load_guide(tx, node.context, catalog, name, language, version, include_private=is_member)
             return {
                 "guide": guide,
-                "blocks": guide_markup.parse_markup(guide.text),
                 "is_editor": is_member and operations.is_editor(tx, node.context),
             }
 

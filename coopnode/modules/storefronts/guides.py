@@ -10,8 +10,6 @@ from urllib.parse import unquote
 from msgspec import Struct
 
 from coopnode.common.schemas import Json
-from coopnode.governance import guide_markup
-from coopnode.governance.guide_markup import MarkupBlock
 from coopnode.modules.storefronts.rpc_schemas import StorefrontItemView, StorefrontSectionView
 
 _PRODUCT_LINE = re.compile(r"(?:https?://\S+?)?/listing/([0-9a-f]{40})/([^\s?#]+)\S*")
@@ -23,7 +21,7 @@ _PRODUCT_LINK = re.compile(r"(?<=\]\()https?://[^\s()]+?(/listing/[0-9a-f]{40}/[
 class SectionGuide(Struct, frozen=True):
     """A section as it is shown."""
 
-    parts: Sequence[MarkupBlock | StorefrontItemView[Json]]
+    parts: Sequence[str | StorefrontItemView[Json]]
     other_items: Sequence[StorefrontItemView[Json]]
     """The section's products that its text does not show."""
 
@@ -36,10 +34,10 @@ def list_inline_products(text: str) -> list[tuple[str, str]]:
 def build_guide(section: StorefrontSectionView[Json]) -> SectionGuide:
     """Parse a section's text. A product that the storefront may not show is left out."""
     items = {(item.listing["member"], item.listing["sku"]): item for item in section.items}
-    parts: list[MarkupBlock | StorefrontItemView[Json]] = []
+    parts: list[str | StorefrontItemView[Json]] = []
     for product, lines in groupby(section.text.splitlines(), key=_parse_product_line):
         if product is None:
-            parts += guide_markup.parse_markup(_PRODUCT_LINK.sub(r"\1", "\n".join(lines)))
+            parts.append(_PRODUCT_LINK.sub(r"\1", "\n".join(lines)))
         elif product in items:
             parts.append(items[product])
     inline = list_inline_products(section.text)

@@ -14,8 +14,8 @@ from aiohttp import hdrs, web
 
 from coopnode.catalog import shipping_terms
 from coopnode.catalog.categories.tree import parse_category_id
-from coopnode.catalog.listing_views import ListingView, require_price
-from coopnode.catalog.models import ProductGrouping, SearchQuery
+from coopnode.catalog.listing_views import ListingView, ProductCard, require_price
+from coopnode.catalog.models import OfferHit, ProductGrouping, ProductHit, SearchQuery
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NotFoundError
@@ -38,7 +38,7 @@ from coopnode.web.rendering.filters import get_gross_price_minor
 from coopnode.web.rendering.headers import DEFAULT_CSP, DOMAIN_STOREFRONT_KEY
 from coopnode.web.rendering.templates import ContextBuilder, render_page
 from coopnode.web.services.container import WebServices
-from coopnode.web.shop.catalog import format_products
+from coopnode.web.shop.catalog import format_card, format_products
 from coopnode.web.shop.categories import list_result_categories, to_link
 
 LISTINGS_PER_PAGE = 24
@@ -114,6 +114,11 @@ async def _render_refusal(node: NodeRuntime, request: web.Request, problem: Mess
     return _allow_framing(page, "*")
 
 
+def _to_card(catalog: CatalogReader, listing: ListingView) -> ProductCard:
+    member_id = bytes.fromhex(listing["member"])
+    return format_card(catalog, listing, ProductHit(OfferHit(member_id, listing["sku"], 0, None), 0, None, 1, None))
+
+
 def _prepare(node: NodeRuntime, request: web.Request) -> ContextBuilder:
     referral = _parse_storefront(node, request)
     member_id, name = referral.member_id, referral.storefront
@@ -140,6 +145,7 @@ def _prepare(node: NodeRuntime, request: web.Request) -> ContextBuilder:
             "storefront": storefront,
             "referral": referral,
             "is_embed": False,
+            "to_card": partial(_to_card, catalog),
             "build_guide": guides.build_guide,
             "all_sections": sections,
             "search_text": text,

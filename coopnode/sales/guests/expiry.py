@@ -72,10 +72,11 @@ def build_expiry_events(order: OrderState, message: str) -> list[EventBody]:
     bodies: list[EventBody] = []
     if any(line.unfulfilled for line in order.lines):
         bodies.append({"event": OrderEventKind.CANCEL.value, "reason": message})
-    if ready := [
-        [number, encode_decimal(line.in_transit)] for number, line in enumerate(order.lines) if line.in_transit
-    ]:
+    unreturned = enumerate(line.fulfilled - line.returned for line in order.lines)
+    if ready := [[number, encode_decimal(quantity)] for number, quantity in unreturned if quantity]:
         bodies.append({"event": OrderEventKind.RECEIVE_RETURN.value, "lines": ready, "text": message})
+        if message == automatic_texts.NOT_PAID:  # The goods are gone.
+            bodies[-1] = {**bodies[-1], "restock": False}
     return bodies
 
 

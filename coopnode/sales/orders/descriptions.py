@@ -18,6 +18,7 @@ from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, Ship
 from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.orders import automatic_texts
+from coopnode.sales.orders.automatic_texts import EXPIRY_MESSAGES
 from coopnode.sales.orders.quotes import (
     LIMITED_STOCK,
     MINIMUM_QUANTITY,
@@ -141,6 +142,8 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
             return _("Return requested") + _format_partial_suffix(order, body)
         case OrderEventKind.WITHDRAW:
             return _("Withdrawn from the contract") + _format_partial_suffix(order, body)
+        case OrderEventKind.RECEIVE_RETURN if body.get("text") in EXPIRY_MESSAGES:
+            return _("Canceled")
         case OrderEventKind.RECEIVE_RETURN:
             return _("Return received") + _format_partial_suffix(order, body)
         case OrderEventKind.INVOICE if body.get("receipt"):

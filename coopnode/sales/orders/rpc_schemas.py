@@ -363,6 +363,15 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
         return [self.permission, *(permission for permission, is_needed in further.items() if is_needed)]
 
 
+class CloseOrder(RpcRequest[OrderView], tag="order.close"):
+    """End an unpaid sale as not collected or not paid. No fee or commission is due on it."""
+
+    permission = Permission.ORDERS_WRITE
+
+    order: str
+    not_collected: Annotated[bool, Option("You still have the goods; put them back into stock.")] = False
+
+
 RemovableDetail = Literal["email", "phone", "billing_address"]
 REMOVABLE_DETAILS: tuple[RemovableDetail, ...] = get_args(RemovableDetail)
 

@@ -27,8 +27,9 @@ from coopnode.sales.cart import checkout
 from coopnode.sales.cart.models import validate_item_quantity
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.discounts import codes
-from coopnode.sales.guests import email_consent
+from coopnode.sales.guests import email_consent, expiry
 from coopnode.sales.orders import (
+    automatic_texts,
     buyer_automation,
     customers,
     descriptions,
@@ -40,6 +41,7 @@ from coopnode.sales.orders import (
 )
 from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.sales.orders.rpc_schemas import (
+    CloseOrder,
     CorrectCustomer,
     CreateOrder,
     CustomerDetails,
@@ -168,6 +170,23 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
     return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 
+def close_order(tx: Transaction, context: NodeContext, request: CloseOrder) -> OrderView:
+    """End a sale as if it had expired, whatever the buyer has reported. Raises InvalidInputError."""
+    mailbox, thread_id = MessageBox(tx, context), operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    order = operations.load_order(mailbox, thread_id)
+    if not order.number or order.paid_minor > order.refunded_minor or not order.total.total_minor:
+        raise InvalidInputError("Only an open order on which nothing has been paid can be closed this way.")
+    if not request.not_collected and any(row.status is events.ShipmentStatus.READY for row in order.shipments):
+        raise InvalidInputError(
+            "These goods are ready for pickup. Close the order as not collected, or record the handover first."
+        )
+    text = automatic_texts.NOT_COLLECTED if request.not_collected else automatic_texts.NOT_PAID
+    for body in expiry.build_expiry_events(order, text):
+        fields = {name: value for name, value in body.items() if name != "event"}
+        operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind(body["event"]), fields)
+    return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+
+
 def _check_destination(terms: SellerTerms, order: OrderState, before: CustomerDetails, after: CustomerDetails) -> None:
     """Raise InvalidInputError if the order's tax or shipping method does not suit a new shipping address."""
     old, new = before.shipping_address, after.shipping_address
@@ -200,5 +219,6 @@ def list_customers(tx: Transaction, context: NodeContext, request: ListCustomers
 OPERATIONS = (
     mutation(CreateOrder, create_order),
     mutation(CorrectCustomer, correct_customer),
+    mutation(CloseOrder, close_order),
     query(ListCustomers, list_customers),
 )

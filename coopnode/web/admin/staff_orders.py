@@ -17,6 +17,7 @@ from coopnode.inventory.rpc_schemas import ListInventory
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders.rpc_schemas import (
     REMOVABLE_DETAILS,
+    CloseOrder,
     CorrectCustomer,
     CreateOrder,
     CustomerDetails,
@@ -30,7 +31,7 @@ from coopnode.storage import Transaction
 from coopnode.web.admin import lists
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors, InvalidFormError, parse_form
-from coopnode.web.admin.pages import AdminPage, PageValues
+from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import ORDER_UPDATED, flash
 from coopnode.web.shop.checkout_form import parse_address
@@ -103,6 +104,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield new_page.form("", create_order, CreateOrder)
     yield AdminPage(admin, f"{PATH}/customers", "admin/customer_list.html", load_customers).route(ListCustomers)
     page = AdminPage(admin, PATH + "/{order}/customer", "admin/order_customer.html", load_customer)
+    yield operation_route(admin, PATH + "/{order}/close", CloseOrder, PATH + "/{order}?side=seller", ORDER_UPDATED)
     yield page.route(CorrectCustomer)
     yield page.action("", CorrectCustomer, ORDER_UPDATED, _parse_correction, to=PATH + "/{order}?side=seller")
 

@@ -381,6 +381,14 @@ def format_clock_time(moment: datetime) -> str:
     return f"{moment:%H:%M}"
 
 
+def render_markdown(text: str, image_path: str = "", level: int = 2, *, has_emphasis: bool = True) -> Markup:
+    """Render a member's Markdown. See `guide_markup.render_markdown`."""
+    from coopnode.governance import guide_markup  # Few pages need it.
+
+    html = guide_markup.render_markdown(text, image_path, level, has_emphasis=has_emphasis)
+    return Markup(sanitize_text(html))  # noqa: S704
+
+
 FILTERS: dict[str, Callable[..., Any]] = {
     "age": format_age,
     "as_options": lambda values: [(value, value) for value in values],
@@ -395,6 +403,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "inline_code": render_inline_code,
     "decimal": i18n.format_decimal,
     "decision_class": format_decision_class,
+    "markdown": render_markdown,
     "delivered_price": estimate_delivered_price,
     "distance": format_distance,
     "duration": governance_labels.format_duration,

@@ -66,6 +66,11 @@ def render_product_grid(
     return Markup(html)  # noqa: S704
 
 
+def render_product_card(item: ProductCard, images: bool, rank: int, *, single_seller: bool) -> Markup:
+    """Render the content of one card, for a page that adds to it. See `render_product_grid`."""
+    return Markup(_render_card(item, render_product_image(item, images), rank, single_seller))  # noqa: S704
+
+
 def render_product_image(
     listing: ListingView | None, images: bool, size: str = "medium", *, is_lazy: bool = True
 ) -> Markup:

@@ -175,6 +175,7 @@ def _create_jinja_environment() -> jinja2.Environment:
         link=filters.render_link,
         money=format_money,
         product_grid=result_lists.render_product_grid,
+        product_card=result_lists.render_product_card,
         product_image=result_lists.render_product_image,
         filter_links=result_lists.render_filter_links,
         read_branding=read_branding,

@@ -293,22 +293,27 @@ def _format_cards(catalog: CatalogReader, products: Iterable[ProductHit], near: 
     for product in products:
         listing = catalog.get_listing(product.offer.member_id, product.offer.sku)
         if listing is not None:  # otherwise it was deleted after indexing
-            cards.append(
-                {
-                    **listing,
-                    "title": variants.get_product_title(listing) if product.variant_count > 1 else listing["title"],
-                    "badges": catalog.list_badges(product.offer.member_id),
-                    "offer_count": product.offer_count,
-                    "variant_count": product.variant_count,
-                    "has_available_choice": product.has_available_choice,
-                    # The page must show what the card did, whatever other sellers write about the product.
-                    "path": f"/product/{product.product_id}?described_by={listing['member']}{near_parameter}",
-                    "lowest_price_minor": product.min_price_minor,
-                    "score_components": product.score_components,
-                    "distance_m": product.offer.distance_m,
-                }
-            )
+            cards.append(format_card(catalog, listing, product, near_parameter))
     return cards
+
+
+def format_card(
+    catalog: CatalogReader, listing: ListingView, product: ProductHit, near_parameter: str = ""
+) -> ProductCard:
+    """Return the data for the card of a product whose best offer is *listing*."""
+    return {
+        **listing,
+        "title": variants.get_product_title(listing) if product.variant_count > 1 else listing["title"],
+        "badges": catalog.list_badges(product.offer.member_id),
+        "offer_count": product.offer_count,
+        "variant_count": product.variant_count,
+        "has_available_choice": product.has_available_choice,
+        # The page must show what the card did, whatever other sellers write about the product.
+        "path": f"/product/{product.product_id}?described_by={listing['member']}{near_parameter}",
+        "lowest_price_minor": product.min_price_minor,
+        "score_components": product.score_components,
+        "distance_m": product.offer.distance_m,
+    }
 
 
 def _find_pictured_listing(

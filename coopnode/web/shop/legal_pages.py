@@ -10,7 +10,6 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import get_locale
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
-from coopnode.governance.guide_markup import parse_markup
 from coopnode.protocol.catalog.legal_texts import LegalTextKind
 from coopnode.protocol.durations import DAY_S
 from coopnode.sales.cart.large_carts import CART_MAX_AGE_S
@@ -55,7 +54,6 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                     "cart": CART_MAX_AGE_S // DAY_S,
                     "orders": ORDERS_COOKIE_MAX_AGE_S // DAY_S,
                 },
-                "parse_markup": parse_markup,
             }
 
         response = await render_page(node, request, "shop/legal_page.html", build)

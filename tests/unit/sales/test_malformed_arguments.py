@@ -127,6 +127,7 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
         "customer": {"name": "a"},
         **dict.fromkeys(("shipping_method", "payment_method", "delivery_date", "discount_code", "idempotency_key"), ""),
     },
+    "order.close": {"order": "", "not_collected": True},
     "order.correct": {"order": "", "customer": {"name": "a", "email": "", "shipping_address": {"city": "a"}}},
     "order.customers": {"q": "a", "limit": 5, "offset": 0},
     "outbox.list": {},

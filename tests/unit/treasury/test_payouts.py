@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import publish_records
@@ -14,7 +15,7 @@ from coopnode.modules.storefronts.rpc_schemas import GrantLicense, ListCommissio
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION, AccountEntry, AccountKey, SalesTotal
 from coopnode.sales.orders import buyer_automation
-from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
+from coopnode.sales.orders.rpc_schemas import CloseOrder, GetOrder, SubmitOrderAction
 from coopnode.storage import Transaction
 from coopnode.treasury.rpc_schemas import (
     ExportJournal,
@@ -219,3 +220,20 @@ def test_report_is_disputed_only_after_the_other_side_could_have_answered(transp
         [trade] = transport.net.run_operation("mill", rpc(GetTreasuryReport))["discrepancies"]
         assert trade["is_awaiting_confirmation"] is is_awaiting
         transport.net.clock.tick(121)
+
+
+@pytest.mark.parametrize(("status", "stock_milli"), [("ready", 2_000_000), ("shipped", 1_999_000)])
+def test_closing_an_unpaid_order_takes_back_its_fee(transport: FakeTransport, status: str, stock_milli: int) -> None:
+    order, context = sell(transport, "tools", "blog"), transport.net["tools"].context
+    act(transport, "tools", order, "shipment", shipment=1, status=status)
+    view = transport.execute("tools", rpc(CloseOrder), order=order, not_collected=status == "ready")
+    assert (view["display_status"], view["balance_due"]["minor"]) == ("expired", 0)
+    publish_all_accounts(transport)
+    assert get_figure(transport, "tools", "fee") == 0
+    listing = context.write(lambda tx: CatalogReader(tx, context).get_listing(context.member_id, "pan"))
+    assert listing
+    assert listing["stock"][0]["quantity_milli"] == stock_milli
+    act(transport, "tools", paid := sell(transport, "tools", "blog"), "confirm_payment")
+    for refused in (order, paid):
+        with pytest.raises(InvalidInputError, match="nothing has been paid"):
+            transport.execute("tools", rpc(CloseOrder), order=refused)

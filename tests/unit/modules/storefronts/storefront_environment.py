@@ -98,8 +98,8 @@ class StorefrontEnvironment:
         return str(result["id"])
 
     def fulfill_order(self, order: str) -> None:
+        """Have anna record the payment, and ship and complete an order."""
         self.post.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="confirm_payment")
-        """Have anna ship and complete an order."""
         self.post.execute("anna", rpc(SubmitOrderAction), order=order, action="shipment", data={})
         self.post.execute("anna", rpc(SubmitOrderAction), order=order, action="complete", data={})
 
