@@ -33,7 +33,7 @@ def render_markdown(text: str, image_path: str = "", level: int = 2, *, has_emph
         level: The level of all headings.
         has_emphasis: Turn it off for legal texts, whose asterisks mark footnotes.
     """
-    parts = []
+    parts: list[str] = []
     for token in _parse(text, has_emphasis=has_emphasis):
         tag = f"h{level}" if token.type.startswith("heading") else token.tag
         if token.children is not None:

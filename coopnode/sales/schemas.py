@@ -274,7 +274,7 @@ class SellerOrderInput(ApiRequest, frozen=True, kw_only=True):
     ] = None
 
 
-class PostalAddress(ApiRequest, frozen=True, kw_only=True, omit_defaults=True):
+class PostalAddress(ApiRequest, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
     """A billing or shipping address."""
 
     name: Annotated[str, Meta(max_length=120, description="Person or company. Default: the customer's name.")] = ""

@@ -24,6 +24,7 @@ from coopnode.protocol.orders.models import OrderEvent, OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.orders.rpc_schemas import REMOVABLE_DETAILS, CustomerDetails
 from coopnode.sales.payments.status import iter_events
+from coopnode.sales.schemas import PostalAddress
 from coopnode.storage.tables.orders import GUEST_SIDE
 
 MAX_CACHED_EVENTS, MAX_CACHED_BYTES = 16, 16_384
@@ -112,7 +113,8 @@ def _parse_customer(customer: dict[str, Any]) -> CustomerDetails:
     for name, value in customer.items():
         with suppress(ProtocolError, msgspec.ValidationError):
             events.validate_private_fields({name: value})
-            fields[name] = getattr(msgspec.convert({name: value}, CustomerDetails), name)
+            known = select_fields(value, *PostalAddress.__struct_fields__) if isinstance(value, dict) else value
+            fields[name] = getattr(msgspec.convert({name: known}, CustomerDetails), name)
     return CustomerDetails(**fields)
 
 

@@ -198,6 +198,8 @@ def test_correction_reaches_the_buyer_but_does_not_redirect_another_sites_email(
     assert contact.email == "clara@example.org"
     with pytest.raises(InvalidInputError, match="tax or the shipping rate"):
         run(env, CorrectCustomer, order=order, customer={"shipping_address": {"country": "AT"}})
+    with pytest.raises(InvalidInputError, match="zip"):
+        run(env, CorrectCustomer, order=order, customer={"shipping_address": {"zip": "8001"}})
     corrected = run(env, CorrectCustomer, order=order, customer={"phone": "0761 123456"}, remove=["email"])["customer"]
     assert (corrected.get("email"), corrected["phone"]) == (None, "0761 123456")
     assert env.list_orders("anna", query="new@example")["total"] == 0

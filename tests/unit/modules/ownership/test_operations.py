@@ -9,6 +9,8 @@ import pytest
 
 from coopnode.common.errors import NodeError
 from coopnode.governance.members.rpc_schemas import LeaveCoop
+from coopnode.governance.proposal_builder import build_draft
+from coopnode.governance.rpc_schemas import CreateProposal, SetPolicyEffect
 from coopnode.modules.ownership.rpc_schemas import DivideRebate, GetAnnualReport, GetShareRegister, ListRebates
 from coopnode.treasury.rpc_schemas import ExportJournal, GetStatement, MarkStatementPaid, ReverseJournalEntry
 from tests.support.members import InMemoryCoop
@@ -111,6 +113,15 @@ def test_share_is_paid_once_and_repaid_after_leaving(coop: FakeTransport) -> Non
     assert get_parts(coop) == {"mill": 100, "tools": 200, "blog": 400}
     report = coop.net.run_operation("tools", rpc(GetAnnualReport))
     assert (report["joined_count"], report["left_count"], report["member_count"]) == (3, 1, 2)
+
+
+@pytest.mark.parametrize(("typed", "price"), [("1250", "1250.00 EUR"), ("500 JPY", "500 JPY"), ("0", "0.00 EUR")])
+def test_proposed_share_price_is_the_registers(coop: FakeTransport, typed: str, price: str) -> None:
+    context = coop.net["mill"].context
+    request = CreateProposal(title="Shares", effect=SetPolicyEffect(name="share price", value=typed))
+    assert context.write(build_draft, context, request).effect.get("value") == price
+    set_policy(coop.net, "share_price", price)
+    assert coop.net.run_operation("tools", rpc(GetShareRegister))["price"]["text"] == price
 
 
 def test_report_has_the_turnout(net: InMemoryCoop) -> None:

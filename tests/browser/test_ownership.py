@@ -1,0 +1,38 @@
+"""A treasurer divides a rebate and reads the reports, and a seller closes an unpaid order."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from playwright.async_api import Page, expect
+
+from coopnode.treasury.rpc_schemas import RecordJournalEntry
+from tests.browser.page_checks import check_page
+from tests.browser.test_order_admin import log_in
+from tests.unit.sales.order_environment import create_environment
+from tests.unit.treasury.test_reports import appoint_treasurer
+from tests.unit.web.api.test_governance import serve_member
+
+
+async def test_treasurer_divides_a_rebate(page: Page, tmp_path: Path) -> None:
+    market = create_environment(tmp_path)
+    market.send_event("anna", market.buy(), "accept")
+    async with serve_member(market.net) as shop:
+        appoint_treasurer(market.net, "anna")
+        await log_in(page, shop)
+        await shop.node.execute(RecordJournalEntry("rebate", "3000", name="Flour Works"))
+        await page.goto(f"{shop.url}/admin/treasury")
+        await page.get_by_role("link", name="Supplier rebates").click()
+        await page.get_by_label("Purchases by member").fill("anna;1000\nbert;6000")
+        await page.get_by_label("Total purchases").fill("7000")
+        await check_page(page, "rebate-form")
+        await page.get_by_role("button", name="Divide rebate").click()
+        await expect(page.get_by_role("row", name="bert")).to_contain_text("2,571.43")
+        for name in ("rebates", "shares", "report"):
+            await page.goto(f"{shop.url}/admin/ownership/{name}")
+            await check_page(page, f"ownership-{name}")
+
+        await page.goto(f"{shop.url}/admin/orders/2027-00001")
+        await page.locator("summary", has_text="Close without a sale").click()
+        await page.get_by_role("button", name="Never collected").click()
+        await expect(page.locator("main")).to_contain_text("not picked up in time")
