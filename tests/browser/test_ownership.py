@@ -16,7 +16,7 @@ from tests.unit.web.api.test_governance import serve_member
 
 async def test_treasurer_divides_a_rebate(page: Page, tmp_path: Path) -> None:
     market = create_environment(tmp_path)
-    market.send_event("anna", market.buy(), "accept")
+    market.buy()
     async with serve_member(market.net) as shop:
         appoint_treasurer(market.net, "anna")
         await log_in(page, shop)
@@ -36,3 +36,4 @@ async def test_treasurer_divides_a_rebate(page: Page, tmp_path: Path) -> None:
         await page.locator("summary", has_text="Close without a sale").click()
         await page.get_by_role("button", name="Never collected").click()
         await expect(page.locator("main")).to_contain_text("not picked up in time")
+    market.net.close()

@@ -96,6 +96,14 @@ def test_commission_is_due_only_on_confirmed_payments(paid_minor: int, refunded_
     assert commissions.calculate_due_commission_minor(order) == due_minor
 
 
+def test_commission_on_a_members_statement_is_due_once_the_goods_are_received() -> None:
+    quote: Any = {"on_statement": True}
+    order = replace(make_order({"commission_bp": 1_000}), buyer=bytes(21), quote=quote)
+    received = replace(order, status=OrderStatus.RECEIVED)
+    states = order, received, replace(received, dispute="Broken")
+    assert list(map(commissions.calculate_due_commission_minor, states)) == [0, 30, 0]
+
+
 def make_order(*lines: dict[str, Any], number: str = "1") -> OrderState:
     quoted: list[Any] = [{"unit_price_minor": 100, "quantity": 3, **line} for line in lines]
     order_lines = tuple(OrderLine(line, accepted=line["quantity"] - line.pop("back", 0)) for line in quoted)
