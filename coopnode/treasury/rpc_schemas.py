@@ -70,6 +70,8 @@ class MemberTotalsView(Struct):
     sold: PriceSchema
     guest_sales: PriceSchema
     bought: PriceSchema
+    guest_purchases: PriceSchema
+    """What guests ordered from other members on this member's site. It is not part of `bought`."""
     fee: PriceSchema
     fee_paid: PriceSchema
     fee_outstanding: PriceSchema
@@ -93,6 +95,7 @@ class CurrencyReportView(Struct):
     balance: PriceSchema
     pass_through: PriceSchema
     """The part of the balance that is owed to members; negative if the co-op has advanced money."""
+    share_capital: PriceSchema
     income: PriceSchema
     expenses: PriceSchema
     totals_by_kind: dict[str, PriceSchema]
@@ -125,6 +128,8 @@ class DisputedTradeView(TradeDiscrepancyView):
     currency: str
     sold_fee: PriceSchema | None
     bought_fee: PriceSchema | None
+    is_awaiting_confirmation: bool = False
+    """Whether the difference may be only the delay between the two reports."""
     proof_deadline_ms: int | None = None
     """Set while this node awaits the members' signed orders."""
     proven: PriceSchema | None = None
@@ -181,6 +186,7 @@ class MemberStatementView(Struct):
     sales_credits: PriceSchema
     bought: PriceSchema
     purchase_credits: PriceSchema
+    rebates: PriceSchema
     fee: PriceSchema
     balance: PriceSchema
     outstanding: PriceSchema
