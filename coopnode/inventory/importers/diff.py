@@ -218,7 +218,7 @@ class ImportDiff:
                 problem=_describe_finding(finding),
                 count=counts[finding],
                 example=self._first_findings[finding],
-                key=f"{finding.name} {self._checksums[finding]}" if finding in self._checksums else "",
+                key=(finding.name, self._checksums[finding]) if finding in self._checksums else "",
             )
         if _is_most(withdrawn := self._counts["withdrawn"], product_count):
             yield Message(

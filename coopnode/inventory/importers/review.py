@@ -201,7 +201,8 @@ def _describe_offer(row: ImportedListing) -> Iterator[Message]:
         yield Message("no price in the file")
     for dated in (row.dated_prices or ())[:3]:
         price = money.format_minor(dated.price_minor, dated.currency, dated.base_quantity or 1)
-        yield Message("{detail}", detail=f"{price} ({dated.valid_from or '…'} \u2013 {dated.valid_until or '…'})")
+        detail = f"{price} ({dated.valid_from or '…'} \u2013 {dated.valid_until or '…'})"
+        yield Message("{detail}", detail=detail)
     if "deposit_minor" in listing and "currency" in listing:
         yield Message("deposit: {price}", price=money.format_minor(listing["deposit_minor"], listing["currency"]))
     if "tax_bp" in listing:

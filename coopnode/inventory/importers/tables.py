@@ -199,6 +199,8 @@ def line_if_different(number: int, line: int) -> int | None:
 
 
 def format_columns(table: TableSource) -> str:
-    """Format the first few column names for an error message."""
-    names = ["".join(char for char in name if not is_control(char))[:30] for name in table.header[:12]]
+    """Format the first few column names, or without a header the first cells, for an error message."""
+    rows = (row.cells for row in table.iter_raw_rows() if isinstance(row, RawRow) and row.number > table.header_row)
+    header = next(rows, []) if all(name.startswith("#") for name in table.header) else table.header
+    names = ["".join(char for char in name if not is_control(char))[:30] for name in header[:12]]
     return ", ".join(names) + (", ..." if len(table.header) > 12 else "")

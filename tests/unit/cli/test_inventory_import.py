@@ -255,9 +255,9 @@ POS_EXPORT = Path(__file__).parents[3] / "examples" / "formats" / "till-export.c
 
 
 def test_column_mapping_is_suggested_corrected_and_saved(member: NodeCli) -> None:
-    assert "Map the columns (--map)" in member.run_failing("stock", "import", str(POS_EXPORT))
+    assert "map its columns (--map)" in member.run_failing("stock", "import", str(POS_EXPORT))
     answers = "WGr=color\nWGr=title\nWarenbezeichnung=title\n\n"
-    result = member.invoke("stock", "import", str(POS_EXPORT), "--map", stdin=answers)
+    result = member.invoke("stock", "import", str(POS_EXPORT), "--map", "--yes", stdin=answers)
     assert result.exit_code == 0, result.stderr
     assert "VK brutto         price" in result.stdout
     assert "'color' is not a valid field" in result.stderr
@@ -271,14 +271,14 @@ def test_column_mapping_is_suggested_corrected_and_saved(member: NodeCli) -> Non
 def test_columns_can_be_mapped_with_options(member: NodeCli) -> None:
     path = member.write_file("x;y;z\nA1;Bread;4\n")
     assert "does not name a column" in member.run_failing("stock", "import", path, "--column", "q=title")
-    assert member.invoke("stock", "import", path, "--column", "x=sku", "--column", "y=title").exit_code == 0
+    assert member.invoke("stock", "import", path, "--column", "x=sku", "--column", "y=title", "--yes").exit_code == 0
     assert member.list_skus() == ["A1"]
 
 
 def test_equally_good_price_columns_need_a_choice(member: NodeCli) -> None:
     path = member.write_file("Nr;Name;VK 1;VK 2\nA1;Bread;4,20;3,90\n")
     assert "several columns may be 'Price'" in member.run_failing("stock", "import", path, "--column", "Nr=sku")
-    assert member.invoke("stock", "import", path, "--column", "VK 2=price").exit_code == 0
+    assert member.invoke("stock", "import", path, "--column", "VK 2=price", "--yes").exit_code == 0
     assert member.run_json("stock", "list")["listings"][0]["price"]["text"] == "3.90 EUR"
 
 
@@ -287,7 +287,7 @@ def test_sidecar_file_defines_column_mapping(member: NodeCli) -> None:
     member.write_file('"z" = "price"\n', "stock.csv.columns.toml")
     assert "one column must be mapped to the product name" in member.run_failing("stock", "import", path)
     member.write_file('"X" = "sku"\n"Y" = "title"\n"z" = "price"\n', "stock.csv.columns.toml")
-    assert member.invoke("stock", "import", path).exit_code == 0
+    assert member.invoke("stock", "import", path, "--yes").exit_code == 0
     assert member.run_json("stock", "list")["listings"][0]["price"]["text"] == "4.20 EUR"
     member.write_file("=", "stock.csv.columns.toml")
     assert "Cannot read stock.csv.columns.toml" in member.run_failing("stock", "import", path)
@@ -309,7 +309,8 @@ def test_inventory_file_sets_quantities_of_imported_products(member: NodeCli) ->
 @pytest.mark.parametrize("path", sorted(POS_EXPORT.parent.iterdir()), ids=lambda path: path.name)
 def test_every_format_can_be_imported(member: NodeCli, path: Path) -> None:
     if path.name not in (POS_EXPORT.name, "shopify-inventory.csv", "shopify-available.csv", "quantities.csv"):
-        report = member.run_json("stock", "import", str(path))
+        has_notes = path.stem == "spreadsheet"
+        report = member.run_json("stock", "import", str(path), *["--yes"] * has_notes)
         assert report["invalid"] == 0
         assert member.run_json("stock", "list")["total"] in range(1, report["listing_count"] + 1)  # some only update
 

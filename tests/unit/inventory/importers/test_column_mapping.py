@@ -124,12 +124,6 @@ def test_name_of_price_column_is_read(tmp_path: Path, name: str, expected: str) 
     assert summarize_offers(read_listings(path, lookup_mapping={frozenset(mapping): mapping}.get)) == {"A": expected}
 
 
-@pytest.mark.parametrize("name", ["retail", "VK1", "Ladenpreis", "Tarif"])
-def test_whole_number_price_under_another_name_is_not_skipped(tmp_path: Path, name: str) -> None:
-    with pytest.raises(UnreadableFileError, match=f"'{name}' in stock.csv may be the price"):
-        read_listings(write_file(tmp_path, "stock.csv", f"sku,name,{name},quantity\nR1,Chair,120,3\n"))
-
-
 def test_cell_values_override_implausible_header(tmp_path: Path) -> None:
     content = "nr;name;price\nA;Bread;ask us\nB;Salt;ask us\n"
     assert suggest_fields(write_file(tmp_path, "stock.csv", content))["price"][0] != "price"

@@ -160,10 +160,10 @@ def test_complete_range_withdraws_the_rest(shop: ImportingShop) -> None:
         ("Shelf", "B4", None),
     ],
 )
-def test_unread_column_is_listed_and_may_stop_the_import(
+def test_column_added_to_a_known_format_is_listed_and_may_stop_the_import(
     shop: ImportingShop, column: str, cell: str, meaning: str | None
 ) -> None:
-    text = f"sku,title,price,{column}\nA1,Oat flakes,2.50,{cell}\n"
+    text = f"Handle,Variant SKU,Title,Variant Price,{column}\noats,A1,Oat flakes,2.50,{cell}\n"
     outcome = shop.import_text(text)
     assert outcome.report.unread_columns == [column]
     assert [f"looks like {meaning}" in str(question) for question in outcome.questions] == [True] * bool(meaning)
@@ -175,7 +175,7 @@ def test_unread_column_is_listed_and_may_stop_the_import(
     ("text", "options", "question"),
     [
         ("sku,title,price\nN1,Nail,200\n", {}, "N1 (from 2.00 EUR to 200.00 EUR)"),
-        ("sku,title,price\nN1,Nail,0\n", {}, "N1 (from 2.00 EUR to 0.00 EUR)"),
+        ("sku,title,price\nN1,Nail,0\n", {"allow_free": True}, "free of charge"),
         ("sku,title,price,currency\nN1,Nail,2,USD\n", {}, "would change its currency"),
         (make_range(20, price="1.20"), {}, "cost prices"),
         (make_range(20, quantity=0), {}, "Nearly all products would be sold out"),
@@ -201,12 +201,12 @@ def test_implausible_change_needs_confirmation(
     ("text", "question"),
     [
         ("sku,unit\nA2,25 kg\n", "A2 (from 2 kg to 25 kg)"),
-        ("Artikelnummer;Bezeichnung;Preis;Menge;Einheit\nB;Mehl;4,50;500;g\n", "single gram"),
-        ("sku;name;price;gültig ab\nB;Mehl;4,50;01.01.2030\n", "validity period"),
-        ("sku;name;price;Preisart\nB;Mehl;4,50;netto\n", "net and gross"),
-        ("sku;name;price;Action\nB;Farine;4,50;supprimer\n", "a status"),
-        ("sku;name;price;En vente\nB;Farine;4,50;non\n", "a status"),
-        ("sku;name;price;Prix soldé\nB;Farine;4,50;3,00\n", "a discount"),
+        ("sku;title;price;quantity;unit\nB;Mehl;4,50;500;g\n", "single gram"),
+        ("sku;name;price;gültig ab\nB;Mehl;4,50;01.01.2030\n", "gültig ab (01.01.2030)"),
+        ("sku;name;price;Preisart\nB;Mehl;4,50;netto\n", "Preisart (netto)"),
+        ("sku;name;price;Action\nB;Farine;4,50;supprimer\n", "Action (supprimer)"),
+        ("sku;name;price;En vente\nB;Farine;4,50;non\n", "En vente (non)"),
+        ("sku;name;price;Prix soldé\nB;Farine;4,50;3,00\n", "Prix soldé → sale_price"),
     ],
 )
 def test_doubtful_meaning_needs_confirmation(shop: ImportingShop, text: str, question: str) -> None:

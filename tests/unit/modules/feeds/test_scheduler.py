@@ -456,7 +456,7 @@ async def test_suspicious_unread_column_is_confirmed_once(member: FeedHarness) -
     member.add_feed(file)
     run = await member.run_feed()
     assert (run.status, member.stock()) == (FeedRunStatus.NEEDS_CONFIRMATION, {})
-    assert "'Rabattgruppe' is not read" in str(run.error_message)
+    assert "not read: Rabattgruppe (10%)" in str(run.error_message)
     assert (await member.run_feed(accept=True)).new == 1
     file.write_text("sku,title,price,Rabattgruppe\nA,Flour,2.50,15%\n")
     assert (await member.run_feed()).status is FeedRunStatus.PUBLISHED
@@ -479,5 +479,25 @@ async def test_source_without_names_does_not_delete_products(member: FeedHarness
     member.add_feed(file)
     await member.run_feed()
     file.write_text("sku,price,quantity\na000,10.00,1\na001,10.00,2\n")
-    await member.run_feed()
+    assert "columns have changed" in str((await member.run_feed()).error_message)
+    assert member.stock()["a002"] == "3"
+    await member.run_feed(accept=True)
     assert member.stock() == {"a000": "1", "a001": "2", "a002": "0"}
+
+
+async def test_each_new_zero_price_similar_sku_and_note_holds_the_feed(member: FeedHarness) -> None:
+    file, header = member.directory / "stock.csv", "Nr;Name;VK\n"
+    file.touch()
+    member.add_feed(file)
+    for rows, question in (
+        ("a;Tea;2", "VK → price"),
+        ("a;Tea;2\nb;Jam;0", "price of 0"),
+        ("a;Tea;0\nb;Jam;3", "price of 0"),
+        ("A;Tea;2\nb;Jam;3", "nearly the same"),
+        ("A;Tea;2\nb;Jam;3\nPreise netto", "Preise netto"),
+    ):
+        file.write_text(f"{header}{rows}\n")
+        run = await member.run_feed()
+        assert (run.status, question in str(run.error_message)) == (FeedRunStatus.NEEDS_CONFIRMATION, True)
+        await member.run_feed(accept=True)
+        assert (await member.run_feed()).status is FeedRunStatus.UNCHANGED

@@ -374,7 +374,10 @@ async def test_import_asks_for_column_mapping_and_previews(node: RunningNode, me
     name = re.findall(r'name="file" value="([^"]+)"', mapping_response.text)[0]
     form = {"form": member.form, "file": name, "column-0": "sku", "column-1": "", "column-2": ""}
     assert "One column must be mapped to the product name" in parse_page(await send("/continue", form), 400).text
-    rendered = parse_page(await send("/continue", form | {"column-1": "title", "preview": "1"})).text
+    preview = await send("/continue", form | {"column-1": "title", "preview": "1"})
+    rendered = parse_page(preview).text
+    assert all(text in rendered for text in ("What buyers will see", "Bem (frisch)", "No column is read as the price"))
+    form["confirmed"] = re.findall(r'name="confirmed" value="(\w+)"', preview.text)[0]
     assert "2 new products" in rendered
     assert (await node.perform(rpc(ListInventory)))["total"] == 0
     assert "2 products imported" in parse_page(await send("/continue", form | {"column-1": "title"})).text
@@ -395,7 +398,7 @@ async def test_import_asks_for_confirmation_and_can_be_undone(node: RunningNode,
     async def get_price() -> Any:
         return (await node.perform(rpc(ListInventory)))["listings"][0]["price"]["minor"]
 
-    assert "Columns not read: shelf" in parse_page(await upload(b"sku,title,price,shelf\nA,Oats,2.40,B4\n")).text
+    assert "Columns not read: shelf" in parse_page(await upload(b"sku,title,price,shelf\nA,Oats,2.40,\n")).text
     question = await upload(b"sku,title,price\nA,Oats,240\n")
     assert "A (from 2.40 EUR to 240.00 EUR)" in parse_page(question).text
     name = re.findall(r'name="file" value="([^"]+)"', question.text)[0]

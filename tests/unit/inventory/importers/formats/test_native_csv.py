@@ -158,7 +158,6 @@ def test_price_uses_exponent_of_row_currency(tmp_path: Path) -> None:
         ("A,b,1,EUR,--1,", "quantity: '-1' is negative"),
         ("A,b,1,EUR,lots,", "quantity: 'lots' is not a number"),
         ("A,b,1,EUR,0.0001,", "quantity: .*more than three decimals"),
-        ("A,b,1,EUR,1,4.00638E+12", "gtin: .*was rounded by a spreadsheet"),
         (f"{'A' * 65},b,1,EUR,1,", "a SKU must be 1 to 64 bytes"),
         (f"A,{'x' * 501},1,EUR,1,", "the title is 501 bytes long"),
         ("A,bell \x07,1,EUR,1,", "control character"),
@@ -206,8 +205,6 @@ def test_quantity_only_table_updates_stock(tmp_path: Path) -> None:
         "row 3: has no SKU",
         "row 5: in stock: 'perhaps' is not a valid yes/no value",
     ]
-    with pytest.raises(UnreadableFileError, match=r"'Article' in stock\.csv may be the product name"):
-        import_csv(tmp_path, "Article;Référence;Prix TTC;Quantité\nPain;P1;3,50;7\n")
 
 
 def test_spreadsheet_artifacts_and_totals_row_are_handled(tmp_path: Path) -> None:
@@ -219,10 +216,3 @@ def test_spreadsheet_artifacts_and_totals_row_are_handled(tmp_path: Path) -> Non
     assert "was rounded by a spreadsheet" in str(outcomes[1])
     assert isinstance(outcomes[2], SkippedRow)
     assert "has no SKU" in str(outcomes[3])
-
-
-def test_probable_price_column_is_not_silently_skipped(tmp_path: Path) -> None:
-    with pytest.raises(UnreadableFileError, match=r"Column 'Start price' in stock\.csv may be the price"):
-        import_csv(tmp_path, "sku,title,Start price\nA,Bread,1.00\n")
-    (bread,) = import_csv(tmp_path, "sku,title,Price list\nA,Bread,summer\n")  # The values are not prices.
-    assert isinstance(bread, ImportedListing)

@@ -179,7 +179,7 @@ def test_invalid_row_is_reported_and_import_continues(tmp_path: Path, cells: dic
 
 def test_duplicate_variant_sku_error_names_both_rows(tmp_path: Path) -> None:
     outcomes = import_rows(
-        tmp_path, product_row(v1="Red", sku="B"), {"handle": "bell", "v1": "Blue", "price": "1", "sku": "B"}
+        tmp_path, product_row(v1="Red", sku="B"), {"handle": "bell", "v1": "Red", "price": "1", "sku": "B"}
     )
     assert summarize_bad_rows([outcomes[1]]) == ["row 3: SKU 'B' in row 3 is already used in row 2"]
 
