@@ -156,7 +156,7 @@ def write_csv(path: Path, count: int, *, changed: bool) -> None:
         for number in range(count):
             first, second, third = rng.choices(_WORDS, k=3)
             quantity = rng.randrange(500) + (changed and number % 100 == 0)
-            price = f"{rng.randrange(1_000)}.{rng.randrange(100):02d}"
+            price = f"{rng.randrange(1_000)}.{rng.randrange(100) or 1:02d}"  # an import would ask about 0.00
             text = f"Of {second} and {third}, made to last."
             title = f"{first.title()} {second} {number}"
             writer.writerow([f"A-{number}", title, text, price, "EUR", quantity, "piece", "Tilia", f"Goods > {third}"])

@@ -11,6 +11,7 @@ import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from decimal import Decimal
 from enum import StrEnum
 from functools import partial
 from itertools import islice
@@ -155,6 +156,8 @@ _STRICT_PARSERS: dict[str, Callable[[str], object]] = {
 _NAMED_SCORE = 60
 _SAMPLE_ROWS = 2_000
 _MAX_TESTED_VALUES = 200
+_MAX_PRICE_CANDIDATES = 3
+"""With more unnamed columns of numbers, the seller has to choose the price."""
 _MAX_EXAMPLES = 3
 
 
@@ -334,19 +337,24 @@ def _keep_native_fields(own: list[str], assignments: _Assignments) -> None:
 def _find_price_column(header: Sequence[str], cells: Sequence[Sequence[str]], assignments: _Assignments) -> None:
     """If no name gives the price away, take the largest of a few columns of numbers: costs and stock are smaller."""
     medians, taken = {}, [index for index, (field, _) in assignments.items() if field.startswith("price")]
-    for index in taken or range(len(header)):
+    if any(_score_name(normalize_name(header[index])) for index in taken):
+        return
+    for index in range(len(header)):
         words = normalize_name(header[index])
         if _score_name(words) or not _may_hold("price", words) or NOT_STOCK.search(words):
             continue
         values = [cell for cell in cells[index][:_MAX_TESTED_VALUES] if _can_parse(_parse_decimal, cell)]
         numbers = list(map(_parse_decimal, values))
-        is_counter = not taken and numbers == sorted(numbers)
-        if 2 * len(numbers) > len(cells[index][:_MAX_TESTED_VALUES]) and not is_counter and 1 < median(numbers) < 10**6:
+        is_counter = index not in taken and numbers == sorted(numbers)
+        if 2 * len(numbers) > len(cells[index][:_MAX_TESTED_VALUES]) and not is_counter and 1 < median(numbers) < 10**8:
             medians[index] = median(numbers)
-    if 0 < len(medians) <= 3 and len(medians) >= len(taken):
+    candidates = {index: medians.get(index, Decimal(0)) for index in (*taken, *medians)}
+    if taken and len(candidates) > _MAX_PRICE_CANDIDATES:
+        assignments |= dict.fromkeys(candidates, ("price" + UNDECIDED, MappingReason.AMBIGUOUS))
+    elif 0 < len(candidates) <= _MAX_PRICE_CANDIDATES:
         for index in taken:
             del assignments[index]
-        assignments[max(medians, key=medians.__getitem__)] = "price", MappingReason.MONEY
+        assignments[max(taken or candidates, key=candidates.__getitem__)] = "price", MappingReason.MONEY
 
 
 def _find_amount_column(header: Sequence[str], fields: Mapping[int, str]) -> int | None:
@@ -411,8 +419,12 @@ def _score_column(name: str, cells: list[str], row_count: int) -> dict[str, tupl
     if name.casefold().startswith(native_csv.ATTRIBUTE_PREFIX):
         return {ATTRIBUTE_FIELD: (100, MappingReason.NAME)}
     words, exact = normalize_name(name), native_csv.field_for_column(name.casefold())
-    if exact == "text" and "title" in _score_values(cells, row_count):  # short: the name, unless another column is
-        return {"title": (_NAMED_SCORE + 1, MappingReason.SHORT_TEXT), exact: (_NAMED_SCORE, MappingReason.NAME)}
+    if (exact == "text" or words.endswith(" description")) and "title" in _score_values(cells, row_count):
+        # A short description is the name, unless another column is.
+        return {
+            "title": (_NAMED_SCORE + 1 + bool(exact), MappingReason.SHORT_TEXT),
+            "text": (_NAMED_SCORE, MappingReason.NAME),
+        }
     if exact == "sku" and len(cells) < row_count / 2:  # most likely optional in the program that wrote it
         return {}
     if exact and exact not in _PREFERRED_NAMES and _values_fit_field(exact, cells):
@@ -425,7 +437,7 @@ def _score_column(name: str, cells: list[str], row_count: int) -> dict[str, tupl
     scores = _score_values(cells, row_count)
     if len(cells) < 0.98 * row_count or len(set(cells)) < 0.9 * len(cells):
         name_scores.pop("sku", None)
-    if name_scores or _NOT_MONEY.search(words):
+    if name_scores or _NOT_MONEY.search(words) or len(cells) < 0.8 * row_count:
         scores.pop("price", None)
     if "quantity" in name_scores and cells and not is_numeric:  # "yes" or "500 g"
         name_scores |= dict.fromkeys(("available", "pack"), _NAMED_SCORE)

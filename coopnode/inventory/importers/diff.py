@@ -14,6 +14,7 @@ import msgspec
 from coopnode.common import units
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_milli
+from coopnode.inventory.importers.models import with_key
 from coopnode.inventory.importers.sku_index import CompactIndex
 from coopnode.inventory.operations import get_listing_price
 from coopnode.inventory.price_schedules import get_basis
@@ -213,12 +214,14 @@ class ImportDiff:
                 or (finding is _Finding.SOLD_OUT and counts[finding] < max(MIN_SOLD_OUT, 0.9 * self._stocked))
             ):
                 continue
-            yield Message(
-                "{problem} Products affected: {count:,}, such as {example}.",
-                problem=_describe_finding(finding),
-                count=counts[finding],
-                example=self._first_findings[finding],
-                key=(finding.name, self._checksums[finding]) if finding in self._checksums else "",
+            yield with_key(
+                Message(
+                    "{problem} Products affected: {count:,}, such as {example}.",
+                    problem=_describe_finding(finding),
+                    count=counts[finding],
+                    example=self._first_findings[finding],
+                ),
+                (finding.name, self._checksums[finding]) if finding in self._checksums else "",
             )
         if _is_most(withdrawn := self._counts["withdrawn"], product_count):
             yield Message(

@@ -266,6 +266,11 @@ def parse_rows(rows: Iterable[SourceRowT | BadRow], parse: Callable[[SourceRowT]
             yield row.to_bad_row(error.message)
 
 
+def with_key(question: Message, key: object) -> Message:
+    """Record what a question is about, so that a feed asks again if that changes."""
+    return Message(question.id, **question.values, key=key)
+
+
 def describe_row_position(row: int, line: int | None) -> Message:
     """Format a row's position in the file for the import report."""
     if row > SHEET_ROWS:

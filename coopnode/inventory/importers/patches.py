@@ -24,6 +24,7 @@ from coopnode.inventory.importers.models import (
     RowResult,
     WithdrawnRow,
     describe_row_position,
+    with_key,
 )
 from coopnode.inventory.importers.sku_index import CompactIndex, normalize_sku
 from coopnode.protocol.catalog import records
@@ -124,11 +125,13 @@ class _RowEncoder:
         if first is not None and first % _CHECKSUMS != checksum:
             self._similar_checksum ^= checksum
             if self._context:
-                self._context.doubts["sku"] = Message(
-                    "SKU '{sku}' is nearly the same as the one in {position}. They would be separate products.",
-                    sku=row.sku,
-                    position=describe_row_position(first // _CHECKSUMS, None),
-                    key=self._similar_checksum,
+                self._context.doubts["sku"] = with_key(
+                    Message(
+                        "SKU '{sku}' is nearly the same as the one in {position}. They would be separate products.",
+                        sku=row.sku,
+                        position=describe_row_position(first // _CHECKSUMS, None),
+                    ),
+                    self._similar_checksum,
                 )
             first = self._rows_by_sku.add(b"\xff" + key, row.row * _CHECKSUMS)
         if first is None:

@@ -32,6 +32,7 @@ from coopnode.inventory.importers.models import (
     ImportedStockLevel,
     ReadContext,
     RowResult,
+    with_key,
 )
 from coopnode.inventory.importers.row_prices import RowPriceParser
 from coopnode.inventory.importers.sizes import parse_size
@@ -215,8 +216,9 @@ class ProductRowParser:
         """Clear a price such as "on request", and return whether there was one."""
         if not (text := row.get("price")[:40]) or any(map(str.isdigit, text)):
             return False
-        doubt = Message(
-            "Products whose price is a text, such as '{text}', would be listed without a price.", text=text, key=text
+        doubt = with_key(
+            Message("Products whose price is a text, such as '{text}', would be listed without a price.", text=text),
+            text,
         )
         self._context.report_doubt("worded", doubt)
         row.cells["price"] = ""

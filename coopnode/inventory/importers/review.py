@@ -26,6 +26,7 @@ from coopnode.inventory.importers.models import (
     ImportedListing,
     RowResult,
     describe_row_position,
+    with_key,
 )
 from coopnode.inventory.importers.patches import encode_rows
 from coopnode.inventory.importers.tables import RawRow, TableSource
@@ -90,11 +91,13 @@ class FileReading:
                         row.listing.pop(name, None)  # type: ignore[misc]
                     row.complete_fields |= PRICE_FIELDS - {"tax_included"}
                     zero_count, checksum = zero_count + 1, checksum + crc32(row.sku.encode(errors="replace"))
-                    self._context.doubts["zero"] = Message(
-                        "Products with a price of 0 would be listed without a price: {count:,}, such as '{sku}'.",
-                        count=zero_count,
-                        sku=row.sku[:64],
-                        key=checksum,
+                    self._context.doubts["zero"] = with_key(
+                        Message(
+                            "Products with a price of 0 would be listed without a price: {count:,}, such as '{sku}'.",
+                            count=zero_count,
+                            sku=row.sku[:64],
+                        ),
+                        checksum,
                     )
                 elif price is None and row.dated_prices:
                     last_day = max((dated.valid_until or date.max).toordinal() for dated in row.dated_prices)
@@ -129,28 +132,31 @@ class FileReading:
         has_header = any(not name.startswith("#") for name in table.columns)
         if (mapping := self._file.mapping) and (self._is_new("mapping") or not has_header):
             pairs = (f"{name} → {mapping[name.casefold()]}" for name in table.header if mapping.get(name.casefold()))
-            yield Message(
-                "This layout is new. Its columns are read as: {columns}.", columns=_join(pairs), key=self.layout_id
+            yield with_key(
+                Message("This layout is new. Its columns are read as: {columns}.", columns=_join(pairs)), self.layout_id
             )
             if "title" in mapping.values() and "price" not in mapping.values():
-                yield Message("No column is read as the price.", key=self.layout_id)
+                yield with_key(Message("No column is read as the price."), self.layout_id)
         examples = _find_examples(table, [name for name in unread if _hash(self.layout_id, name) not in self._answers])
         if names := sorted(filter(self._is_new, examples)):
             columns = _join(f"{name} ({example[:30]})" for name, example in examples.items())
-            yield Message("These columns have values, but are not read: {columns}.", columns=columns, key=_hash(names))
+            yield with_key(
+                Message("These columns have values, but are not read: {columns}.", columns=columns), _hash(names)
+            )
         notes = {_DATE_OR_TIME.sub("", note): note for note in self._context.notes}
         if new := [note for note in notes if self._is_new(f"note {note}")]:
             text = _join(f"“{notes[note]}”" for note in new)
-            yield Message(
-                "These notes and headings are not applied to the products: {notes}. To set a currency or net "
-                "prices, name the price column like 'Price net CHF'.",
-                notes=text,
-                key=_hash(new),
+            yield with_key(
+                Message(
+                    "These notes and headings are not applied to the products: {notes}. To set a currency or net "
+                    "prices, name the price column like 'Price net CHF'.",
+                    notes=text,
+                ),
+                _hash(new),
             )
         for omission in self._context.omissions:
-            omission.values["key"] = _hash(str(omission))
             if self._is_new(str(omission)):
-                yield omission
+                yield with_key(omission, _hash(str(omission)))
             else:
                 self._context.report_remark(omission)
 

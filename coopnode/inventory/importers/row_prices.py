@@ -15,7 +15,7 @@ from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.cell_escaping import split_list
 from coopnode.inventory.importers.column_names import PriceColumn
 from coopnode.inventory.importers.detail_fields import DETAIL_FIELDS
-from coopnode.inventory.importers.models import DatedPrice, ReadContext
+from coopnode.inventory.importers.models import DatedPrice, ReadContext, with_key
 from coopnode.inventory.importers.price_tiers import build_pricing
 from coopnode.inventory.importers.sizes import is_us_seller
 from coopnode.inventory.importers.tables import TableRow
@@ -165,8 +165,8 @@ class RowPriceParser:
         if not codes or self._currency in codes:
             return self._currency
         if len(codes) > 1:
-            doubt = Message(
-                "Prices such as {price} are read as {currency}.", price=price[:40], currency=codes[0], key=codes[0]
+            doubt = with_key(
+                Message("Prices such as {price} are read as {currency}.", price=price[:40], currency=codes[0]), codes[0]
             )
             self._context.report_doubt(codes[0], doubt)
         return codes[0]

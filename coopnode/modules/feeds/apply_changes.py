@@ -23,6 +23,7 @@ from coopnode.core.host import NodeHost
 from coopnode.core.own_records import load_own_records
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers.diff import ImportDiff, RecordDiff
+from coopnode.inventory.importers.models import with_key
 from coopnode.inventory.importers.patches import WITHDRAWAL, decode_patch
 from coopnode.inventory.importers.pipeline import ImportReport
 from coopnode.inventory.importers.plan import ImportPlanner
@@ -197,7 +198,7 @@ def _preview_draft(
 
 def ask_about_layout(layout_id: str) -> Message:
     """Return the question that holds a feed if it has only been published with other layouts."""
-    return Message("The file's format or columns have changed.", key=layout_id)
+    return with_key(Message("The file's format or columns have changed."), layout_id)
 
 
 _LAYOUT_CHANGED = ask_about_layout("").id

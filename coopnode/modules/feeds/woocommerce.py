@@ -328,12 +328,13 @@ class _PriceSettings:
 
     def get_tax_cells(self, item: Json) -> dict[str, str]:
         """Return the tax of a product or variation, as cells named by field."""
+        tax_class = {"tax_class": str(item.get("tax_class") or "")}  # kept, as in an export, where no rate is known
         if not self.has_taxes:
-            return {}
+            return tax_class
         if item.get("tax_status", "taxable") != "taxable":
             return {"tax_percent": "0"}
         rate = self.rates.get(item.get("tax_class") or "standard")
-        cells = {} if rate is None else {"tax_percent": f"{Decimal(rate) / 100:f}"}
+        cells = tax_class if rate is None else {"tax_percent": f"{Decimal(rate) / 100:f}"}
         return cells | ({"tax_included": "no"} if self.prices_exclude_tax else {})
 
 

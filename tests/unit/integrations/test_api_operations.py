@@ -184,7 +184,7 @@ async def test_python_client_takes_an_order_from_acceptance_to_refund(market: Or
 
 async def test_import_needs_confirmation_and_its_undo_deducts_untracked_sales(market: OrderEnvironment) -> None:
     order = market.buy()
-    body = {"content": "sku,title,available,status_code\nflour,Flour,yes,hidden\n"}
+    body = {"content": "sku,title,available,status_code\nflour,Flour,yes,H2\n"}
     async with serve_shop(market) as shop:
         before = await get_quantities(shop)
         refused = await shop.call("POST /imports", body)
@@ -193,6 +193,7 @@ async def test_import_needs_confirmation_and_its_undo_deducts_untracked_sales(ma
         assert await get_quantities(shop) == before
         result = await shop.json("POST /imports", body | {"confirm": True})
         assert (result["changed"], result["unread_columns"], len(result["warnings"])) == (1, ["status_code"], 1)
+        assert result["samples"][0]["cells"]["status_code"] == "H2"
         await shop.json(f"POST /orders/{order}/accept", {})
         await shop.json("POST /imports/undo")
         assert int((await get_quantities(shop))["flour"]) == int(before["flour"]) - 3

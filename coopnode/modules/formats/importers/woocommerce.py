@@ -33,6 +33,7 @@ _API_COLUMNS = (
     *("id", "type", "sku", "gtin, upc, ean, or isbn", "name", "published", "visibility in catalog", "description"),
     *("short description", "regular price", "sale price", "date sale price starts", "date sale price ends"),
     *("in stock?", "stock", "backorders allowed?", "categories", "tags", "brands", "images", "parent"),
+    "tax class",
 )
 
 

@@ -8,6 +8,7 @@ import pytest
 
 from coopnode.inventory.importers import runner
 from coopnode.inventory.importers.spreadsheet_worker import format_cell
+from coopnode.inventory.importers.tables import UnknownColumnsError
 from tests.support.import_files import read_listings
 from tests.support.members import InMemoryCoop
 from tests.unit.inventory.importers.importing_shop import ImportingShop
@@ -101,9 +102,15 @@ def test_name_is_only_replaced_by_a_column_that_says_so(shop: ImportingShop) -> 
     assert "not read: Bem" in ask(shop, "sku;quantity;Bem\nP1;7;counted twice\n")
 
 
+def test_price_is_not_guessed_among_many_unnamed_numbers(shop: ImportingShop) -> None:
+    with pytest.raises(UnknownColumnsError):
+        shop.import_text("Green tea,1.04,900,80,7\nOat milk,1.04,300,20,5\n", confirm=True)
+
+
 def test_zero_price_needs_a_decision(shop: ImportingShop) -> None:
     assert not ask(shop, "sku,title,price\nZ,Saw,300\n")
-    assert "price of 0" in ask(shop, text := "sku,title,price\nZ,Saw,0\n")
+    text = "sku,title,price\nZ,Saw,0\n"
+    assert "price of 0" in ask(shop, text)
     shop.import_text(text, confirm=True)
     assert "price_minor" not in shop.get_listings()["Z"]
     assert "price of 0" in ask(shop, text + "Y,Axe,0.00\n")
