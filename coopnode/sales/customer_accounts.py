@@ -47,6 +47,7 @@ class PrepaidEntry(Struct, frozen=True):
     amount_minor: int
     currency: str
     reference: str
+    customer_id: bytes
 
 
 class CustomerContract:

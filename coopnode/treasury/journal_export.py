@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import csv
 import io
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import UTC, datetime
+from typing import Any
 
 from coopnode.common.i18n import format_month
 from coopnode.common.money import format_amount, format_minor
@@ -49,6 +50,16 @@ def export_journal(
                     f"    {CONTRA_ACCOUNTS[entry.kind]}\n\n"
                 )
     return output.getvalue()
+
+
+def export_vat(invoices: Iterable[Mapping[str, Any]]) -> str:
+    """Return hledger transactions that take the VAT on fee invoices out of the income."""
+    return "".join(
+        f"{datetime.fromtimestamp(row['at_ms'] / 1_000, UTC):%Y-%m-%d} * VAT | {_sanitize(row['number'])}\n"
+        f"    Income:Fees  {format_minor(row['tax_minor'], row['currency'])}\n    Liabilities:VAT\n\n"
+        for row in invoices
+        if row["tax_minor"]
+    )
 
 
 def _iter_postings(entry: JournalEntry) -> Iterator[tuple[bytes, int, str]]:

@@ -10,7 +10,6 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
-from coopnode.common.i18n import _, format_month
 from coopnode.common.inputs import parse_date_ms, parse_last_day_ms
 from coopnode.common.money import format_minor, parse_price_input
 from coopnode.common.schemas import Json
@@ -33,17 +32,15 @@ from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.statements import MemberStatement
 from coopnode.sales.payments.transfers import parse_party
 from coopnode.storage import Transaction
-from coopnode.treasury import audits, billing_statements, bills, journal_export, payouts, reports, views
+from coopnode.treasury import audits, billing_statements, journal_export, payouts, reports, views
 from coopnode.treasury.journal_export import FILE_EXTENSIONS
 from coopnode.treasury.rpc_schemas import (
     ExportJournal,
     ExportStatements,
     GetSpendingCover,
     GetStatement,
-    GetStatementBill,
     GetTreasuryReport,
     MarkStatementPaid,
-    MemberBill,
     ProofRequestResult,
     RecordedJournalEntry,
     RecordJournalEntry,
@@ -75,7 +72,7 @@ def get_spending_cover(tx: Transaction, context: NodeContext, request: GetSpendi
 
 def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJournalEntry) -> RecordedJournalEntry:
     """Record a payment to or from the co-op. Raises NodeError if it is invalid or this member is not the treasurer."""
-    _require_treasurer(tx, context)
+    require_treasurer(tx, context)
     entry = _build_journal_entry(tx, context, request)
     if entry.kind not in journal.INCOME_KINDS and not request.allow_excess:
         is_year_open = entry.accounting_month // 100 >= to_month(context.env.now_ms()) // 100
@@ -88,12 +85,12 @@ def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
                 "money has really been paid, record it as an excess payment.",
                 amount=format_minor(remaining_minor, entry.currency),
             )
-    return _publish(tx, context, dict(entry.record))
+    return publish_journal_records(tx, context, dict(entry.record))
 
 
 def reverse_journal_entry(tx: Transaction, context: NodeContext, request: ReverseJournalEntry) -> RecordedJournalEntry:
     """Void any treasurer's journal entry. Both stay visible. Treasurer only."""
-    _require_treasurer(tx, context)
+    require_treasurer(tx, context)
     prefix, reason = request.entry.strip().lower(), " ".join(request.reason.split())
     entries = reports.load_journal(tx, context).entries if len(prefix) >= _MIN_ID_CHARS else ()
     matches = [entry for entry in entries if entry.entry_id.hex().startswith(prefix)]
@@ -105,19 +102,21 @@ def reverse_journal_entry(tx: Transaction, context: NodeContext, request: Revers
         raise InvalidInputError("This entry has already been reversed.")
     if not 0 < len(reason.encode()) <= 500 or not reason.isprintable():
         raise InvalidInputError("Enter a short reason for the reversal.")
-    return _publish(tx, context, {"kind": journal.REVERSAL, "reverses": matches[0].entry_id, "description": reason})
+    return publish_journal_records(
+        tx, context, {"kind": journal.REVERSAL, "reverses": matches[0].entry_id, "description": reason}
+    )
 
 
 def set_treasury_account(tx: Transaction, context: NodeContext, request: SetTreasuryAccount) -> RecordedJournalEntry:
     """Publish the account into which members pay their statements. Treasurer only."""
-    _require_treasurer(tx, context)
+    require_treasurer(tx, context)
     party = parse_party(request.account.name, request.account.iban, request.account.bic)
-    return _publish(
+    return publish_journal_records(
         tx, context, {"kind": journal.BANK_ACCOUNT, "name": party.name, "iban": party.iban, "bic": party.bic}
     )
 
 
-def _publish(tx: Transaction, context: NodeContext, *values: Json) -> RecordedJournalEntry:
+def publish_journal_records(tx: Transaction, context: NodeContext, *values: Json) -> RecordedJournalEntry:
     """Add records to the journal, dated now unless they have a date, and return the ID of the first."""
     now_ms = context.env.now_ms()
     rows = [
@@ -150,31 +149,6 @@ def get_statement(tx: Transaction, context: NodeContext, request: GetStatement) 
     return report
 
 
-def get_statement_bill(tx: Transaction, context: NodeContext, request: GetStatementBill) -> MemberBill:
-    """Return a member's billing statement as a document. Raises InvalidInputError unless exactly one matches."""
-    report = get_statement(tx, context, GetStatement(request.period, request.member))
-    matches = [row for row in report.statements if request.currency.upper() in ("", row.currency)]
-    if len(matches) != 1 or report.first_month != report.last_month:
-        raise InvalidInputError("No single statement matches. Specify its month and currency.")
-    return MemberBill(
-        title=_("Statement for {month}", month=format_month(report.last_month)),
-        number=matches[0].number,
-        issuer=[context.require_membership().roster.name],
-        recipient=bills.get_address(tx, context, bytes.fromhex(report.member)),
-        currency=matches[0].currency,
-        items=[
-            (" · ".join(filter(None, (section.title, item.member_name))), item.order_number, -item.amount.minor)
-            for section in matches[0].sections
-            for item in section.items
-        ],
-        due_minor=-matches[0].outstanding.minor,
-        account=report.account,
-        issued_ms=context.env.now_ms(),
-        due_ms=report.due_ms,
-        has_ended=report.has_ended,
-    )
-
-
 def export_statements(tx: Transaction, context: NodeContext, request: ExportStatements) -> TreasuryExport:
     """Return all members' monthly billing statements as CSV."""
     period = parse_statement_period(request.period, context.env.now_ms())
@@ -183,7 +157,7 @@ def export_statements(tx: Transaction, context: NodeContext, request: ExportStat
 
 def mark_statement_paid(tx: Transaction, context: NodeContext, request: MarkStatementPaid) -> StatementSettlement:
     """Record the payments that settle a member's monthly billing statement. Treasurer only."""
-    _require_treasurer(tx, context)
+    require_treasurer(tx, context)
     period, member_id = parse_statement_period(request.period, context.env.now_ms()), parse_member_id(request.member)
     if period.first != period.last:
         raise InvalidInputError("A statement covers one month. Specify it like 2026-12.")
@@ -201,7 +175,7 @@ def mark_statement_paid(tx: Transaction, context: NodeContext, request: MarkStat
     values = [
         fields | {"kind": kind.value, "amount_minor": minor} for kind, minor in statement.get_settlement_entries()
     ]
-    _publish(tx, context, *values)
+    publish_journal_records(tx, context, *values)
     amount = PriceSchema.from_minor(statement.outstanding_minor, currency)
     return StatementSettlement(get_publication_status(tx, context), amount)
 
@@ -236,9 +210,12 @@ def export_journal(tx: Transaction, context: NodeContext, request: ExportJournal
     if request.format not in FILE_EXTENSIONS:
         raise InvalidInputError("Unknown export format. Choose one of: {formats}.", formats=", ".join(FILE_EXTENSIONS))
     period = parse_period(request.period, context.env.now_ms())
-    entries = [entry for entry in reports.load_journal(tx, context).entries if period.contains(entry.payment_month)]
+    loaded = reports.load_journal(tx, context)
+    entries = [entry for entry in loaded.entries if period.contains(entry.payment_month)]
     get_payee = partial(reports.get_payee, catalog=CatalogReader(tx, context))
-    return TreasuryExport(journal_export.export_journal(entries, request.format, get_payee))
+    text = journal_export.export_journal(entries, request.format, get_payee)
+    invoices = (row for row in loaded.invoices if period.contains(to_month(row["at_ms"])))
+    return TreasuryExport(text + (journal_export.export_vat(invoices) if request.format == "hledger" else ""))
 
 
 def parse_period(text: str, now_ms: int) -> AccountingPeriod:
@@ -258,7 +235,8 @@ def parse_period(text: str, now_ms: int) -> AccountingPeriod:
     return AccountingPeriod(first + month, first + month) if month else AccountingPeriod(first + 1, first + 12)
 
 
-def _require_treasurer(tx: Transaction, context: NodeContext) -> None:
+def require_treasurer(tx: Transaction, context: NodeContext) -> None:
+    """Raise NodeError unless this member is a treasurer now."""
     if not reports.is_treasurer(tx, context):
         raise NodeError(
             "Only the treasurer can record journal entries. To elect one, run `coopnode vote propose --elect "
@@ -337,7 +315,6 @@ OPERATIONS = (
     mutation(ReverseJournalEntry, reverse_journal_entry),
     mutation(SetTreasuryAccount, set_treasury_account),
     query(GetStatement, get_statement),
-    query(GetStatementBill, get_statement_bill),
     query(ExportStatements, export_statements),
     mutation(MarkStatementPaid, mark_statement_paid),
     mutation(RequestProof, request_proof),

@@ -219,23 +219,6 @@ class StatementReportView(Struct):
     discrepancies: list[TradeDiscrepancyView]
 
 
-class MemberBill(Struct):
-    """A request for payment, as of `issued_ms`. Positive amounts are owed by the recipient."""
-
-    title: str
-    number: str
-    issuer: list[str]
-    recipient: list[str]
-    currency: str
-    items: list[tuple[str, str, int]]
-    """(description, order number, amount in minor units)"""
-    due_minor: int
-    account: TreasuryBankAccount | None
-    issued_ms: int
-    due_ms: int
-    has_ended: bool
-
-
 class TreasuryExport(Struct):
     """The contents of a file exported from the treasury."""
 
@@ -331,15 +314,6 @@ class GetStatement(RpcRequest[StatementReportView], tag="treasury.statement"):
     permission = Permission.TREASURY_READ
     period: str = ""
     member: str = ""
-
-
-class GetStatementBill(RpcRequest[MemberBill], tag="treasury.bill"):
-    """Return a member's billing statement in one currency as a document."""
-
-    permission = Permission.TREASURY_READ
-    period: str = ""
-    member: str = ""
-    currency: str = ""
 
 
 class ExportStatements(RpcRequest[TreasuryExport], tag="treasury.export_statements"):

@@ -245,6 +245,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "own-goods": f"/admin/storefronts/items?member={me}&sku=lamp",
         "own-delivery": "/admin/shipping",
         "admin-delivery-days": "/admin/delivery-days",
+        "admin-bills": "/admin/bills",
         "admin-books": "/admin/books?first=2020-01-01&last=2099-12-31",
         "admin-pickup-routes": "/admin/pickup-routes",
         "admin-branding": "/admin/branding",

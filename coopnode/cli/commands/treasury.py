@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import click
 
 from coopnode.catalog.schemas import PriceSchema
@@ -102,20 +100,6 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
             f"{trade.buyer_name}, who reports {_format_report(trade.bought)}. Only amounts that both confirm are "
             "included."
         )
-
-
-@add_command(treasury, "bill", "2026-12 --file bill.pdf")
-@click.argument("period", required=False, default="")
-@click.option("--member", default="", help="Member ID. Default: your own.")
-@click.option("--currency", default="", type=CURRENCY, help="Needed if the month has several currencies.")
-@click.option("--file", required=True, type=click.Path(dir_okay=False, path_type=Path), help="The PDF to write.")
-def save_bill(state: CliContext, /, *, file: Path, **fields: str) -> None:
-    """Save a monthly statement as a PDF."""
-    from coopnode.treasury import bills
-
-    file.write_bytes(bills.render_pdf(bill := state.execute(rpc_schemas.GetStatementBill(**fields))))
-    output.exit_if_json(bill)
-    output.print_line(f"Saved {bill.number} as {file}.")
 
 
 @add_command(treasury, "set-cost", "6.50 --description 'small server and its domain'", "0")

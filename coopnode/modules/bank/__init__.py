@@ -10,6 +10,7 @@ MODULE = Module(
     __name__,
     title=Message("Bank"),
     description=Message("Match bank statements with orders, and pay or collect monthly statements by direct debit."),
+    requires=["bills"],
     operations={
         "operations": ["bank"],
         "direct_debits.operations": ["treasury"],

@@ -9,6 +9,7 @@ from itertools import accumulate
 from string import ascii_uppercase
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.modules.bank.bills import BillIndex
 from coopnode.modules.bank.duplicates import is_similar_name, normalize_text
 from coopnode.modules.bank.tables import BankTransactionRow
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -21,6 +22,7 @@ from coopnode.storage.tables.issued_invoices import IssuedInvoiceRow
 from coopnode.storage.tables.orders import OrderFilter, OrderRow
 
 _ALL_ROWS = 2**31 - 1
+_BILL_NUMBER = re.compile(r"(?:FEE\W*[0-9A-F]{6}|COM)\W*[0-9]+", re.IGNORECASE)
 _MAX_NUMBER_PARTS = 16
 
 
@@ -29,6 +31,7 @@ class InvoiceIndex:
 
     def __init__(self, mailbox: MessageBox) -> None:
         self._mailbox, self._tx = mailbox, mailbox.tx
+        self.bills = BillIndex(mailbox)
 
     @cached_property
     def _documents(self) -> dict[str, list[IssuedInvoiceRow]]:
@@ -46,6 +49,7 @@ class InvoiceIndex:
 
     def search(self, text: str) -> list[IssuedInvoiceRow]:
         """Return the invoices that a text names. A part of a longer run of digits does not count."""
+        text = _BILL_NUMBER.sub(" X ", text) if self.bills.search(text) else text
         parts = re.findall("[A-Z]+|[0-9]+", text.upper()) if self._documents else []
         keys = (key for start in range(len(parts)) for key in accumulate(parts[start : start + _MAX_NUMBER_PARTS]))
         return list({row: None for key in keys for row in self._documents.get(key, ()) if row.kind == "invoice"})
@@ -97,6 +101,8 @@ class InvoiceIndex:
             *re.findall("[0-9]+(?:-[0-9]+)+", row.remittance),
             *(item.number for item in self.search(row.remittance)),
         }
+        if self.bills.may_be_meant(row):
+            return True
         if any((sale := self._tx.orders.get_sale_by_number(text)) and sale.thread_id not in owed for text in numbers):
             return True
         fitting = (sale for sale in self._unpaid if sale.total_minor == row.amount_minor or sale.thread_id in owed)

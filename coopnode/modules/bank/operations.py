@@ -7,7 +7,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor, format_money, parse_price_input
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.modules.bank import service, short_payments, views
+from coopnode.modules.bank import recovery, service, short_payments, views
 from coopnode.modules.bank.invoice_numbers import InvoiceIndex
 from coopnode.modules.bank.models import BankStatement
 from coopnode.modules.bank.rpc_schemas import (
@@ -63,6 +63,10 @@ def import_statements(tx: Transaction, context: NodeContext, request: ImportBank
         sum(len(item.entries) for item in items) for items in (request.statements, statements)
     )
     rows, duplicate_count = service.store_new_entries(tx, statements, InvoiceIndex(MessageBox(tx, context)))
+    recalled = recovery.recall_allocations(MessageBox(tx, context), rows, with_recent=True)
+    rows = [_require_transaction(tx, row.id) if row.id in recalled else row for row in rows]
+    duplicate_count += sum(row.status == TransactionStatus.MATCHED for row in rows)
+    rows = [row for row in rows if row.status != TransactionStatus.MATCHED]
     result = record_transactions(tx, context, RecordBankTransactions())
     return BankImportReport(
         statements=[
@@ -113,6 +117,8 @@ def list_transactions(tx: Transaction, context: NodeContext, request: ListBankTr
 def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBankTransaction) -> BankTransactionView:
     """Record all or part of a transaction under review on sales. Of several, none is overpaid."""
     mailbox, row = MessageBox(tx, context), _require_under_review(tx, request.transaction)
+    if recovery.recall_allocations(mailbox, [row]):
+        return _finish(mailbox, row.id)
     left_minor = _check_unchanged(_get_unallocated_minor(tx, row), request.expected_minor)
     amount_minor = (
         parse_price_input(request.amount, row.currency, "amount") if request.amount.strip() else abs(left_minor)
@@ -123,7 +129,13 @@ def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBan
         )
     if not all(map(str.strip, request.order.split(","))):
         raise InvalidInputError("Enter an order number.")
-    owed = InvoiceIndex(mailbox).resolve(request.order)
+    if keys := (invoices := InvoiceIndex(mailbox)).bills.search(request.order):
+        if left_minor < 0 or not (parts := service.spread_amount(amount_minor, invoices.bills.get_due(keys, row))):
+            raise InvalidInputError("This fee or commission has no such amount outstanding.")
+        for bill, part_minor in parts.items():
+            service.allocate_bill(mailbox, row, bill, part_minor)
+        return _finish(mailbox, row.id)
+    owed = invoices.resolve(request.order)
     shares = dict.fromkeys(owed, amount_minor if left_minor > 0 else -amount_minor)
     if len(owed) != 1:
         known = {item.thread_id for item in service.list_current_allocations(tx, row.id)}
@@ -143,6 +155,8 @@ def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBan
 def settle_transaction(tx: Transaction, context: NodeContext, request: SettleBankTransaction) -> BankTransactionView:
     """Accept a short payment as full payment of the sales that it names or is recorded on."""
     mailbox, row = MessageBox(tx, context), _require_transaction(tx, request.transaction)
+    if recovery.recall_allocations(mailbox, [row]):
+        return _finish(mailbox, row.id)
     if not (discounts := short_payments.plan_discounts(mailbox, row, InvoiceIndex(mailbox))):
         raise InvalidInputError(
             "This is not a small short payment. Assign it, and change the order to give a discount."
@@ -156,6 +170,8 @@ def settle_transaction(tx: Transaction, context: NodeContext, request: SettleBan
 def credit_transaction(tx: Transaction, context: NodeContext, request: CreditBankTransaction) -> BankTransactionView:
     """Record what is left of a transaction under review as prepaid credit."""
     mailbox, row = MessageBox(tx, context), _require_under_review(tx, request.transaction)
+    if recovery.recall_allocations(mailbox, [row]):
+        return _finish(mailbox, row.id)
     left_minor = _check_unchanged(_get_unallocated_minor(tx, row), request.expected_minor)
     service.allocate_prepaid(mailbox, row, request.customer, left_minor)
     return _finish(mailbox, row.id)
@@ -164,6 +180,8 @@ def credit_transaction(tx: Transaction, context: NodeContext, request: CreditBan
 def ignore_transaction(tx: Transaction, context: NodeContext, request: IgnoreBankTransaction) -> BankTransactionView:
     """Set aside what is left of a transaction under review."""
     row = _require_under_review(tx, request.transaction)
+    if row.review_reason == ReviewReason.OVERASSIGNED:
+        raise InvalidInputError("It was assigned both before and after a restore. Undo it and assign it once.")
     tx.table(BankTransactionTable).set_status(row.id, TransactionStatus.IGNORED.value)
     return _finish(MessageBox(tx, context), row.id)
 
@@ -171,7 +189,13 @@ def ignore_transaction(tx: Transaction, context: NodeContext, request: IgnoreBan
 def reopen_transaction(tx: Transaction, context: NodeContext, request: ReopenBankTransaction) -> BankTransactionView:
     """Undo a transaction's allocations with correcting entries, and return it to review."""
     mailbox, row = MessageBox(tx, context), _require_transaction(tx, request.transaction)
+    recovery.recall_allocations(mailbox, [row])
     for allocation in service.list_current_allocations(tx, row.id):
+        if allocation.outcome == service.BILLED:
+            if len(keys := InvoiceIndex(mailbox).bills.search(text := allocation.thread_id.decode())) != 1:
+                raise NotFoundError("You collect no fee or commission '{text}'.", text=text)
+            service.allocate_bill(mailbox, row, keys[0], -allocation.amount_minor)
+            continue
         if allocation.outcome == service.PREPAID:
             service.allocate_prepaid(mailbox, row, allocation.thread_id.hex(), -allocation.amount_minor)
             continue

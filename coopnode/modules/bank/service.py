@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from datetime import date, timedelta
 from enum import StrEnum
 from itertools import count
+from typing import TypeVar
 
 from coopnode.common.errors import NodeError
 from coopnode.common.inputs import parse_date_ms
@@ -19,6 +20,8 @@ from coopnode.modules.bank.invoice_numbers import InvoiceIndex
 from coopnode.modules.bank.models import BankStatement, StatementEntry
 from coopnode.modules.bank.rpc_schemas import TransactionStatus
 from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow, BankTransactionTable
+from coopnode.modules.bills import service as bills
+from coopnode.modules.bills.tables import BillKey
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.events import PaymentKind
@@ -30,9 +33,10 @@ from coopnode.sales.payments.references import find_payment_references
 from coopnode.storage import Transaction
 
 PAYMENT_ID_PREFIX = "bank:"
-REVERSED, REFUNDED, PREPAID, SETTLED = "reversed", "refunded", "prepaid", "settled"
+REVERSED, REFUNDED, PREPAID, SETTLED, BILLED = "reversed", "refunded", "prepaid", "settled", "billed"
 """Outcomes besides the `PaymentOutcome` values."""
 _ID_CHARS = 10
+KeyT = TypeVar("KeyT")
 
 
 class ReviewReason(StrEnum):
@@ -50,6 +54,8 @@ class ReviewReason(StrEnum):
     UNEXPECTED_DEBIT = "unexpected_debit"
     NOT_RECORDED = "not_recorded"
     REMAINDER = "remainder"
+    OVERASSIGNED = "overassigned"
+    OTHER_ACCOUNT = "other_account"
     REOPENED = "reopened"
 
 
@@ -100,7 +106,11 @@ def _store_series(
         elif entries[index][1].is_batch:
             reason = ReviewReason.BATCH
         else:
-            is_named = find_sales(tx, row.remittance) or invoices.search(row.remittance)
+            is_named = (
+                find_sales(tx, row.remittance)
+                or invoices.search(row.remittance)
+                or invoices.bills.search(row.remittance)
+            )
             reason = ReviewReason.QUEUED if is_named else ReviewReason.NO_REFERENCE
         rows.append(
             row._replace(
@@ -115,6 +125,8 @@ def _store_series(
 def record_transaction(mailbox: MessageBox, row: BankTransactionRow, invoices: InvoiceIndex) -> bool:
     """Record a queued transaction on the orders that it names and return True, or store why it needs review."""
     try:
+        if keys := invoices.bills.search(row.remittance):
+            return _record_bills(mailbox, row, keys, invoices)
         orders = {
             thread_id: recording.load_sale(mailbox, thread_id) for thread_id in find_sales(mailbox.tx, row.remittance)
         }
@@ -135,6 +147,31 @@ def record_transaction(mailbox: MessageBox, row: BankTransactionRow, invoices: I
     return False
 
 
+def _record_bills(mailbox: MessageBox, row: BankTransactionRow, keys: list[BillKey], invoices: InvoiceIndex) -> bool:
+    due = invoices.bills.get_due(keys, row)
+    if row.is_reversal or find_sales(mailbox.tx, row.remittance) or invoices.search(row.remittance):
+        reason = ReviewReason.OTHER_ORDER
+    elif sum(due.values()) != row.amount_minor or not all(map(due.get, keys)):
+        reason = ReviewReason.OTHER_AMOUNT
+    elif invoices.bills.is_other_account(keys, row):
+        reason = ReviewReason.OTHER_ACCOUNT
+    else:
+        for key, due_minor in due.items():
+            allocate_bill(mailbox, row, key, due_minor)
+        return True
+    mailbox.tx.table(BankTransactionTable).set_status(row.id, TransactionStatus.REVIEW.value, reason.value)
+    return False
+
+
+def allocate_bill(mailbox: MessageBox, row: BankTransactionRow, key: BillKey, amount_minor: int) -> None:
+    """Record part of a credit on a statement or commission. The opposite sign undoes it. Raises NodeError."""
+    at_ms = max(0, min(parse_date_ms(row.booked_on) + DAY_MS // 2, mailbox.context.env.now_ms()))
+    bills.record_payment(mailbox, key, amount_minor, at_ms, PAYMENT_ID_PREFIX + row.id)
+    earlier = (table := mailbox.tx.table(BankTransactionTable)).list_allocations(row.id)
+    new = BankAllocationRow(row.id, len(earlier), key.reference.encode(), amount_minor, BILLED)
+    add_allocation(table, row, earlier, new)
+
+
 def allocate(
     mailbox: MessageBox, row: BankTransactionRow, thread_id: bytes, order: OrderState, amount_minor: int
 ) -> None:
@@ -149,25 +186,31 @@ def allocate(
         amount_minor, outcome = forgotten_minor, PaymentOutcome.DUPLICATE.value
     else:
         outcome = _record(mailbox, row, thread_id, order, amount_minor)
-    _add_allocation(table, row, earlier, BankAllocationRow(row.id, len(earlier), thread_id, amount_minor, outcome))
+    add_allocation(table, row, earlier, BankAllocationRow(row.id, len(earlier), thread_id, amount_minor, outcome))
 
 
 def allocate_prepaid(mailbox: MessageBox, row: BankTransactionRow, customer: str, amount_minor: int) -> None:
     """Record part of a transaction as a customer's prepaid credit. The opposite sign undoes it. Raises NodeError."""
     table = mailbox.tx.table(BankTransactionTable)
     earlier = table.list_allocations(row.id)
-    total_minor = amount_minor + sum(item.amount_minor for item in earlier if item.outcome == PREPAID)
+    prepaid = [item for item in earlier if item.outcome == PREPAID]
+    own = [item for item in prepaid if item.thread_id.hex() == customer]  # a restore can leave it with two customers
+    total_minor = amount_minor + sum(item.amount_minor for item in own or prepaid)
     customer_id = customer_accounts.get_accounts(mailbox.tx).set_prepaid(
         mailbox.context, customer, f"{row.booked_on} {PAYMENT_ID_PREFIX}{row.id}", total_minor, row.currency
     )
-    _add_allocation(table, row, earlier, BankAllocationRow(row.id, len(earlier), customer_id, amount_minor, PREPAID))
+    add_allocation(table, row, earlier, BankAllocationRow(row.id, len(earlier), customer_id, amount_minor, PREPAID))
 
 
-def _add_allocation(
+def add_allocation(
     table: BankTransactionTable, row: BankTransactionRow, earlier: list[BankAllocationRow], new: BankAllocationRow
 ) -> None:
+    """Store an allocation and update its transaction's status."""
     table.add_allocation(new)
-    if new.amount_minor + sum(allocation.amount_minor for allocation in earlier) == row.amount_minor:
+    total_minor = new.amount_minor + sum(allocation.amount_minor for allocation in earlier)
+    if abs(total_minor) > abs(row.amount_minor):
+        table.set_status(row.id, TransactionStatus.REVIEW.value, ReviewReason.OVERASSIGNED.value)
+    elif total_minor == row.amount_minor:
         table.set_status(row.id, TransactionStatus.MATCHED.value)
     else:
         table.set_status(row.id, TransactionStatus.REVIEW.value, ReviewReason.REMAINDER.value)
@@ -320,7 +363,7 @@ def _split_collective_payment(
     return spread_amount(row.amount_minor, owed)
 
 
-def spread_amount(amount_minor: int, owed: dict[bytes, int]) -> dict[bytes, int]:
+def spread_amount(amount_minor: int, owed: dict[KeyT, int]) -> dict[KeyT, int]:
     """Give each sale in turn what it owes, for as long as the amount lasts."""
     left_minor, shares = amount_minor, {}
     for thread_id, owed_minor in owed.items():

@@ -37,7 +37,7 @@ class BankAllocationRow(NamedTuple):
     number: int
     """Counts the transaction's allocations from 0."""
     thread_id: bytes
-    """For prepaid credit, the customer's ID."""
+    """For prepaid credit, the customer's ID; for a fee or commission, its reference."""
     amount_minor: int
     outcome: str
 

@@ -47,6 +47,8 @@ _EXPLANATIONS: dict[str, Message] = {
     ReviewReason.UNEXPECTED_DEBIT: Message("This debit matches neither an imported payment nor a refund that is due."),
     ReviewReason.NOT_RECORDED: Message("The order did not accept it. Assign it to try again and see why."),
     ReviewReason.REMAINDER: Message("Part of it is not assigned yet."),
+    ReviewReason.OVERASSIGNED: Message("It was assigned both before and after a restore. Undo it and assign it once."),
+    ReviewReason.OTHER_ACCOUNT: Message("It names a fee or commission that is payable to another account."),
     ReviewReason.REOPENED: Message("You returned it to review."),
 }
 _EVIDENCE = {
@@ -64,6 +66,7 @@ _OUTCOMES: dict[str, Message] = {
     PaymentOutcome.DUPLICATE: Message("The order already had this transaction."),
     service.REVERSED: Message("The bank reversed the payment. It was taken off the order."),
     service.PREPAID: Message("Recorded as prepaid credit."),
+    service.BILLED: Message("Recorded on a monthly statement or commission."),
     service.SETTLED: Message("The rest was granted as a discount, which stays if you undo the payment."),
     service.REFUNDED: Message("Recorded as a refund."),
 }
@@ -155,8 +158,10 @@ def build_allocation_view(tx: Transaction, allocation: BankAllocationRow, curren
     """Return an allocation with what it did to its order at the time."""
     order, order_id = tx.orders.get(allocation.thread_id, OrderSide.SELLER), allocation.thread_id.hex()
     return AllocationView(
-        "" if allocation.outcome == service.PREPAID else order_id,
-        (order.number if order else "") or order_id[:8],
+        "" if allocation.outcome in (service.PREPAID, service.BILLED) else order_id,
+        allocation.thread_id.decode()
+        if allocation.outcome == service.BILLED
+        else (order.number if order else "") or order_id[:8],
         PriceSchema.from_minor(allocation.amount_minor, currency),
         allocation.outcome,
         _OUTCOMES[allocation.outcome],

@@ -7,6 +7,7 @@ MODULE = Module(
     __name__,
     title=Message("Month end"),
     description=Message("Report sales, tax and payments, export them for accounting, and close periods."),
+    requires=["bills"],
     operations={"operations": ["books"]},
     commands={"books": Command("cli:books", "Selling", "Report, export and close accounting periods.")},
     admin_routes={"admin": ["/admin/books"]},

@@ -14,13 +14,15 @@ from coopnode.common.i18n import Message, to_date
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.core.rpc import mutation, query
-from coopnode.modules.books import exports, reports, service
+from coopnode.modules.bills.service import load_attachment
+from coopnode.modules.books import bills, closings, exports, reports, service
 from coopnode.modules.books import rpc_schemas as schemas
 from coopnode.modules.books.tables import BookTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.invoices import issuing
+from coopnode.sales.invoices.models import DocumentFormat
 from coopnode.sales.invoices.operations import load_document_file
 from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.sales.orders import operations as orders
@@ -34,6 +36,7 @@ def get_report(tx: Transaction, context: NodeContext, request: schemas.GetBookRe
     """Return the figures of a period."""
     first, last = _parse_period(context, request.period)
     books, ordinal = service.load_books(MessageBox(tx, context), last), tx.meta.get_int(service.CLOSED_DAY_KEY)
+    ordinal = max([ordinal, *(closing.ordinal for closing in closings.list_closings(MessageBox(tx, context)))])
     closed, tables = str(date.fromordinal(ordinal)) if ordinal else "", reports.build_tables(books.entries, first)
     return schemas.BookReport(str(first), str(last), closed, books.undocumented, _list_warnings(tx, books), tables)
 
@@ -83,6 +86,7 @@ def close_books(tx: Transaction, context: NodeContext, request: schemas.CloseBoo
     seller_automation.require_current_stock(mailbox)
     if (books := service.load_books(mailbox, last)).undocumented:
         raise InvalidInputError("{reason}", reason=_list_warnings(tx, books)[0])
+    closings.publish_closing(mailbox, last, books.entries)
     tx.table(BookTable).add(books.entries, books.event_counts)
     tx.table(BookTable).erase_names(f"{today.year - load_invoice_settings(tx).retention_years}-01-01")
     tx.meta.set_int(service.CLOSED_DAY_KEY, max(last.toordinal(), tx.meta.get_int(service.CLOSED_DAY_KEY)))
@@ -110,9 +114,9 @@ def _list_warnings(tx: Transaction, books: service.Books) -> list[Message]:
             Message("Orders that are not fully in the books: {count}. Issue their missing documents.", count=count)
         )
     if tx.meta.get_int(RESTORED_AT_KEY) > tx.meta.get_int(_CLOSED_AT_KEY):
-        warnings.append(
-            Message("A backup was restored. Later sales and closings may be lost: compare with your last export.")
-        )
+        warnings.append(Message("A backup was restored. Later sales may be lost: compare with your last export."))
+        if books.differs_from_closing:
+            warnings.append(Message("Not all entries of a closed period are back. Its original export stays valid."))
     return warnings
 
 
@@ -122,6 +126,10 @@ def _write_zip(mailbox: MessageBox, entries: list[schemas.BookEntry], warnings: 
         for entry in {entry.number: entry for entry in entries if entry.number}.values():
             kind = "credit-note" if entry.type == "credit_note" else "invoice"
             for name in ("pdf", "ubl"):
+                if entry.id.startswith(bills.ID_PREFIX):
+                    if bill := load_attachment(mailbox, bytes.fromhex(entry.id.split()[1]), DocumentFormat(name)):
+                        archive.writestr(ZipInfo(bill[0]), bill[1], ZIP_DEFLATED)
+                    continue
                 try:
                     file = load_document_file(mailbox, bytes.fromhex(entry.order_id), kind, entry.number, name)
                     archive.writestr(ZipInfo(file.filename), file.content, ZIP_DEFLATED)

@@ -14,6 +14,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import to_date, to_entered_date
 from coopnode.common.money import format_tax_rate
 from coopnode.common.schemas import Json
+from coopnode.modules.books import bills, closings
 from coopnode.modules.books.rpc_schemas import BookEntry
 from coopnode.modules.books.tables import BookTable
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -44,6 +45,7 @@ class Books(Struct):
     undocumented: list[str]
     event_counts: dict[bytes, int]
     """Of the orders that have nothing to book after that day."""
+    differs_from_closing: bool = False
 
 
 def load_books(mailbox: MessageBox, last_day: date, side: OrderSide = OrderSide.SELLER) -> Books:
@@ -51,6 +53,8 @@ def load_books(mailbox: MessageBox, last_day: date, side: OrderSide = OrderSide.
     tx, is_seller, books = mailbox.tx, side is OrderSide.SELLER, Books([], [], {})
     open_day = date.fromordinal(is_seller * tx.meta.get_int(CLOSED_DAY_KEY) + 1)
     derived = list(_iter_prepaid_entries(mailbox)) if is_seller else []
+    derived += bills.iter_entries(mailbox, is_seller)
+    restored = closings.list_closings(mailbox, only_restored=True) if is_seller else []
     closed_counts = tx.table(BookTable).get_event_counts() if is_seller else {}
     for row in tx.orders.search(OrderFilter(side), 2**31 - 1, sort="date") if last_day >= open_day else ():
         count = row.own_event_count + row.notified_count
@@ -67,10 +71,12 @@ def load_books(mailbox: MessageBox, last_day: date, side: OrderSide = OrderSide.
             and not find_missing_document(mailbox, order, date.max)
         ):
             books.event_counts[row.thread_id] = count
-    by_id = {entry.id: replace(entry, day=max(entry.day, open_day)) for entry in derived}
+    by_id = {entry.id: replace(entry, day=closings.get_booking_day(entry, restored, open_day)) for entry in derived}
     by_id |= {entry.id: entry for entry in (tx.table(BookTable).list_entries() if is_seller else ())}
     books.entries = [entry for entry in by_id.values() if entry.day <= last_day]
     books.entries.sort(key=lambda entry: (entry.day, entry.sent_ms, entry.id))
+    for closing in (closing for closing in restored if closing.ordinal <= last_day.toordinal()):
+        books.differs_from_closing = closing.digest != closings.compute_digest(books.entries, closing.ordinal)
     return books
 
 

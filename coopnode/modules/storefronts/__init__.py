@@ -10,6 +10,7 @@ MODULE = Module(
     __name__,
     title=Message("Storefronts"),
     description=Message("Present other members' products and earn a commission."),
+    requires=["bills"],
     operations={
         "licenses": ["storefront"],
         "operations": ["storefront"],
@@ -26,6 +27,7 @@ MODULE = Module(
     menu=[MenuEntry("products", Message("Storefronts"), "/admin/storefronts", "marketing:read")],
     collections=["storefront"],
     providers={
+        "commissions": {"storefronts": "earnings:sum_commissions"},
         "home_page": {"storefront": "shop:show_storefront"},
         "api_endpoints": {"storefronts": "endpoints:ENDPOINTS"},
         "notification": {"license": "emails:build_notification"},

@@ -22,7 +22,6 @@ from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import parse_form
 from coopnode.web.admin.images import MAX_UPLOAD_BYTES, ImageUploader
 from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
-from coopnode.web.admin.treasury_statements import create_bill_route
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import REMOVED, SAVED, flash
 
@@ -177,7 +176,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield overview.action("/license", rpc_schemas.GrantLicense, _LICENSE_GRANTED, _parse_license_form)
     yield overview.button("/license/revoke", rpc_schemas.RevokeLicense, REMOVED)
     yield overview.action("/license/reject", rpc_schemas.RejectLicenseRequest, _RESPONSE_SENT, refill=False)
-    yield create_bill_route(admin, f"{PATH}/commissions/bill", rpc_schemas.GetCommissionBill)
     yield overview.button("/mark-paid", rpc_schemas.MarkCommissionsPaid, flash("commission_paid", "Marked as paid."))
     item = AdminPage(admin, ADD_ITEM_PATH, "admin/storefront_item.html", load_item)
     yield item.route(rpc_schemas.AddSectionItem)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import time
-from pathlib import Path
 from typing import Any
 
 import click
@@ -12,7 +11,7 @@ from coopnode.catalog.schemas import ListingSchema
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
-from coopnode.cli.option_types import COUNTRY, CURRENCY
+from coopnode.cli.option_types import COUNTRY
 from coopnode.common.data_dir import read_runtime_info
 from coopnode.common.i18n import format_month
 from coopnode.common.inputs import parse_percentage
@@ -224,20 +223,6 @@ def _print_storefronts(result: StorefrontListResponse) -> None:
 
 
 # Commissions
-
-
-@add_command(storefront, "bill", "'The Mill' 2026-12 --file bill.pdf")
-@click.argument("member")
-@click.argument("period")
-@click.option("--currency", default="", type=CURRENCY, help="Needed if the month has several currencies.")
-@click.option("--file", required=True, type=click.Path(dir_okay=False, path_type=Path), help="The PDF to write.")
-def save_bill(state: CliContext, /, *, file: Path, **fields: str) -> None:
-    """Save the bill for a month's commission from MEMBER as a PDF."""
-    from coopnode.treasury import bills
-
-    file.write_bytes(bills.render_pdf(bill := state.execute(rpc_schemas.GetCommissionBill(**fields))))
-    output.exit_if_json(bill)
-    output.print_line(f"Saved {bill.number} as {file}.")
 
 
 def _print_commissions(result: rpc_schemas.CommissionList) -> None:

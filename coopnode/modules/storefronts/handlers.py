@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import takewhile
+
 from coopnode.modules.storefronts.tables import CommissionRow, LicenseRequestRow, LicenseRequestStatus, StorefrontTable
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -109,7 +111,7 @@ def _handle_commission_thread(mailbox: MessageBox, thread_id: bytes) -> None:
             body["currency"],
             body["amount_minor"],
             body["due"],
-            latest.sent_at_ms,
+            [*takewhile(lambda item: item.body["due"] == body["due"], messages[::-1])][-1].sent_at_ms,
             on_statement=body.get("on_statement", False),
         )
     )

@@ -43,7 +43,10 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     if count := len(listed.incoming_requests):
         obligations.append(Message("Unanswered license requests: {count}", count=count))
     rows = tx.table(StorefrontTable).list_commissions()
-    if count := sum(row.paid_minor != row.amount_minor and not (row.is_due and row.on_statement) for row in rows):
+    from coopnode.modules.bills.service import load_commissions
+
+    unsettled = sum(bool(balance.due_minor) for balance in load_commissions(tx).values())
+    if count := unsettled + sum(bool(row.amount_minor) and not row.is_due for row in rows):
         obligations.append(Message("Unsettled commissions: {count}", count=count))
     return obligations
 

@@ -17,7 +17,6 @@ from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.modules.storefronts.schemas import ListingRefSchema, StorefrontListResponse, StorefrontSchema
 from coopnode.node.https.models import DomainStatus
-from coopnode.treasury.rpc_schemas import MemberBill
 
 ListingT = TypeVar("ListingT")
 MAX_DOMAINS, MAX_EMBED_ORIGINS = 5, 16
@@ -336,15 +335,6 @@ class ListCommissions(RpcRequest[CommissionList], tag="storefront.earnings"):
     """Show commissions earned and owed, by month and member."""
 
     permission = Permission.MARKETING_READ
-
-
-class GetCommissionBill(RpcRequest[MemberBill], tag="storefront.bill"):
-    """Return the bill for the commissions that a seller pays directly for one month."""
-
-    permission = Permission.INVOICES_READ
-    member: str
-    period: str
-    currency: str = ""
 
 
 class MarkCommissionsPaid(RpcRequest[CommissionPayment], tag="storefront.mark_paid"):

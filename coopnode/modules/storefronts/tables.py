@@ -10,9 +10,7 @@ from enum import StrEnum
 
 from coopnode.storage.module_table import ModuleTable
 
-_COMMISSION_COLUMNS = (
-    "seller, thread, curator, storefront, number, currency, amount_minor, is_due, at_ms, paid_minor, on_statement"
-)
+_COMMISSION_COLUMNS = "seller, thread, curator, storefront, number, currency, amount_minor, is_due, at_ms, on_statement"
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,7 +32,6 @@ class CommissionRow:
     """Whether the goods have been delivered."""
     at_ms: int
     """When the commission became due or, until then, when the order was accepted."""
-    paid_minor: int = 0
     on_statement: bool = False
     """Whether it is settled through the co-op's monthly bill to each member rather than directly."""
 
@@ -69,10 +66,10 @@ class StorefrontTable(ModuleTable):
     def save_commission(self, commission: CommissionRow) -> None:
         """Insert or update a storefront's commission on an order.
 
-        An update keeps the amount already paid. It changes the timestamp only if `is_due` changes.
+        An update changes the timestamp only if `is_due` changes.
         """
         self._execute(
-            "INSERT INTO commissions VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (seller, thread) DO "
+            "INSERT INTO commissions VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (seller, thread) DO "
             "UPDATE SET"
             " number = excluded.number, amount_minor = excluded.amount_minor,"
             " at_ms = CASE WHEN commissions.is_due = excluded.is_due THEN commissions.at_ms ELSE excluded.at_ms END,"
@@ -84,15 +81,8 @@ class StorefrontTable(ModuleTable):
         """Return all commissions that this member earns or owes, newest first."""
         rows = self._execute(f"SELECT {_COMMISSION_COLUMNS} FROM commissions ORDER BY at_ms DESC, seller, thread")
         return [
-            replace(CommissionRow(*row), is_due=bool(row[7]), on_statement=bool(row[10])) for row in rows
+            replace(CommissionRow(*row), is_due=bool(row[7]), on_statement=bool(row[9])) for row in rows
         ]  # SQLite stores booleans as integers.
-
-    def mark_commission_paid(self, row: CommissionRow) -> None:
-        """Mark the commission on one order as paid in full."""
-        self._execute(
-            "UPDATE commissions SET paid_minor = amount_minor WHERE seller = ? AND thread = ?",
-            (row.seller, row.thread_id),
-        )
 
     # Statistics
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from contextlib import suppress
 from typing import Any
 
@@ -20,6 +21,7 @@ from coopnode.protocol.orders import trade_accounts
 from coopnode.protocol.orders.trade_accounts import CUSTOMER_TYPES, TRADE_ACCOUNT, AccountStatus, TradeMessageType
 from coopnode.sales.guests import blocklist
 
+_BANK_REFERENCE = re.compile(r"[0-9-]{10} bank:[0-9a-f/]+")
 MAX_PENDING_PER_NODE = 200
 """Further applications through one node wait there until the seller has decided on some."""
 
@@ -63,8 +65,15 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         _apply_statement(mailbox, message, account)
     elif is_seller:
         fields = (body["revision"], body["amount_minor"], body["currency"], body.get("reference", ""))
-        mailbox.tx.table(TradeAccountTable).add_credit(CreditEntryRow(thread_id, account.customer_id, *fields))
+        _add_credit(mailbox.tx.table(TradeAccountTable), CreditEntryRow(thread_id, account.customer_id, *fields))
         balances.review_account(mailbox, account)
+
+
+def _add_credit(table: TradeAccountTable, entry: CreditEntryRow) -> None:
+    """Store an entry, unless its bank transaction was credited again after a restore, before this one came back."""
+    earlier = table.list_credits(entry.customer_id) if _BANK_REFERENCE.fullmatch(entry.reference) else ()
+    if not any((row.reference, row.amount_minor) == (entry.reference, entry.amount_minor) for row in earlier):
+        table.add_credit(entry)
 
 
 def _apply_notice(mailbox: MessageBox, message: DirectMessage, account: TradeAccountRow | None) -> None:

@@ -70,7 +70,9 @@ class _TradeAccounts(CustomerAccounts):
         for row in self._table.list_credits():
             account = self._table.get(context.member_id, row.customer_id)
             name = row.customer_id.hex()[:8] if account is None else views.get_customer_name(catalog, account)
-            entries.append(PrepaidEntry(row.at_ms, name, row.amount_minor, row.currency, row.reference))
+            entries.append(
+                PrepaidEntry(row.at_ms, name, row.amount_minor, row.currency, row.reference, row.customer_id)
+            )
         return entries
 
     def list_approved_names(self, context: NodeContext) -> list[str]:
@@ -81,14 +83,15 @@ class _TradeAccounts(CustomerAccounts):
         from coopnode.modules.trade_accounts import operations
 
         account = operations.find_customer(self._tx, context, customer)
-        earlier = [row for row in self._table.list_credits() if row.reference == reference]
+        earlier = [row for row in self._table.list_credits() if row.reference.split("/")[0] == reference]
         if account.currency != currency:
             raise InvalidInputError("This customer has no account in {currency}.", currency=currency)
-        if sum(row.amount_minor for row in earlier if row.customer_id != account.customer_id):
+        if minor and sum(row.amount_minor for row in earlier if row.customer_id != account.customer_id):
             raise InvalidInputError("This transaction is already another customer's prepaid credit.")
-        if change := minor - sum(row.amount_minor for row in earlier):
+        if change := minor - sum(row.amount_minor for row in earlier if row.customer_id == account.customer_id):
             if -change > self._table.get_prepaid_minor(account.customer_id):
                 raise InvalidInputError("Orders have already used this prepaid credit.")
+            reference += f"/{len(earlier)}" if earlier else ""
             request = AddPrepaidCredit(
                 account.customer_id.hex(), format_amount(abs(change), currency), change < 0, reference
             )

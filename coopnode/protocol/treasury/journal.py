@@ -21,6 +21,7 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_NAME_BYTES, MAX_PRICE_MINOR
+from coopnode.protocol.treasury import bills
 from coopnode.protocol.treasury.models import to_month
 
 JOURNAL_COLLECTION = "journal"
@@ -77,7 +78,23 @@ OPTIONAL_FIELDS: dict[str, validation.FieldValidator] = {
     "url": validation.text(1, 500),  # a sponsor's website
     "until_ms": validation.integer(0, 2**53),  # how long the sponsor is displayed
 }
+ISSUER, INVOICE = "issuer", "invoice"
+ISSUER_FIELDS = (
+    "name",
+    "address",
+    "postcode",
+    "city",
+    "country",
+    "vat_id",
+    "tax_number",
+    "registration",
+    "email",
+    "phone",
+)
+MAX_DETAIL_BYTES = 280
 _OTHER_FIELDS: dict[str, dict[str, validation.FieldValidator]] = {
+    ISSUER: dict.fromkeys(ISSUER_FIELDS, validation.text(0, MAX_DETAIL_BYTES)),
+    INVOICE: {**bills.FIELDS, "charge": validation.one_of(bills.FEE), "member": OPTIONAL_FIELDS["member"]},
     REVERSAL: {"reverses": validation.binary(ENTRY_ID_BYTES), "description": OPTIONAL_FIELDS["description"]},
     BANK_ACCOUNT: {"name": validation.text(1, 280), "iban": validation.text(15, 34), "bic": validation.text(0, 11)},
 }
@@ -130,6 +147,9 @@ class TreasuryJournal(Struct, frozen=True):
     """Oldest first, including reversed ones."""
     bank_account: Mapping[str, Any] | None
     """The latest record of the co-op's account, with `name`, `iban` and `bic`."""
+    issuer: Mapping[str, str] = msgspec.field(default_factory=dict)
+    """The co-op's legal details."""
+    invoices: tuple[Mapping[str, Any], ...] = ()
 
     @property
     def valid_entries(self) -> list[JournalEntry]:
@@ -182,7 +202,10 @@ def build_journal(
         for _, treasurer_id, _, entry_id, _, entry in dated
         if entry is not None
     )
-    return TreasuryJournal(entries, next((row[4] for row in dated[::-1] if row[4]["kind"] == BANK_ACCOUNT), None))
+    latest = {row[4]["kind"]: row[4] for row in dated}
+    issuer = {name: latest[ISSUER][name] for name in ISSUER_FIELDS if ISSUER in latest}
+    invoices = tuple(row[4] for row in dated if row[4]["kind"] == INVOICE)
+    return TreasuryJournal(entries, latest.get(BANK_ACCOUNT), issuer, invoices)
 
 
 class JournalSummary(Struct):

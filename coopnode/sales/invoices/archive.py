@@ -37,14 +37,19 @@ def load_file(mailbox: MessageBox, issued: OrderInvoice, key: str) -> bytes:
     private = _load_private_part(mailbox, issued)
     if key not in private and private.keys() == {MODEL_KEY, DocumentFormat.PDF}:
         raise NotFoundError("A receipt exists only as a PDF. For an e-invoice, it must be replaced with an invoice.")
+    if not (data := unpack_file(private, key)):
+        raise _not_stored_error(issued)
+    return data
+
+
+def unpack_file(private: dict[str, Any], key: str) -> bytes:
+    """Return a file from a private part, or b"" if it is missing, damaged or too large."""
     decompressor = zlib.decompressobj()
     try:
         data = decompressor.decompress(private[key], MAX_FILE_BYTES)
     except (KeyError, TypeError, zlib.error):
-        raise _not_stored_error(issued) from None
-    if not decompressor.eof:
-        raise _not_stored_error(issued)
-    return data
+        return b""
+    return data if decompressor.eof else b""
 
 
 def load_invoice(mailbox: MessageBox, issued: OrderInvoice) -> Invoice:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.errors import NotFoundError
+from coopnode.common.features import Providers
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState
@@ -21,6 +22,8 @@ from coopnode.sales.payments.status import list_open_invoices
 
 BILLING_EVENTS = (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE, OrderEventKind.PAYMENT_REMINDER)
 MAX_ATTACHED_BYTES = 4 * 1024 * 1024
+ATTACHMENTS = Providers[Callable[[MessageBox, bytes], tuple[str, bytes] | None]]("attachment")
+"""Load the PDF in a thread that is no order. An email names the provider in place of an event."""
 
 
 def queue_billing_email(
@@ -44,6 +47,10 @@ def queue_billing_email(
 
 def iter_attachments(mailbox: MessageBox, thread_id: bytes, event_id: str) -> Iterator[tuple[str, bytes]]:
     """Yield the name and content of the PDF that an event issued; for a reminder, those of the open invoices."""
+    if load := ATTACHMENTS.find(event_id):
+        if (file := load(mailbox, thread_id)) and len(file[1]) <= MAX_ATTACHED_BYTES:
+            yield file
+        return
     if not event_id or (order := loading.reduce_thread(mailbox.load_thread(thread_id))) is None:
         return
     documents = [issued for issued in (*order.invoices, *order.credit_notes) if issued.message_id.hex() == event_id]

@@ -350,7 +350,7 @@ def _get_parties(
             buyer = replace(buyer, vat_id=vat_id, peppol="" if is_derived else buyer.peppol)
     if deliver_to is not None and not _is_complete_address(deliver_to):
         deliver_to = None  # such as the free text of a member's profile, which is also their billing address
-    return DocumentParties(_add_peppol_id(seller), _add_peppol_id(buyer), deliver_to)
+    return DocumentParties(add_peppol_id(seller), add_peppol_id(buyer), deliver_to)
 
 
 def _is_complete_address(party: DocumentParty) -> bool:
@@ -361,7 +361,8 @@ def _is_complete_address(party: DocumentParty) -> bool:
     return not addresses.list_missing_fields(parties.to_postal_address(replace(party, name="-")))
 
 
-def _add_peppol_id(party: DocumentParty) -> DocumentParty:
+def add_peppol_id(party: DocumentParty) -> DocumentParty:
+    """Derive a missing Peppol ID from the VAT ID."""
     return replace(party, peppol=party.peppol or tax_ids.derive_peppol_id(party.vat_id))
 
 

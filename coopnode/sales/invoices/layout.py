@@ -130,7 +130,7 @@ def _iter_facts(document: OrderDocument) -> Iterator[LabeledText]:
     yield _("Purchase order"), document.purchase_order_number
     if document.kind is DocumentKind.INVOICE:
         yield _("Shipping date"), _format_date(document, document.shipped_ms)
-    if isinstance(document, Invoice) and document.orders:
+    if isinstance(document, Invoice) and any(document.period_ms):
         yield (
             _("Delivery period"),
             " – ".join(dict.fromkeys(_format_date(document, time_ms) for time_ms in document.period_ms)),

@@ -65,9 +65,9 @@ def describe_gaps(gaps: InvoiceGaps) -> list[Message]:
     """Return one sentence for each kind of gap; none if the invoice can be issued."""
     messages = []
     if gaps.settings:
-        messages.append(Message("Complete your invoice settings: {fields}.", fields=_join_fields(gaps.settings)))
+        messages.append(Message("Complete your invoice settings: {fields}.", fields=join_fields(gaps.settings)))
     if gaps.buyer:
-        messages.append(Message("Enter the customer's billing details: {fields}.", fields=_join_fields(gaps.buyer)))
+        messages.append(Message("Enter the customer's billing details: {fields}.", fields=join_fields(gaps.buyer)))
     if gaps.untaxed_skus:
         skus = ", ".join(gaps.untaxed_skus[:20])
         messages.append(Message("Enter a tax rate, or the reason for charging no tax, for: {skus}.", skus=skus))
@@ -127,5 +127,6 @@ def _try(check: Callable[..., object], *values: str) -> Iterator[Message]:
         yield error.message
 
 
-def _join_fields(names: list[str]) -> Message:
+def join_fields(names: list[str]) -> Message:
+    """Return the labels of fields as one text."""
     return addresses.join_labels([FIELD_LABELS[name] for name in names])

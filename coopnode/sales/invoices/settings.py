@@ -52,7 +52,7 @@ def save_invoice_settings(tx: Transaction, request: SetInvoiceSettings) -> None:
         for name, value in asdict(request).items()
         if value is not None
     }
-    tx.meta.set(_SETTINGS_KEY, msgspec.json.encode(_validate_settings(replace(load_invoice_settings(tx), **updates))))
+    tx.meta.set(_SETTINGS_KEY, msgspec.json.encode(validate_settings(replace(load_invoice_settings(tx), **updates))))
 
 
 def publish_tax_policies(tx: Transaction, context: NodeContext) -> None:
@@ -89,16 +89,16 @@ def get_issuer(tx: Transaction, context: NodeContext, settings: InvoiceSettings)
     return InvoiceIssuer(**{name: getattr(settings, name) or defaults.get(name, "") for name in _ISSUER_FIELDS})
 
 
-def suggest_settings(tx: Transaction, context: NodeContext) -> dict[str, str]:
+def suggest_settings(tx: Transaction, context: NodeContext, member_id: bytes = b"") -> dict[str, str]:
     """Return settings for the seller to confirm, taken from their profile."""
-    profile = SellerTerms(tx, context, context.member_id).get_profile()
+    profile = SellerTerms(tx, context, member_id or context.member_id).get_profile()
     suggested = {name: profile.get(name, "") for name in ("name", "address", "country", "phone")}
     if parts := re.fullmatch(r"(?s)(.+)[\n,]\s*(\d[\d -]{2,7}\d(?: ?[A-Z]{2})?) +([^\n,]+)", suggested["address"]):
         suggested |= zip(("address", "postcode", "city"), parts.groups(), strict=True)
     return suggested | {"email": normalize_email(profile.get("email", ""))}
 
 
-def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
+def validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
     """Validate and normalize the settings. Raises InvalidInputError."""
     country = settings.country and regions.parse_country(settings.country)
     settings = replace(
@@ -133,6 +133,8 @@ def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
         )
     if not 0 <= settings.payment_days <= MAX_PAYMENT_DAYS:
         raise InvalidInputError("Payment terms must be between 0 and {limit} days.", limit=MAX_PAYMENT_DAYS)
+    if settings.prefix.upper().rstrip("-") == "COM":
+        raise InvalidInputError("The prefix COM is reserved for commission invoices.")
     if not _PREFIX_PATTERN.fullmatch(settings.prefix):
         raise InvalidInputError(
             "The invoice prefix must start with a letter and can have up to 12 letters, digits and hyphens."

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterator
 
 from aiohttp import web
 from msgspec.structs import asdict
 
-from coopnode.common.rpc import RpcRequest
-from coopnode.treasury import bills, rpc_schemas
+from coopnode.treasury import rpc_schemas
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues, create_handler
@@ -49,27 +47,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     page = AdminPage(admin, PATH, "admin/treasury_statement.html", load)
     yield page.route(rpc_schemas.GetStatement)
-    yield create_bill_route(admin, f"{PATH}/bill", rpc_schemas.GetStatementBill)
     yield page.form("", mark_paid, rpc_schemas.MarkStatementPaid)
     set_account = create_handler(admin, rpc_schemas.SetTreasuryAccount, PATH, _JOURNAL_ENTRY_RECORDED, _parse_account)
     yield admin.form_route(
         "/admin/treasury/account", page.catch(set_account, refill=False), rpc_schemas.SetTreasuryAccount
     )
-
-
-def create_bill_route(admin: AdminAuth, path: str, query: type[RpcRequest[rpc_schemas.MemberBill]]) -> web.RouteDef:
-    """Return the route of a bill, whose URL parameters are the fields of *query*."""
-
-    async def show_bill(request: web.Request) -> web.StreamResponse:
-        """Show a bill for printing, or download it with `format=pdf`."""
-        bill = await admin.execute(request, parse_form(query, dict(request.query)))
-        if request.query.get("format") == "pdf":
-            content = await asyncio.to_thread(bills.render_pdf, bill)
-            return download_response(content, f"{bill.number}.pdf", "application/pdf")
-        values = {"layout": bills.build_layout(bill), "pdf_url": request.rel_url.update_query(format="pdf")}
-        return await admin.render_page(request, "admin/bill.html", values)
-
-    return admin.page_route(path, show_bill, query)
 
 
 def _shift_month(month: int, offset: int) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from coopnode.protocol.catalog import countersignatures, records
 from coopnode.protocol.messaging.messages import decode_direct_message
-from coopnode.protocol.treasury import journal, mandates, refunds, sales_reports
+from coopnode.protocol.treasury import bills, journal, mandates, refunds, sales_reports
 from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION
 from tests.conformance.adapters.base import VectorInput, VectorOutput, unhex
 from tests.support.reconciliation import reconcile_accounts
@@ -81,3 +81,8 @@ def op_mandate(inputs: VectorInput) -> VectorOutput:
         "iban": None if state.grant is None else state.grant.body["iban"],
         "debited_months": sorted(state.debited_months),
     }
+
+
+def op_bill(inputs: VectorInput) -> VectorOutput:
+    bills.check_message(message := decode_direct_message(unhex(inputs["message"])))
+    return {"amount_minor": message.body["amount_minor"]}

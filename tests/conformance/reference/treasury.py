@@ -137,6 +137,7 @@ def op_journal(inputs: VectorInput) -> VectorOutput:
         if (value := decode_canonical(unhex(data), MAX_RECORD_BYTES))["at_ms"] <= inputs["until_ms"]
     }
     named = {value["reverses"] for value in records.values() if value["kind"] == "reversal"}
+    named |= {key for key, value in records.items() if value["kind"] == "invoice"}  # no money moves
     return {
         "counted": sorted(key.hex() for key, value in records.items() if "amount_minor" in value and key not in named)
     }
@@ -210,3 +211,22 @@ def op_mandate(inputs: VectorInput) -> VectorOutput:
         "iban": grant["body"]["iban"],
         "debited_months": sorted(months),
     }
+
+
+def op_bill(inputs: VectorInput) -> VectorOutput:
+    message = parse_message(unhex(inputs["message"]))
+    require((message["number"], message["read"], message["author"][-1]) == (0, [0], 0), "not_a_party")
+    fields = {
+        "event": one_of("document", "received", "paid"),
+        "charge": one_of("fee", "commission", "cleared_commission"),
+        "month": integer(200001, 999912),
+        "currency": text_field(3, 3),
+        "number": text_field(1, 64),
+        "at_ms": integer(0, 2**45),
+        **dict.fromkeys(("amount_minor", "net_minor", "tax_minor"), integer(-(10**15), 10**15)),
+        "tax_category": one_of("", "S", "AE", "E", "O"),
+        "tax_bp": integer(0, 10_000),
+        "credits": text_field(0, 64),
+    }
+    check_fields(message["body"], fields)
+    return {"amount_minor": message["body"]["amount_minor"]}

@@ -216,7 +216,32 @@ def build_treasury_vectors() -> list[Vector]:
     add_witnesses(
         "long list", "it is split into two records", {"bert": tuple(range(501)), "cleo": (500,), "dora": (499, 500)}
     )
-    return vectors + build_mandate_vectors()
+    return vectors + build_mandate_vectors() + build_bill_vectors()
+
+
+def build_bill_vectors() -> list[Vector]:
+    body = {
+        "event": "document",
+        "charge": "commission",
+        "month": 202612,
+        "currency": "EUR",
+        "number": "1",
+        "at_ms": 1,
+    } | {"amount_minor": 119, "net_minor": 100, "tax_minor": 19, "tax_category": "S", "tax_bp": 1900, "credits": ""}
+
+    def make(name: str, description: str, expect: str = "ok", position: int = 0, **changes: Any) -> Vector:
+        message = make_message(
+            "anna key 0", kind="bill", author=ANNA, number=position, to=[BERT], read=[0], body=body | changes
+        )
+        return make_vector(name, description, "bill", expect, message=message.hex())
+
+    return [
+        make("commission invoice", "it is valid"),
+        make("commission paid back", "amounts can be negative", event="received", amount_minor=-119),
+        make("second bill in a thread", "each has its own", "not_a_party", 1),
+        make("bill for rent", "an unknown charge", "out_of_range", charge="rent"),
+        make("bill with an account", "an unknown field", "wrong_shape", iban="X"),
+    ]
 
 
 def build_mandate_vectors() -> list[Vector]:

@@ -54,7 +54,8 @@ _CATALOG_PAGES = """/ /?q=flour /?q=flour&sort=price /?q=flour&sort=unit_price /
 /admin/group-buys /admin/discounts /admin/storefronts /admin/moderation /admin/treasury /admin/pickup-routes"""
 _MESSAGE_PAGES = """/votes /minutes /api/v1/proposals /api/v1/votes.ics /api/v1/roster /admin /admin/health /admin/coop
 /admin/peers /admin/orders /admin/orders?side=buyer /admin/rooms /admin/rfqs /admin/customers /admin/suppliers
-/admin/jobs /admin/storefronts /admin/price-lists /admin/treasury /admin/treasury/direct-debit /admin/proxy"""
+/admin/jobs /admin/storefronts /admin/price-lists /admin/treasury /admin/treasury/direct-debit /admin/proxy
+/admin/bills"""
 _DETAIL_LINK = re.compile(r'href="(/(?:votes|shop|product|admin/(?:orders|rooms|rfqs|customers|group-buys))/[^"#]+)')
 
 

@@ -83,7 +83,13 @@ def test_monthly_statement_shows_amounts_due(member: NodeCli, tmp_path: Path, mo
     assert "The co-op owes you: 100.00 EUR" in member.invoke("treasury", "statement", "--member", other.hex()).stdout
     assert ",EUR,0.00,0.00,100.00,0.00,2.00,-102.00,-102.00" in member.invoke("treasury", "statement", "--csv").stdout
     assert "Only the treasurer" in member.run_failing("treasury", "mark-paid", other.hex(), "2026-12")
-    for member_id, expected in ((me, "Amount due €102.00"), (other, "Owed to you €100.00")):
-        member.invoke("treasury", "bill", "--member", member_id.hex(), "--file", str(file := tmp_path / "bill.pdf"))
-        assert expected in " ".join(pypdf.PdfReader(file).pages[0].extract_text().split())
-    assert "No single statement" in member.run_failing("storefront", "bill", "Mill", "2026-12", "--file", str(file))
+    reference = f"202612-{me.hex()[:8].upper()}-EUR"
+    assert f"{reference}  Co-op fee for 2026-12" in member.invoke("bill", "list", "2026-12").stdout
+    assert "You collect no fee" in member.run_failing("bill", "issue", reference)
+    monkeypatch.setattr("coopnode.treasury.reports.get_treasurer_terms", lambda *_: {me: [(0, 2**50)]})
+    party = ("--name=Valley", "--address=Elm 3", "--postcode=1010", "--city=Wien", "--country=AT")
+    assert "co-op's details" in member.run_failing("bill", "issue", reference, "--tax=25", *party)
+    member.invoke("bill", "set-coop", *party, "--vat-id=ATU13585627")
+    (number,) = member.run_json("bill", "issue", reference, "--tax=25", *party)["numbers"]
+    member.invoke("bill", "export", number, str(file := tmp_path / "bill.pdf"))
+    assert "25 % tax on €1.60 €0.40" in " ".join(pypdf.PdfReader(file).pages[0].extract_text().split())

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import NodeError
+from coopnode.modules.bills import operations as bill_operations
 from coopnode.modules.books import operations as book_operations
 from coopnode.modules.group_buys import operations as group_buy_operations
 from coopnode.modules.pickup_routes import operations as pickup_route_operations
@@ -40,6 +41,7 @@ PACKAGES = tuple(
     module.__name__.rpartition(".")[0]
     for module in (
         pick_list,
+        bill_operations,
         book_operations,
         delivery_day_operations,
         amendment_operations,
@@ -77,6 +79,10 @@ INVOICE_SETTING_NAMES = (
 )
 VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "shipping.list": {},
+    "bill.list": {"period": "2027-01"},
+    "bill.issue": {"reference": "202701-00000000-EUR", "tax": "19", "void": False},
+    "bill.set_coop": {"name": "a"},
+    "bill.export": {"document": "a", "format": "pdf"},
     "books.show": {"period": "2027"},
     "books.close": {"period": "2020"},
     "books.complete": {"order": "2027-00001", "period": "2027"},

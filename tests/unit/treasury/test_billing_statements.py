@@ -26,7 +26,6 @@ from coopnode.treasury.rpc_schemas import (
     ExportJournal,
     ExportStatements,
     GetStatement,
-    GetStatementBill,
     GetTreasuryReport,
     MarkStatementPaid,
     RecordJournalEntry,
@@ -254,10 +253,11 @@ def test_fee_is_billed_at_once_without_central_billing(transport: FakeTransport)
     appoint_treasurer(net, "anna")
     net.run_operation("anna", rpc(SetTreasuryAccount), account=account)
     complete_order(transport, "anna", "bert", 2)
-    bill = net.run_operation("anna", rpc(GetStatementBill))
-    assert (bill["due_minor"], bill["account"], bill["number"][:7]) == (20, account, "202701-")  # 1 % of 20.00 net
-    assert [item[2] for item in bill["items"]] == [20]
+    report = net.run_operation("anna", rpc(GetStatement))
+    (bill,) = report["statements"]
+    assert (bill["outstanding"]["minor"], report["account"], bill["number"][:7]) == (-20, account, "202701-")
+    assert [item["amount"]["minor"] for part in bill["sections"] for item in part["items"]] == [-20]  # 1 % of 20.00
     publish_all_accounts(transport)
-    assert net.run_operation("anna", rpc(GetStatementBill))["due_minor"] == 20
+    assert get_balances(transport, "anna", "outstanding")["anna"] == -20
     net.run_operation("anna", rpc(MarkStatementPaid), member=net["anna"].member_id.hex(), period=MONTH)
-    assert net.run_operation("anna", rpc(GetStatementBill), period=MONTH)["due_minor"] == 0
+    assert get_balances(transport, "anna", "outstanding")["anna"] == 0

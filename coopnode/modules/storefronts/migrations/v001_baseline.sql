@@ -9,7 +9,6 @@ CREATE TABLE commissions (
     amount_minor INTEGER NOT NULL,
     is_due INTEGER NOT NULL,
     at_ms INTEGER NOT NULL,
-    paid_minor INTEGER NOT NULL,
     on_statement INTEGER NOT NULL DEFAULT 0,
     PRIMARY KEY (seller, thread)
 ) STRICT, WITHOUT ROWID;

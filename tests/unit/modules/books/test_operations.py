@@ -23,6 +23,7 @@ from coopnode.sales.orders.rpc_schemas import CreateOrder, EraseCustomerData
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.sales.taxes.rpc_schemas import RemoveTaxRate, SetTaxRate
 from tests.unit.modules.trade_accounts.trade_environment import load_invoice_file, set_terms, ship_orders
+from tests.unit.p2p.messaging.test_recovery import back_up, restore
 from tests.unit.sales.invoices.en16931_rules import find_violations
 from tests.unit.sales.order_environment import ADDRESS, OrderEnvironment, create_environment
 from tests.unit.sales.test_daily_work import run
@@ -196,3 +197,23 @@ def test_datev_has_the_published_layout_and_guesses_no_account(env: OrderEnviron
     env.send_event("anna", env.buy(), "invoice")
     with pytest.raises(InvalidInputError, match="revenue:E"):
         export(env, "datev")
+
+
+@pytest.mark.parametrize("loses_a_sale", [False, True])
+def test_closing_survives_a_restore(env: OrderEnvironment, loses_a_sale: bool) -> None:
+    set_time(env, "2027-03-31T10:00Z")
+    back_up(env, "anna")
+    env.send_event("anna", order := env.buy(("PAN", 1)), "shipment")
+    if loses_a_sale:
+        sell_for_cash(env)  # no other member has a copy
+    set_time(env, "2027-04-01T10:00Z")
+    complete(env)
+    run(env, CloseBooks, period="2027-03")
+    journal = export(env, "journal")
+    env.net.clock.tick(1)
+    env.send_event("anna", order, "confirm_payment", paid_ms=parse_date_ms("2027-03-31"))
+    restore(env, "anna")
+    result = run(env, GetBookReport)
+    assert (result["closed_until"], "Not all entries" in str(result["warnings"])) == ("2027-03-31", loses_a_sale)
+    assert (export(env, "journal") != journal) == loses_a_sale
+    assert (report(env, "payments"), report(env, "payments", "2027-04")) == ([], [("transfer", 1_785)])

@@ -8,6 +8,7 @@ from hashlib import sha256
 from html import unescape
 from io import BytesIO
 from pathlib import Path
+from typing import Any
 from unittest.mock import AsyncMock
 from urllib.parse import urlencode
 
@@ -39,7 +40,9 @@ from coopnode.storage import Transaction
 from coopnode.web.rendering import colors
 from coopnode.web.services import checkout
 from tests.support.rpc import rpc
+from tests.unit.modules.bills.test_operations import PARTY
 from tests.unit.modules.shopping.builders import create_default_coop
+from tests.unit.sales.order_environment import INVOICE_SETTINGS
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.guest_browser import GuestBrowser, hidden_fields, member_ids
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node, wait_until
@@ -471,22 +474,29 @@ async def test_commission_is_billed_and_paid_by_month(mill: RunningNode, member:
                     minor,
                     is_due,
                     at_ms,
-                    0,
                     on_statement,
                 )
             )
 
     await mill.node.write(save)
     links = parse_page(await member.get("/admin/storefronts")).attribute_values("a", "href")
-    june, may = (link for link in links if "/bill?" in link)
-    assert "Ask The Mill for payment details." in parse_page(await member.get(may)).text
-    await mill.perform(rpc(SetInvoiceSettings), iban="DE02120300000000202051")
-    async with aiohttp.request("GET", f"{mill.url}{may}&format=pdf", headers={"Cookie": member.cookie}) as response:
+    june, may = (link for link in links if "/bills?" in link)
+    form: dict[str, Any] = PARTY | {
+        "reference": f"202605C-{seller.hex()[:8].upper()}-EUR",
+        "period": "2026-05",
+        "tax": "19",
+    }
+    assert (
+        "Complete your invoice settings" in parse_page(await member.post_form("/admin/bills/issue", **form), 400).text
+    )
+    await mill.perform(rpc(SetInvoiceSettings), **INVOICE_SETTINGS)
+    assert (await member.post_form("/admin/bills/issue", **form)).status == 303
+    (link,) = (link for link in parse_page(await member.get(may)).attribute_values("a", "href") if "=pdf" in link)
+    async with aiohttp.request("GET", mill.url + link, headers={"Cookie": member.cookie}) as response:
         pdf = pypdf.PdfReader(BytesIO(await response.read())).pages[0].extract_text()
-    for text in (parse_page(await member.get(may)).text, " ".join(pdf.split())):
-        for expected in (CORNER, "2026-00094", "Amount due €0.94", "DE02 1203 0000 0000 2020 51", "reference C202605-"):
-            assert expected in text
+    for expected in ("Mill GmbH", "on €0.79 €0.15", "Total €0.94", "DE89 3704 0044 0532 0130 00", "reference 202605C-"):
+        assert expected in " ".join(pdf.split())
     await member.post_form("/admin/storefronts/mark-paid", member=seller.hex(), period="2026-05", currency="EUR")
-    assert "IBAN" not in parse_page(await member.get(may)).text
-    assert "Amount due €0.50" in parse_page(await member.get(june)).text
-    assert (await member.get(may.replace("2026-05", ""))).status == 400
+    assert "Outstanding €0.00" in parse_page(await member.get(may)).text
+    assert "Outstanding €0.50" in parse_page(await member.get(june)).text
+    assert (await member.get(may + "x")).status == 400

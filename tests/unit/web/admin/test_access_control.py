@@ -54,7 +54,6 @@ ACCESS = {
     "/admin/price-lists": ("OMA", "OM"),
     "/admin/storefront": ("", "OMCV"),
     "/admin/storefronts": ("OMCAV", "OMCV"),
-    "/admin/storefronts/commissions/bill": ("OMA", ""),
     "/admin/storefronts/items": ("OMCV", "OMCV"),
     "/admin/storefronts/mark-paid": ("", "OMA"),
     # Orders. The form of an order checks a permission for each action; see test_users.py.
@@ -73,6 +72,7 @@ ACCESS = {
     # Money
     "/admin/payments": ("OMA", "O!"),
     "/admin/bank": ("OMA", "OMA"),
+    "/admin/bills": ("OMA", "OMA"),
     "/admin/books": ("OMA", "OMA"),
     "/admin/bank/settle": ("", "OM"),
     "/admin/customers": ("OMA", "OMA"),

@@ -1,0 +1,144 @@
+"""Catch up with what was done with transactions before a restore.
+
+Payments and top-ups come back from other members, but the allocations do not, so the same money would look unspent.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from datetime import UTC, date, timedelta
+from typing import NamedTuple
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import NodeError
+from coopnode.common.i18n import to_date
+from coopnode.core.publisher import RESTORED_AT_KEY
+from coopnode.modules.bank import service
+from coopnode.modules.bank.duplicates import MAX_DATE_SHIFT_DAYS
+from coopnode.modules.bank.rpc_schemas import TransactionStatus
+from coopnode.modules.bank.service import PAYMENT_ID_PREFIX, ReviewReason
+from coopnode.modules.bank.tables import BankAllocationRow, BankTransactionRow, BankTransactionTable
+from coopnode.modules.bills.service import list_payments
+from coopnode.modules.bills.tables import BillKey
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.protocol.treasury.bills import FEE
+from coopnode.sales.customer_accounts import get_accounts
+from coopnode.sales.orders.loading import reduce_thread
+from coopnode.sales.payments.recording import PaymentOutcome
+from coopnode.sales.payments.status import iter_events
+from coopnode.storage.tables.orders import OrderFilter
+from coopnode.treasury import reports
+
+WATCH_DAYS = 90
+"""For this long after a restore, each import checks again, since a member who was offline returns their part late."""
+
+
+class _Payment(NamedTuple):
+    payment_id: str
+    day: str
+    amount_minor: int
+    currency: str
+    target: bytes
+    outcome: str
+
+
+def recall_allocations(mailbox: MessageBox, rows: list[BankTransactionRow], *, with_recent: bool = False) -> set[str]:
+    """Update the transactions that predate a restore, and return the IDs of those that changed. Raises NodeError."""
+    table, changed = mailbox.tx.table(BankTransactionTable), set[str]()
+    if not (restored_ms := mailbox.tx.meta.get_int(RESTORED_AT_KEY)):
+        return changed
+    if not mailbox.can_auto_reply:
+        raise NodeError("This node is still recovering its payments. Try again in a minute.")
+    last = to_date(restored_ms, UTC) + timedelta(days=MAX_DATE_SHIFT_DAYS)
+    if with_recent and mailbox.context.env.now_ms() < restored_ms + WATCH_DAYS * DAY_MS:
+        rows = rows + table.list_between(str(last - timedelta(days=WATCH_DAYS)), str(last))
+    if not (rows := [row for row in dict.fromkeys(rows) if row.booked_on <= str(last)]):
+        return changed
+    recorded = defaultdict(list)
+    for payment in _iter_payments(mailbox, min(row.booked_on for row in rows)):
+        if payment.payment_id.startswith(PAYMENT_ID_PREFIX):
+            recorded[payment.payment_id.removeprefix(PAYMENT_ID_PREFIX).split("/")[0]].append(payment)
+    orphans = [payments for key, payments in recorded.items() if table.get(key) is None]
+    for row in rows:
+        if _add_missing(table, row, recorded[row.id]):
+            changed.add(row.id)
+        elif _may_repeat(row, orphans, is_recorded=bool(recorded[row.id])):
+            table.set_status(row.id, TransactionStatus.REVIEW.value, ReviewReason.POSSIBLE_DUPLICATE.value)
+            changed.add(row.id)
+    return changed
+
+
+def _add_missing(table: BankTransactionTable, row: BankTransactionRow, payments: list[_Payment]) -> bool:
+    missing, outcomes = Counter[bytes](), {payment.target: payment.outcome for payment in payments}
+    for payment in payments:
+        missing[payment.target] += payment.amount_minor
+    for allocation in table.list_allocations(row.id):
+        missing[allocation.thread_id] -= allocation.amount_minor
+    for target in (targets := list(filter(missing.get, outcomes))):
+        earlier = table.list_allocations(row.id)
+        new = BankAllocationRow(row.id, len(earlier), target, missing[target], outcomes[target])
+        service.add_allocation(table, row, earlier, new)
+    return bool(targets)
+
+
+def _may_repeat(row: BankTransactionRow, orphans: list[list[_Payment]], *, is_recorded: bool) -> bool:
+    """Return whether it may have been recorded from a file in another format, which gave it another ID."""
+    if row.status == TransactionStatus.IGNORED or row.review_reason in (
+        ReviewReason.POSSIBLE_DUPLICATE,
+        ReviewReason.OVERASSIGNED,
+    ):
+        return False
+    for payments in orphans:
+        total_minor = sum(payment.amount_minor for payment in payments if payment.currency == row.currency)
+        shift = abs(_count_days(payments[0].day, row.booked_on))
+        if total_minor == row.amount_minor and shift <= (0 if is_recorded else MAX_DATE_SHIFT_DAYS):
+            return True
+        if 0 < total_minor < row.amount_minor and not shift and not is_recorded:
+            return True
+    return False
+
+
+def _count_days(first: str, last: str) -> int:
+    return (date.fromisoformat(last) - date.fromisoformat(first)).days
+
+
+def _format_day(time_ms: int) -> str:
+    return str(to_date(time_ms, UTC))
+
+
+def _iter_payments(mailbox: MessageBox, first_day: str) -> Iterator[_Payment]:
+    tx, context, duplicate = mailbox.tx, mailbox.context, PaymentOutcome.DUPLICATE.value
+    for sale in tx.orders.search(OrderFilter(OrderSide.SELLER.value), 2**31 - 1):
+        is_recent = _count_days(_format_day(sale.updated_at_ms), first_day) <= MAX_DATE_SHIFT_DAYS
+        if is_recent and (order := reduce_thread(mailbox.load_thread(sale.thread_id))):
+            events = iter_events(order, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
+            times = {event.body.get("payment_id"): event.body.get("paid_ms", 0) for event in events}
+            for item in order.payments:
+                yield _Payment(
+                    item.payment_id,
+                    _format_day(times.get(item.payment_id, 0)),
+                    item.amount_minor,
+                    item.currency,
+                    sale.thread_id,
+                    duplicate,
+                )
+    for credit in get_accounts(tx).list_prepaid_entries(context, CatalogReader(tx, context)):
+        day, _, payment_id = credit.reference.partition(" ")
+        try:
+            date.fromisoformat(day)
+        except ValueError:
+            continue  # entered by hand
+        yield _Payment(payment_id, day, credit.amount_minor, credit.currency, credit.customer_id, service.PREPAID)
+    bills = [(row.number, row.at_ms, row.amount_minor, row.key) for row in list_payments(tx)]
+    for entry in reports.load_journal(tx, context).entries:
+        key = BillKey(FEE, b"", entry.member_id or b"", entry.month, entry.currency)
+        if entry.treasurer_id == context.member_id:
+            bills.append(
+                (entry.record.get("description", ""), entry.at_ms, 0 if entry.reversal else entry.signed_minor, key)
+            )
+    for number, at_ms, minor, key in bills:
+        yield _Payment(number, _format_day(at_ms), minor, key.currency, key.reference.encode(), service.BILLED)

@@ -1,0 +1,66 @@
+"""Index documents and payments, also those that come back after a restore, and email received documents."""
+
+from __future__ import annotations
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.i18n import _, format_month, use_locale
+from coopnode.modules.bills import service
+from coopnode.modules.bills.tables import BillRecord, BillTable
+from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.treasury.bills import BILL, DOCUMENT, FEE, check_message
+from coopnode.sales.guests.email_quotas import EmailPurpose
+from coopnode.sales.guests.emails import QueuedEmail, queue_email
+from coopnode.sales.invoices.settings import load_invoice_settings
+from coopnode.treasury import reports
+
+MAX_DOCUMENTS_PER_CHARGE = 50
+
+
+def _parse(message: DirectMessage) -> BillRecord:
+    author, recipient = message.member_id, get_party_member_id(message.recipients[0])
+    return service.parse_record(
+        message.body, author, recipient, thread_id=message.thread_id, sent_ms=message.sent_at_ms
+    )
+
+
+def _admit(mailbox: MessageBox, message: DirectMessage) -> None:
+    tx, context, record = mailbox.tx, mailbox.context, _parse(message)
+    if record.author == context.member_id:
+        return
+    if record.key.charge == FEE:
+        terms = reports.get_treasurer_terms(tx, context.require_membership()).get(record.author, ())
+        is_known = any(first_ms <= record.at_ms <= last_ms for first_ms, last_ms in terms)
+    else:  # around the turn of a month, the two nodes can date a commission differently
+        is_known = any(
+            key._replace(month=record.key.month) == record.key and abs(key.month - record.key.month) in (0, 1, 89)
+            for key in service.load_commissions(tx)
+        )
+    if not is_known:
+        raise ProtocolError(RejectionReason.UNSOLICITED, "the sender has no such charge with this member")
+    if sum(other.key == record.key for other in tx.table(BillTable).list_all()) >= MAX_DOCUMENTS_PER_CHARGE:
+        raise ProtocolError(RejectionReason.QUOTA, "too many documents for one charge")
+
+
+def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
+    if (message := mailbox.load_thread(thread_id).first_message) is None:
+        return
+    tx, context, record = mailbox.tx, mailbox.context, _parse(message)
+    if record.event != DOCUMENT and record.author != context.member_id:
+        return  # only kept for its author: saying that one has paid proves nothing
+    is_new = tx.table(BillTable).add(record) and thread_id not in mailbox.recovered_threads
+    if is_new and record.event == DOCUMENT and record.key.debtor == context.member_id:
+        name, month = CatalogReader(tx, context).get_member_name(record.author), format_month(record.key.month)
+        with use_locale(language := context.config.language):
+            text = _("{name} sent you a billing document for {month}.", name=name, month=month)
+        address, path = load_invoice_settings(tx).email or None, f"/admin/bills?period={month}"
+        email = QueuedEmail(address, language, text, text, path, EmailPurpose.BILLING, record.author.hex(), BILL)
+        queue_email(tx, context, email, key=f"billing {thread_id.hex()}", thread_id=thread_id)
+
+
+HANDLERS = {
+    BILL: MessageHandler(
+        lambda message, _: check_message(message), _handle_thread, lambda _: None, lambda _: False, _admit
+    )
+}

@@ -1,0 +1,164 @@
+"""Turn a charge into an EN 16931 invoice. The agreed amount includes any VAT, so invoicing never changes a debt."""
+
+from __future__ import annotations
+
+from calendar import monthrange
+from datetime import datetime
+from decimal import Decimal
+
+from msgspec.structs import asdict, replace
+
+from coopnode.common.errors import InvalidInputError, parsing_input
+from coopnode.common.i18n import _, format_month
+from coopnode.common.money import format_tax_rate, parse_tax_rate
+from coopnode.common.regions import parse_country
+from coopnode.modules.bills import service
+from coopnode.modules.bills.tables import BillKey, BillRecord
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.orders.totals import TaxCategory, TaxRate
+from coopnode.protocol.treasury.bills import DOCUMENT, FEE
+from coopnode.sales.invoices import issuing, models, parties, requirements, settings, tax_ids
+from coopnode.sales.invoices.models import BankAccount, DocumentKind, DocumentParty, Invoice, PaymentMeans
+from coopnode.sales.orders.numbering import allocate_number
+from coopnode.treasury import billing_statements, reports
+
+_UNTAXED = {"reverse-charge": "AE", "exempt": "E", "out-of-scope": "O"}
+_EXEMPTION_CODES = {"AE": "VATEX-EU-AE", "O": "VATEX-EU-O"}
+_BUYER_FIELDS = ("name", "address", "postcode", "city", "country", "vat_id")
+
+
+def get_title(key: BillKey) -> str:
+    """Return what a charge is for."""
+    month = format_month(key.month)
+    return _("Co-op fee for {month}", month=month) if key.charge == FEE else _("Commission for {month}", month=month)
+
+
+def get_defaults(mailbox: MessageBox, key: BillKey, documents: list[BillRecord]) -> dict[str, str]:
+    """Return the buyer and the tax of their previous invoice, or else their profile without a tax."""
+    earlier = (row for row in documents[::-1] if (row.key.creditor, row.key.debtor) == (key.creditor, key.debtor))
+    if (record := next(earlier, None)) and (invoice := service.find_invoice(mailbox, record)) and invoice.taxes:
+        buyer = asdict(invoice.buyer) | {"address": ", ".join(invoice.buyer.address)}
+        tax = next(
+            (name for name, code in _UNTAXED.items() if code == record.tax_category), format_tax_rate(record.tax_bp)
+        )
+        reason = invoice.taxes[0].exemption_reason
+    else:
+        buyer, tax, reason = settings.suggest_settings(mailbox.tx, mailbox.context, key.debtor), "", ""
+    return {name: buyer.get(name, "") for name in _BUYER_FIELDS} | {"tax": tax, "reason": reason}
+
+
+def issue_document(
+    mailbox: MessageBox,
+    key: BillKey,
+    amount_minor: int,
+    balance: service.BillBalance,
+    fields: dict[str, str],
+    credited: BillRecord | None = None,
+) -> str:
+    """Issue an invoice or credit note for a positive amount and return its number. Roll back after a NodeError."""
+    tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
+    category, rate_bp = (credited.tax_category, credited.tax_bp) if credited else _parse_tax(fields["tax"])
+    rate, sign = TaxRate(TaxCategory(category or "O"), rate_bp), -1 if credited else 1
+    tax_minor = rate.compute_tax(net_minor := round(rate.to_net(amount_minor)))
+    prefix = f"FEE-{context.member_id.hex()[:6].upper()}" if key.charge == FEE else "COM"
+    number = f"{prefix}-{allocate_number(tx, prefix, now_ms, context.config.zone)}"
+    record = BillRecord(key, DOCUMENT, number, now_ms, amount_minor, net_minor, tax_minor, rate.category.value, rate_bp)
+    invoice = _build_invoice(mailbox, record, fields)
+    if credited:
+        terms = _("This amount will be refunded or deducted from your outstanding balance.")
+        invoice = replace(invoice, kind=DocumentKind.CREDIT_NOTE, payment_terms=terms, account=None)
+        invoice = replace(invoice, credited_invoice=credited.number, credited_invoice_ms=credited.at_ms)
+    else:
+        invoice = _add_payment(mailbox, invoice, key, balance)
+    gaps = requirements.find_gaps(invoice, has_instructions=False)
+    if key.charge == FEE and gaps.settings:
+        raise InvalidInputError(
+            "Nothing was issued. Enter the co-op's details: {fields}.", fields=requirements.join_fields(gaps.settings)
+        )
+    requirements.require_complete(gaps)
+    record = replace(record, amount_minor=sign * amount_minor, net_minor=sign * net_minor, tax_minor=sign * tax_minor)
+    service.send_record(mailbox, replace(record, credits=invoice.credited_invoice), issuing.render_files(invoice))
+    return number
+
+
+def _parse_tax(text: str) -> tuple[str, int]:
+    if text in _UNTAXED:
+        return _UNTAXED[text], 0
+    with parsing_input("tax"):
+        if text and (rate_bp := parse_tax_rate(text)) and rate_bp == int(rate_bp):
+            return TaxCategory.STANDARD.value, int(rate_bp)
+    raise InvalidInputError("Enter the tax: a rate such as 19, or one of {choices}.", choices=", ".join(_UNTAXED))
+
+
+def _load_issuer(mailbox: MessageBox, key: BillKey) -> tuple[DocumentParty, BankAccount | None]:
+    tx, context = mailbox.tx, mailbox.context
+    if key.charge == FEE:
+        journal = reports.load_journal(tx, context)
+        seller = parties.parse_party(journal.issuer, member=context.require_membership().coop_id.hex()[:40])
+        holder, iban, bic = ((journal.bank_account or {}).get(name, "") for name in ("name", "iban", "bic"))
+    else:
+        own = settings.load_invoice_settings(tx)
+        seller = parties.parse_party(asdict(settings.get_issuer(tx, context, own)), member=context.member_id.hex())
+        holder, iban, bic = own.account_holder or seller.name, own.iban, own.bic
+    return seller, BankAccount(holder, iban, bic, key.reference) if iban else None
+
+
+def _build_invoice(mailbox: MessageBox, record: BillRecord, fields: dict[str, str]) -> Invoice:
+    key, config, net, one = record.key, mailbox.context.config, record.net_minor, Decimal(1)
+    (seller, account), buyer = _load_issuer(mailbox, key), parties.parse_party(fields, member=key.debtor.hex())
+    buyer = replace(
+        buyer,
+        country=buyer.country and parse_country(buyer.country),
+        vat_id=buyer.vat_id and tax_ids.parse_vat_id(buyer.vat_id),
+    )
+    seller, buyer = issuing.add_peppol_id(seller), issuing.add_peppol_id(buyer)
+    tax = models.DocumentTax(TaxCategory(record.tax_category), Decimal(format_tax_rate(record.tax_bp)))
+    if tax.category is TaxCategory.OUT_OF_SCOPE:  # BR-O-02
+        seller, buyer = replace(seller, vat_id=""), replace(buyer, vat_id="")
+    reason = fields["reason"] if tax.category in (TaxCategory.EXEMPT, TaxCategory.OUT_OF_SCOPE) else ""
+    if tax.category is TaxCategory.EXEMPT and not reason:
+        raise InvalidInputError("Enter the reason for the tax exemption.")
+    amounts = models.LineAmounts(
+        tax=tax,
+        net_minor=net,
+        net_price_minor=Decimal(net),
+        tax_included=False,
+        quoted_minor=net,
+        quoted_price_minor=Decimal(net),
+    )
+    (year, month), gross = divmod(key.month, 100), net + record.tax_minor
+    first, last = (datetime(year, month, day, 12, tzinfo=config.zone) for day in (1, monthrange(year, month)[1]))
+    totals = models.DocumentTotals(lines_minor=net, net_minor=net, tax_minor=record.tax_minor, gross_minor=gross)
+    return Invoice(
+        kind=DocumentKind.INVOICE,
+        number=record.number,
+        issued_ms=record.at_ms,
+        order_id=key.reference,
+        order_number="",
+        purchase_order_number="",
+        seller=seller,
+        buyer=buyer,
+        currency=key.currency,
+        account=account,
+        lines=(
+            models.DocumentLine(number=1, sku="", title=get_title(key), quantity=one, ordered=one, amounts=amounts),
+        ),
+        taxes=(models.TaxBreakdown(tax, net, record.tax_minor, reason, _EXEMPTION_CODES.get(record.tax_category, "")),),
+        totals=replace(totals, rounding_minor=record.amount_minor - gross, payable_minor=record.amount_minor),
+        period_ms=(int(first.timestamp()) * 1_000, int(last.timestamp()) * 1_000),
+        time_zone=config.time_zone,
+    )
+
+
+def _add_payment(mailbox: MessageBox, invoice: Invoice, key: BillKey, balance: service.BillBalance) -> Invoice:
+    if balance.is_cleared:
+        terms = _("This amount is settled through the co-op's monthly statement. Do not pay it separately.")
+        return replace(invoice, account=None, payment_means=PaymentMeans.CLEARING, payment_terms=terms)
+    payable = max(0, min(invoice.totals.total_minor, balance.total_minor - balance.paid_minor))
+    totals = replace(invoice.totals, payable_minor=payable, prepaid_minor=invoice.totals.total_minor - payable)
+    due_ms = invoice.issued_ms + settings.load_invoice_settings(mailbox.tx).payment_days * DAY_MS
+    if key.charge == FEE:
+        due_ms = max(invoice.issued_ms, billing_statements.get_due_ms(key.month))
+    means = PaymentMeans.TRANSFER if invoice.account else PaymentMeans.UNDEFINED
+    return replace(invoice, totals=totals, due_ms=due_ms, payment_means=means)

@@ -1,0 +1,71 @@
+"""A transfer is spent once, even if the backup is older than its assignment."""
+
+from __future__ import annotations
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.modules.bank.rpc_schemas import CreditBankTransaction, IgnoreBankTransaction, ReopenBankTransaction
+from tests.support.bank_files import bank_csv
+from tests.unit.modules.bank.test_invoice_numbers import decide
+from tests.unit.modules.bank.test_service import assign, import_files, list_transactions, to_camt
+from tests.unit.modules.trade_accounts.trade_environment import get_balances, set_terms
+from tests.unit.p2p.messaging.test_recovery import back_up, catch_up, restore
+from tests.unit.sales.order_environment import OrderEnvironment
+from tests.unit.sales.payments.test_recording import get_state
+
+FILE = to_camt((950, "Thanks"))
+
+
+def spend(shop: OrderEnvironment, order: str, target: str) -> None:
+    (transaction,) = list_transactions(shop)
+    if target == "credit":
+        decide(shop, CreditBankTransaction, transaction, customer="bert")
+    else:
+        assign(shop, transaction, order)
+
+
+def count_money(shop: OrderEnvironment, *orders: str) -> int:
+    return int(get_balances(shop)["prepaid"] + sum(950 - get_state(shop, order)[1] for order in orders))
+
+
+@pytest.mark.parametrize("first", ["credit", "order"])
+@pytest.mark.parametrize("second", ["credit", "order"])
+@pytest.mark.parametrize("is_late", [False, True])
+def test_second_assignment(
+    shop: OrderEnvironment, monkeypatch: pytest.MonkeyPatch, first: str, second: str, is_late: bool
+) -> None:
+    orders = shop.buy(), shop.buy()
+    set_terms(shop)
+    import_files(shop, FILE)
+    back_up(shop, "anna")
+    spend(shop, orders[0], first)
+    with monkeypatch.context() as patch:
+        if is_late:
+            patch.setattr(type(shop.post), "deliver_all", lambda *_: None)
+        restore(shop, "anna")
+        spend(shop, orders[1], second)
+    catch_up(shop, "anna")
+    if is_late and "order" in (first, second):
+        import_files(shop, to_camt((-1, "Bank fee")))
+        (transaction,) = list_transactions(shop)
+        with pytest.raises(InvalidInputError, match="before and after a restore"):
+            decide(shop, IgnoreBankTransaction, transaction)
+        decide(shop, ReopenBankTransaction, transaction)
+        spend(shop, orders[1], second)
+    assert (count_money(shop, *orders), list_transactions(shop)) == (950, [])
+
+
+@pytest.mark.parametrize("target", ["credit", "order"])
+@pytest.mark.parametrize(
+    ("file", "reasons"), [(FILE, []), (bank_csv((950, "SEPA Thanks")), ["possible_duplicate"])], ids=["same", "other"]
+)
+def test_second_import(shop: OrderEnvironment, target: str, file: bytes, reasons: list[str]) -> None:
+    order = shop.buy()
+    set_terms(shop)
+    back_up(shop, "anna")
+    import_files(shop, FILE)
+    spend(shop, order, target)
+    restore(shop, "anna")
+    import_files(shop, file)
+    assert (count_money(shop, order), [row["review_reason"] for row in list_transactions(shop)]) == (950, reasons)
