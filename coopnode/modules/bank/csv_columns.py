@@ -1,11 +1,10 @@
-"""Recognize the columns of a bank's CSV export by their headers, or else by their values."""
+"""Recognize the columns of a bank's CSV export by their headers, and take its amounts apart."""
 
 from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Sequence
-from itertools import permutations
+from collections.abc import Iterable, Sequence
 
 from coopnode.common.i18n import Message, is_current_currency
 from coopnode.common.unicode import normalize_unicode
@@ -54,36 +53,23 @@ _HEADERS = {
 _KNOWN_HEADERS = {field: headers.split(", ") for field, headers in _HEADERS.items()}
 _CURRENCY_SUFFIX = re.compile(r"(?<=\w)(?: in)?[ (]+([A-Z]{3}|€|£|[Ee]uros?)\)?$")
 _CURRENCY_SYMBOLS = {"€": "EUR", "£": "GBP", "euro": "EUR", "euros": "EUR"}
-_AMOUNT = re.compile(r"[-−–+(€£$ ]{0,4}([0-9][0-9.,'\s]{0,20}?)(?:[.,]([0-9]{1,2}))?[-)]?\s?(?:[€£$]|[A-Z]{3})?")
-_MAX_AMOUNT_COLUMNS = 8
+CURRENCIES_BY_SYMBOL = {
+    "€": "EUR", "£": "GBP", "zł": "PLN", "Kč": "CZK", "Ft": "HUF", "R$": "BRL", "₹": "INR", "¥": "JPY CNY",
+    "$": "USD CAD AUD NZD SGD HKD MXN", "kr": "SEK NOK DKK ISK", "kr.": "DKK ISK",
+}  # fmt: skip
+MAX_AMOUNT_CHARS = 64
+_AMOUNT = re.compile(r"([^0-9]{0,8}?)([.,]?[0-9][0-9.,' ]*)([^0-9]{0,8})")
+_SIGN_MARK = re.compile(r"[-−–+()]|(?<![A-Za-z])(?:C[Rr]|D[RrB]|[SHCD])(?=\|)")
 
 
-def infer_amount_columns(values: dict[int, tuple[str, ...]]) -> dict[str, list[int]]:
-    """Return the only column with amounts, or else the only ones that explain a running balance, or {}."""
-    distinct: dict[tuple[int, ...], int] = {}
-    for index, texts in values.items():
-        matches = [match for text in texts if (match := _AMOUNT.fullmatch(text or "0"))]
-        if len(matches) == len(texts) and any(match[2] or match[0][0] in "-+" for match in matches):
-            distinct.setdefault(tuple(map(_to_hundredths, matches)), index)
-    numbers = {index: column for column, index in distinct.items() if any(column)}
-    if len(numbers) == 1:
-        return {"amount": list(numbers)} if all(values[min(numbers)]) else {}
-    proven = []
-    for fields in (("balance", "amount"), ("balance", "credit", "debit")):
-        for indexes in permutations(list(numbers)[:_MAX_AMOUNT_COLUMNS], len(fields)):
-            rows = zip(*(numbers[index] for index in indexes), strict=True)
-            steps = [(balance - amount + abs(sum(debit)), balance) for balance, amount, *debit in rows]
-            before, after = zip(*steps, strict=True)
-            if len(set(after)) > 1 and (before[1:] == after[:-1] or before[:-1] == after[1:]):
-                proven.append({name: [index] for name, index in zip(fields, indexes, strict=True)})
-        if proven:
-            break
-    return proven[0] if len(proven) == 1 else {}
-
-
-def _to_hundredths(amount: re.Match[str]) -> int:
-    number = int(re.sub("[^0-9]", "", amount[1]) + (amount[2] or "").ljust(2, "0"))
-    return -number if re.search("[-−–(]", amount[0]) else number
+def split_amount(text: str) -> tuple[int, str, str]:
+    """Return the sign (0 if none), digits and currency of "-1.234,50 €", "($12.00)" or "12,00 S"."""
+    if len(text) > MAX_AMOUNT_CHARS or not (match := _AMOUNT.fullmatch(re.sub(r"\s", " ", text).replace("’", "'"))):
+        return {"+": 1, "-": -1}.get(text[:1], 0), text.strip("-"), ""
+    marks, unit = _SIGN_MARK.findall(rest := f"{match[1]} {match[3]}|"), _SIGN_MARK.sub("", rest)[:-1].strip()
+    if unit and unit not in CURRENCIES_BY_SYMBOL and not re.fullmatch("[A-Z]{3}", unit):
+        return 0, text, ""
+    return (-1 if any(mark[0] in "-−–(DS" for mark in marks) else len(marks[:1])), match[2].strip(), unit
 
 
 def find_currency(text: str) -> str:
@@ -102,6 +88,21 @@ def guess_columns(header: Sequence[str]) -> dict[str, list[int]]:
         for field, headers in _KNOWN_HEADERS.items()
     }
     return {field: indexes for field, indexes in columns.items() if indexes}
+
+
+def guess_loosely(header: Sequence[str], indexes: Iterable[int]) -> dict[str, list[int]]:
+    """Like `guess_columns` for columns with numbers, whose headers may have further words."""
+    columns: dict[str, list[int]] = {}
+    for index in indexes:
+        name = f" {normalize_name(re.sub('(?<=[a-z])(?=[A-Z])', ' ', header[index]))} "
+        fields = [
+            field
+            for field in ("balance", "credit", "debit", "amount")
+            if any(f" {known} " in name or f" {known}s " in name for known in _KNOWN_HEADERS[field])
+        ]
+        if fields:
+            columns.setdefault("amount" if fields[:2] == ["credit", "debit"] else fields[0], []).append(index)
+    return columns
 
 
 def get_header_currency(header: str) -> str:

@@ -14,18 +14,23 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import date
+from functools import lru_cache
 from itertools import islice, zip_longest
 
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
 from coopnode.common.i18n import Message
+from coopnode.modules.bank import csv_inference
 from coopnode.modules.bank.csv_columns import (
+    CURRENCIES_BY_SYMBOL,
     FIELD_LABELS,
+    MAX_AMOUNT_CHARS,
     find_currency,
     get_header_currency,
     guess_columns,
-    infer_amount_columns,
+    guess_loosely,
     normalize_name,
+    split_amount,
 )
 from coopnode.modules.bank.models import BankStatement, StatementEntry, join_texts, to_minor
 from coopnode.sales.payments.references import find_payment_references
@@ -34,16 +39,19 @@ DATE_ORDERS = ("dmy", "mdy", "ymd")
 _DELIMITERS = ";,\t|"
 _MAX_PREAMBLE_ROWS = 60
 _MAX_SAMPLE_ROWS, _MAX_SAMPLE_COLUMNS = 200, 100
-_MAX_AMOUNT_CHARS = 64
-"""Stripping the signs from a longer text could take quadratic time."""
 _SIGNS = {
     **dict.fromkeys(("+", "c", "cr", "crdt", "credit", "h", "haben", "bij", "in", "inflow"), 1),
     **dict.fromkeys(("-", "d", "dr", "db", "dbit", "debit", "debet", "s", "soll", "af", "out", "outflow"), -1),
 }
 _UNBOOKED = re.compile("pending|vorgemerkt|offen|en attente|declined|reverted|failed|rejected", re.IGNORECASE)
-_NEGATIVE_MARKS = frozenset({"-", "−", "–", "(", "DR", "D", "S"})
-_SIGN_MARK = re.compile(r"[-−–+()]|(?<![A-Za-z])(?:CR|DR|[SHCD])$")
-_DATE = re.compile(r"([0-9]{1,4})([-./ ]) ?([0-9]{1,2}|[A-Za-z]{3})\2 ?([0-9]{1,4})(?![0-9])")
+_BALANCE_LABEL = re.compile(
+    r"(opening|closing|beginning|ending) balance|(anfangs|end|schluss)saldo|(alter |neuer )?kontostand"
+    r"|solde? (au|initial|final)|saldo( anterior| in\w+| final\w*)?$",
+    re.IGNORECASE,
+)
+_DATE = re.compile(
+    r"([0-9]{1,4}|[A-Za-z]{3,9})([-./ ]) ?([0-9]{1,2}|[A-Za-z]{3,9}),?\2 ?([0-9]{4}|[0-9]{1,2})(?![0-9])"
+)
 _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
 
 
@@ -85,9 +93,11 @@ def read_csv(text: str, layout: CsvLayout) -> BankStatement:
 
 def _split_table(text: str) -> tuple[list[str], list[tuple[int, list[str]]]]:
     """Return the header, which is blank if the file has none, and the rows below it with their line numbers."""
-    reader = csv.reader(io.StringIO(text, newline=""), delimiter=max(_DELIMITERS, key=lambda d: _score(text, d)))
+    reader = csv.reader(
+        io.StringIO(text, newline=""), skipinitialspace=True, delimiter=max(_DELIMITERS, key=lambda d: _score(text, d))
+    )
     try:
-        rows = [(reader.line_num, [cell.strip() for cell in cells]) for cells in reader if "".join(cells).strip()]
+        rows = [(reader.line_num, list(map(_clean, cells))) for cells in reader if "".join(cells).strip()]
     except csv.Error as error:
         raise ParseError("it is not a camt.053, MT940 or CSV file") from error
     head = [cells for _, cells in rows[:_MAX_PREAMBLE_ROWS]]
@@ -117,13 +127,18 @@ def _split_table(text: str) -> tuple[list[str], list[tuple[int, list[str]]]]:
     raise ParseError("it is not a camt.053, MT940 or CSV file")
 
 
+def _clean(cell: str) -> str:
+    """Remove the quoting that some banks add for spreadsheets."""
+    return cell.strip().removeprefix('="').strip("\"' ")
+
+
 def _score(text: str, delimiter: str) -> tuple[bool, int, int]:
     """Rate a delimiter by whether it yields a known header, and then by how many rows have the same width."""
     try:
         rows = list(islice(csv.reader(io.StringIO(text[:65_536], newline=""), delimiter=delimiter), _MAX_PREAMBLE_ROWS))
     except csv.Error:
         return False, 0, 0
-    widths = Counter(len(cells) for cells in rows if len(cells) > 2 and any(map(_is_date, map(str.strip, cells))))
+    widths = Counter(len(cells) for cells in rows if len(cells) > 2 and any(map(_is_date, map(_clean, cells))))
     width, count = widths.most_common(1)[0] if widths else (0, 0)
     return any(map(_is_header, rows)), count, width
 
@@ -133,6 +148,7 @@ def _is_header(cells: Sequence[str]) -> bool:
     return "date" in columns and not columns.keys().isdisjoint({"amount", "credit"})
 
 
+@lru_cache(maxsize=1_024)
 def _is_date(text: str) -> bool:
     return any(_parse_date(text, order) for order in DATE_ORDERS)
 
@@ -148,13 +164,16 @@ def _parse_date(text: str, order: str) -> date | None:
             return date.fromisoformat(text[:8])
         if match := _DATE.match(text):
             first, separator, middle, last = match.groups()
+            if first.isalpha():
+                first, middle = middle, first
             if len(first) == 4:
                 order = "ymd"
-            elif separator == "." or middle.isalpha():
+            elif middle.isalpha() or (separator == "." and order != "ymd"):
                 order = "dmy"
-            number = _MONTHS.index(middle.lower()) + 1 if middle.isalpha() else int(middle)
+            number = _MONTHS.index(middle[:3].lower()) + 1 if middle.isalpha() else int(middle)
             parts = dict(zip(order, (int(first), number, int(last)), strict=True))
-            return date(parts["y"] + (2_000 if parts["y"] < 100 else 0), parts["m"], parts["d"])
+            year = parts["y"] + (2_000 if parts["y"] < 100 else 0)
+            return date(year, parts["m"], parts["d"]) if 1_000 <= year < 2_100 else None
     return None
 
 
@@ -166,6 +185,7 @@ class _StatementTable:
         self._header = header
         self._rows = rows
         self._layout = layout
+        self._proof: csv_inference.AmountReading | None = None
 
     def list_examples(self) -> list[str]:
         """Return each column's header and first value."""
@@ -177,6 +197,7 @@ class _StatementTable:
 
     def read(self) -> BankStatement:
         """Return the statement. Raises ParseError."""
+        self._trim_rows()
         self._infer_columns()
         self._resolve_columns()
         rows = [(line, cells) for line, cells in self._rows if any(self._get_amounts(cells))]
@@ -188,8 +209,10 @@ class _StatementTable:
         cell_rows = [cells for _, cells in booked]
         self._check_signs(cell_rows)
         numbers = (text for cells in cell_rows for text in (*self._get_amounts(cells), self._get(cells, "balance")))
-        decimal = self._layout.decimal or money.detect_decimal_separator(numbers)
-        order = self._layout.date_order or _detect_date_order({self._get(cells, "date") for cells in cell_rows})
+        decimal = self._layout.decimal or money.detect_decimal_separator(split_amount(text)[1] for text in numbers)
+        order = self._layout.date_order or _detect_date_order(
+            [self._get(cells, "date") for cells in cell_rows], decimal
+        )
         entries, balances = [], []
         for line, cells in booked:
             try:
@@ -200,11 +223,46 @@ class _StatementTable:
                 raise ParseError("in line {line}, {reason}", line=line, reason=error) from error
         currency = entries[0].currency if entries else "XXX"
         is_whole = entries and all(re.fullmatch("-?[0-9]{3,}", self._get(cells, "amount")) for cells in cell_rows)
-        if is_whole and money.currency_exponent(currency) and not self._layout.decimal:
+        if is_whole and not decimal and money.currency_exponent(currency):
             raise ParseError("the amounts could be in cents; if they are not, choose the decimal separator")
         return BankStatement(
             "CSV", "", currency, tuple(entries), *_get_balances(entries, balances), len(rows) - len(booked)
         )
+
+    def _trim_rows(self) -> None:
+        """Drop repeated headers, and the notes and balances around the transactions."""
+        rows = [row for row in self._rows if row[1] != self._header]
+        width = Counter(len(cells) for _, cells in rows[:_MAX_SAMPLE_ROWS] if any(map(_is_date, cells))).most_common(1)
+        for end in (0, -1) * _MAX_PREAMBLE_ROWS if width else ():
+            filled = list(filter(None, cells := rows[end][1]))
+            has_money = any(map(csv_inference.parse_hundredths, filled))
+            is_note = not any(map(_is_date, filled)) and (len(cells) < width[0][0] - 1 or not has_money)
+            if len(rows) > 1 and (is_note or (len(filled) < 6 and any(map(_BALANCE_LABEL.match, filled)))):
+                del rows[end]
+        self._rows = rows
+
+    def _infer_amounts(self, values: csv_inference.ColumnValues) -> None:
+        """Take the amounts that a balance proves, or else those that the header names, or else the only ones."""
+        numbers, fields = csv_inference.list_numbers(values), ("amount", "credit", "debit", "balance")
+        exact = {name: self.columns.pop(name) for name in fields if name in self.columns}
+        named = guess_loosely(self._header, [i for i in numbers if all(i not in old for old in exact.values())]) | exact
+        if "credit" in named and "debit" in named and ("amount" not in exact or len(named["amount"]) > 1):
+            named.pop("amount", None)
+        if len({tuple(values.get(index, ())) for index in named.get("amount", ())}) == 1:
+            del named["amount"][1:]
+        proof = csv_inference.prove_by_balance(values, numbers)
+        # A card's balance is a debt, and would prove the opposite signs.
+        if proof and proof.columns.get("credit", proof.columns.get("amount")) not in named.get("debit", ()):
+            self._proof, inferred = proof, proof.columns
+        elif "amount" in named or "credit" in named:
+            self.columns = {name: old for name, old in self.columns.items() if old not in named.values()} | named
+            return
+        else:
+            taken = {index for indexes in named.values() for index in indexes}
+            inferred = csv_inference.infer_by_shape(values, {i: numbers[i] for i in numbers if i not in taken})
+            self.columns |= named
+        self.columns = {name: old for name, old in self.columns.items() if set(old).isdisjoint(inferred.values())}
+        self.columns |= {name: [index] for name, index in inferred.items()}
 
     def _infer_columns(self) -> None:
         """Find by their values the columns that no header names."""
@@ -212,13 +270,8 @@ class _StatementTable:
         sample = [cells[:width] for _, cells in self._rows[:_MAX_SAMPLE_ROWS] if any(map(_is_date, cells[:width]))]
         values = dict(enumerate(zip_longest(*sample, fillvalue="")))
         dates = [index for index, texts in values.items() if all(map(_is_date, texts))]
-        values = {index: texts for index, texts in values.items() if index not in dates and any(texts)}
-        if self.columns.keys().isdisjoint({"amount", "credit"}):
-            amounts = infer_amount_columns(values)
-            if all(amounts.get("amount") != self.columns.get(name, []) for name in ("balance", "debit")):
-                self.columns = {
-                    name: old for name, old in self.columns.items() if old not in amounts.values()
-                } | amounts
+        values = {index: texts for index, texts in values.items() if index not in dates}
+        self._infer_amounts(values)
         known = {index for indexes in self.columns.values() for index in indexes}
         currencies = {
             tuple(map(find_currency, texts)): index for index, texts in values.items() if all(map(find_currency, texts))
@@ -268,8 +321,8 @@ class _StatementTable:
         """Make sure that credits can be told from debits."""
         if not rows or "amount" not in self.columns or "direction" in self.columns:
             return
-        marks = [_SIGN_MARK.findall(self._get(cells, "amount")) for cells in rows]
-        signs = [1 if _NEGATIVE_MARKS.isdisjoint(row_marks) else -1 for row_marks in marks]
+        marks = [split_amount(self._get(cells, "amount"))[0] for cells in rows]
+        signs = [mark or 1 for mark in marks]
         is_signed = -1 in signs or all(marks)
         for index in range(len(self._header)):
             stated = (_parse_sign("".join(cells[index : index + 1])) for cells in rows)
@@ -277,11 +330,18 @@ class _StatementTable:
             if all(mark and (not is_signed or mark != sign) for mark, sign in zip(stated, signs, strict=True)):
                 self.columns["direction"] = [index]
                 return
-        if not is_signed and "amount" not in self._layout.columns:
+        if "amount" in self._layout.columns:
+            return
+        if sum(signs) > 0 and re.search(r"\bcard\b", " ".join(self._header), re.IGNORECASE):
+            raise ParseError("card statements may invert the signs; confirm the amount column if money in is positive")
+        if not is_signed and not self._is_proven():
             raise ParseError(
                 "no amount has a sign; choose the column that marks credits and debits, or confirm the amount column "
                 "if all are credits"
             )
+
+    def _is_proven(self) -> bool:
+        return self._proof is not None and self.columns["amount"] == [self._proof.columns.get("amount")]
 
     def _get(self, cells: list[str], name: str) -> str:
         indexes = self.columns.get(name)
@@ -322,7 +382,7 @@ class _StatementTable:
         if "direction" not in self.columns:
             return amounts[0]
         sign = _parse_sign(mark := self._get(cells, "direction"))
-        if not sign:
+        if not (sign := sign or (self._proof.signs.get(mark, 0) if self._proof else 0)):
             raise ParseError("'{text}' means neither credit nor debit", text=truncate_input(mark))
         if sign > 0 > amounts[0]:
             raise ParseError("a credit has a negative amount")
@@ -335,15 +395,12 @@ def _parse_sign(mark: str) -> int:
 
 def _parse_amount(text: str, currency: str, decimal: str | None) -> int:
     """Parse "-1.234,50", "1,234.50-", "(12.00)", "12,00 S" or "€12.00" into minor units."""
-    if len(text) > _MAX_AMOUNT_CHARS:
+    if len(text) > MAX_AMOUNT_CHARS:
         raise ParseError("'{text}' is not a valid amount in {currency}", text=truncate_input(text), currency=currency)
-    is_negative = not set(_SIGN_MARK.findall(text)).isdisjoint(_NEGATIVE_MARKS)
-    symbols = {"EUR": "€", "GBP": "£"}.get(currency, "$" if currency.endswith("D") else "")
-    digits = re.sub(
-        r"^[-−–+( ]+|[-−–+) ]+$| ?(?<![A-Za-z])(?:CR|DR|[SHCD])$",
-        "",
-        text.replace(currency, "").replace(symbols, "").strip(),
-    )
+    sign, digits, unit = split_amount(text)
+    if unit and currency not in CURRENCIES_BY_SYMBOL.get(unit, unit):
+        digits += f" {unit}"
+    digits = re.sub("^(?=[.,]|$)", "0", digits)
     try:
         number = money.parse_number(digits, decimal=decimal)
     except ParseError:
@@ -352,14 +409,21 @@ def _parse_amount(text: str, currency: str, decimal: str | None) -> int:
         raise
     if decimal and re.search(rf"{re.escape('.' if decimal == ',' else ',')}[0-9]{{1,2}}$", digits):
         raise ParseError("'{text}' is ambiguous; choose the decimal separator", text=digits)
-    return to_minor(-number if is_negative else number, currency)
+    return to_minor(-number if sign < 0 else number, currency)
 
 
-def _detect_date_order(texts: set[str]) -> str:
-    day_first, month_first = ([_parse_date(text, order) for text in texts] for order in ("dmy", "mdy"))
-    if day_first != month_first and day_first.count(None) == month_first.count(None):
+def _detect_date_order(texts: list[str], decimal: str | None) -> str:
+    """Prefer the order in which all dates exist, and then the one in which they are sorted."""
+    texts = list(dict.fromkeys(texts))
+    days = {order: [day for text in texts if (day := _parse_date(text, order))] for order in DATE_ORDERS}
+    ranks = {order: (len(row), len(row) > 3 and sorted(row) in (row, row[::-1])) for order, row in days.items()}
+    order = max(("dmy", "mdy"), key=ranks.__getitem__)
+    # No country with a decimal comma writes the month first.
+    is_tie = days["dmy"] != days["mdy"] and ranks["dmy"] == ranks["mdy"] and decimal != ","
+    years = {name: len({day.year for day in row}) for name, row in days.items()}
+    if is_tie or (len(days["ymd"]) == len(texts) and years["ymd"] < years[order]):
         raise ParseError("the dates could have the day or the month first; choose the date format")
-    return "mdy" if month_first.count(None) < day_first.count(None) else "dmy"
+    return order
 
 
 def _get_balances(entries: list[StatementEntry], balances: list[int | None]) -> tuple[int | None, int | None]:
@@ -368,8 +432,6 @@ def _get_balances(entries: list[StatementEntry], balances: list[int | None]) -> 
         return None, None
     ascending = balances[0] - entries[0].amount_minor, balances[-1]
     descending = balances[-1] - entries[-1].amount_minor, balances[0]
-    if entries[0].booked_on == entries[-1].booked_on:
-        is_ascending = ascending[1] - ascending[0] == sum(entry.amount_minor for entry in entries)
-    else:
-        is_ascending = entries[0].booked_on < entries[-1].booked_on
-    return ascending if is_ascending else descending
+    pairs = (ascending, descending) if entries[0].booked_on <= entries[-1].booked_on else (descending, ascending)
+    total_minor = sum(entry.amount_minor for entry in entries)
+    return next((pair for pair in pairs if pair[1] - pair[0] == total_minor), pairs[0])
