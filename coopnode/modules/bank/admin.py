@@ -15,7 +15,8 @@ from coopnode.common.i18n import format_calendar_date
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.bank.csv_columns import FIELD_LABELS
-from coopnode.modules.bank.csv_reader import DATE_ORDERS, CsvLayout, CsvLayoutError
+from coopnode.modules.bank.csv_reader import CsvLayout, CsvLayoutError
+from coopnode.modules.bank.csv_table import DATE_ORDERS
 from coopnode.modules.bank.reader import MAX_FILE_BYTES, read_statements
 from coopnode.modules.bank.rpc_schemas import (
     PAGE_SIZE,

@@ -30,9 +30,10 @@ _HEADERS = {
     "data, created, value date, valutadatum, wertstellung",
     "amount": "amount, betrag, umsatz, buchungsbetrag, montant, bedrag, transactiebedrag, importe, importo, kwota, "
     "transaction amount",
-    "credit": "credit, credit amount, haben, gutschrift, eingang, paid in, money in, deposit, deposits, entrate",
+    "credit": "credit, credit amount, haben, gutschrift, eingang, paid in, money in, deposit, deposits, entrate, "
+    "accredito, accrediti, avere, gutschriftsbetrag",
     "debit": "debit, debit amount, debet, soll, lastschrift, belastung, ausgang, paid out, money out, withdrawal, "
-    "withdrawals, uscite",
+    "withdrawals, uscite, addebito, addebiti, dare, belastungsbetrag",
     "direction": "d c, c d, debit credit, credit debit, soll haben, soll haben kennzeichen, s h, af bij, sens",
     "currency": "currency, wahrung, waehrung, buchungswahrung, devise, munt, muntsoort, moneda, divisa, waluta",
     "text": "verwendungszweck, payment reference, reference, zahlungsreferenz, betalingskenmerk, description, details, "
@@ -64,7 +65,9 @@ _SIGN_MARK = re.compile(r"[-−–+()]|(?<![A-Za-z])(?:C[Rr]|D[RrB]|[SHCD])(?=\|
 
 def split_amount(text: str) -> tuple[int, str, str]:
     """Return the sign (0 if none), digits and currency of "-1.234,50 €", "($12.00)" or "12,00 S"."""
-    if len(text) > MAX_AMOUNT_CHARS or not (match := _AMOUNT.fullmatch(re.sub(r"\s", " ", text).replace("’", "'"))):
+    if len(text) > MAX_AMOUNT_CHARS or not (
+        match := _AMOUNT.fullmatch(re.sub(r"[\s\ufffd]", " ", text).replace("’", "'"))
+    ):
         return {"+": 1, "-": -1}.get(text[:1], 0), text.strip("-"), ""
     marks, unit = _SIGN_MARK.findall(rest := f"{match[1]} {match[3]}|"), _SIGN_MARK.sub("", rest)[:-1].strip()
     if unit and unit not in CURRENCIES_BY_SYMBOL and not re.fullmatch("[A-Z]{3}", unit):

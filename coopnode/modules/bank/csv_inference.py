@@ -48,11 +48,11 @@ def prove_by_balance(values: ColumnValues, numbers: Mapping[int, tuple[int, ...]
         for index in sorted(numbers.keys() - reading.columns.values()):
             rows = list(zip(reading.amounts, numbers[index], values[index], strict=True))
             score = max(_count_steps(rows), _count_steps(rows[::-1]))
-            is_counter = len(set(reading.amounts)) == 1 and not _is_money(values[index])
+            is_counter = len(set(map(abs, reading.amounts))) == 1 and not _is_money(values[index])
             if score and 2 * score >= sum(map(bool, values[index])) and not is_counter:
                 scored.append(
                     (
-                        (score, sum(map(bool, reading.amounts))),
+                        (score, "fee" not in reading.columns, sum(map(bool, reading.amounts))),
                         reading._replace(columns=reading.columns | {"balance": index}),
                     )
                 )
@@ -95,6 +95,10 @@ def _iter_readings(values: ColumnValues, numbers: Mapping[int, tuple[int, ...]])
         pairs = list(zip(numbers[credit], numbers[debit], strict=True))
         if min(numbers[credit]) >= 0 and not any(map(all, pairs)):
             yield AmountReading({"credit": credit, "debit": debit}, tuple(plus - abs(minus) for plus, minus in pairs))
+        elif (
+            values and min(numbers[credit]) < 0 and sum(map(abs, numbers[debit])) * 10 < sum(map(abs, numbers[credit]))
+        ):
+            yield AmountReading({"amount": credit, "fee": debit}, tuple(amount - abs(fee) for amount, fee in pairs))
     marks = sorted((index for index in values if len(set(values[index])) == 2), key=lambda i: max(map(len, values[i])))
     for mark in marks[:4]:
         for plus, minus in permutations(sorted(set(values[mark]))):

@@ -6,16 +6,13 @@ sign or a date is never guessed: `CsvLayoutError` asks for it instead.
 
 from __future__ import annotations
 
-import csv
-import io
 import re
-from collections import Counter
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Mapping
 from dataclasses import dataclass, field
-from datetime import date
-from functools import lru_cache
-from itertools import islice, zip_longest
+from functools import cached_property
+from itertools import zip_longest
+
+from msgspec.structs import replace
 
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
@@ -32,27 +29,30 @@ from coopnode.modules.bank.csv_columns import (
     normalize_name,
     split_amount,
 )
+from coopnode.modules.bank.csv_table import (
+    MAX_SAMPLE_COLUMNS,
+    MAX_SAMPLE_ROWS,
+    CsvRow,
+    CsvTable,
+    detect_date_order,
+    is_date,
+    is_entry,
+    parse_date,
+    split_table,
+)
 from coopnode.modules.bank.models import BankStatement, StatementEntry, join_texts, to_minor
 from coopnode.sales.payments.references import find_payment_references
 
-DATE_ORDERS = ("dmy", "mdy", "ymd")
-_DELIMITERS = ";,\t|"
-_MAX_PREAMBLE_ROWS = 60
-_MAX_SAMPLE_ROWS, _MAX_SAMPLE_COLUMNS = 200, 100
 _SIGNS = {
     **dict.fromkeys(("+", "c", "cr", "crdt", "credit", "h", "haben", "bij", "in", "inflow"), 1),
     **dict.fromkeys(("-", "d", "dr", "db", "dbit", "debit", "debet", "s", "soll", "af", "out", "outflow"), -1),
 }
 _UNBOOKED = re.compile("pending|vorgemerkt|offen|en attente|declined|reverted|failed|rejected", re.IGNORECASE)
 _BALANCE_LABEL = re.compile(
-    r"(opening|closing|beginning|ending) balance|(anfangs|end|schluss)saldo|(alter |neuer )?kontostand"
-    r"|solde? (au|initial|final)|saldo( anterior| in\w+| final\w*)?$",
+    r"\W*(?:(opening|closing|beginning|ending) balance|(anfangs|end|schluss)saldo|(alter |neuer )?kontostand"
+    r"|solde? (au|initial|final)|saldo$|saldo (\w+ )?(anterior|ini[zc]ial|final))",
     re.IGNORECASE,
 )
-_DATE = re.compile(
-    r"([0-9]{1,4}|[A-Za-z]{3,9})([-./ ]) ?([0-9]{1,2}|[A-Za-z]{3,9}),?\2 ?([0-9]{4}|[0-9]{1,2})(?![0-9])"
-)
-_MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,7 +82,7 @@ class CsvLayoutError(InvalidInputError):
 
 def read_csv(text: str, layout: CsvLayout) -> BankStatement:
     """Return a CSV file as one statement. Raises ParseError if it is not a table, and otherwise CsvLayoutError."""
-    table = _StatementTable(*_split_table(text), layout)
+    table = _StatementTable(split_table(text), layout)
     try:
         return table.read()
     except ParseError as error:
@@ -91,99 +91,17 @@ def read_csv(text: str, layout: CsvLayout) -> BankStatement:
         ) from error
 
 
-def _split_table(text: str) -> tuple[list[str], list[tuple[int, list[str]]]]:
-    """Return the header, which is blank if the file has none, and the rows below it with their line numbers."""
-    reader = csv.reader(
-        io.StringIO(text, newline=""), skipinitialspace=True, delimiter=max(_DELIMITERS, key=lambda d: _score(text, d))
-    )
-    try:
-        rows = [(reader.line_num, list(map(_clean, cells))) for cells in reader if "".join(cells).strip()]
-    except csv.Error as error:
-        raise ParseError("it is not a camt.053, MT940 or CSV file") from error
-    head = [cells for _, cells in rows[:_MAX_PREAMBLE_ROWS]]
-    for index, cells in enumerate(head):
-        if _is_header(cells):
-            return cells, rows[index + 1 :]
-    # The header is unknown or missing, so look for the first transaction. Dated rows above a header are a preamble.
-    dated = [index for index, cells in enumerate(head) if len(cells) > 2 and any(map(_is_date, cells))]
-    width = max((len(head[index]) for index in dated), default=0)
-    for index in dated:
-        above = head[index - 1] if index else []
-        if (
-            len(above) >= width - 1
-            and sum(map(bool, above)) > max(2, width // 2)
-            and not re.search("[0-9]{2}", " ".join(above))
-        ):
-            if any(
-                len(head[other]) == len(head[index]) and head[other].count("") <= width // 2
-                for other in dated
-                if other < index
-            ):
-                break
-            return above, rows[index:]
-    if dated:
-        has_header = dated[0] > 0 and len(head[dated[0] - 1]) >= len(head[dated[0]]) - 1
-        return head[dated[0] - 1] if has_header else [""] * len(head[dated[0]]), rows[dated[0] :]
-    raise ParseError("it is not a camt.053, MT940 or CSV file")
-
-
-def _clean(cell: str) -> str:
-    """Remove the quoting that some banks add for spreadsheets."""
-    return cell.strip().removeprefix('="').strip("\"' ")
-
-
-def _score(text: str, delimiter: str) -> tuple[bool, int, int]:
-    """Rate a delimiter by whether it yields a known header, and then by how many rows have the same width."""
-    try:
-        rows = list(islice(csv.reader(io.StringIO(text[:65_536], newline=""), delimiter=delimiter), _MAX_PREAMBLE_ROWS))
-    except csv.Error:
-        return False, 0, 0
-    widths = Counter(len(cells) for cells in rows if len(cells) > 2 and any(map(_is_date, map(_clean, cells))))
-    width, count = widths.most_common(1)[0] if widths else (0, 0)
-    return any(map(_is_header, rows)), count, width
-
-
-def _is_header(cells: Sequence[str]) -> bool:
-    columns = guess_columns(cells)
-    return "date" in columns and not columns.keys().isdisjoint({"amount", "credit"})
-
-
-@lru_cache(maxsize=1_024)
-def _is_date(text: str) -> bool:
-    return any(_parse_date(text, order) for order in DATE_ORDERS)
-
-
 def _has_number(text: str) -> bool:
-    return re.search(r"\w[- ]\d{3}", text) is not None and not _is_date(text)
-
-
-def _parse_date(text: str, order: str) -> date | None:
-    """Return a date if it can be read in this order. Two-digit years come last, and points never follow the month."""
-    with suppress(ValueError):
-        if re.fullmatch(r"20[0-9]{6}(?:[0-9]{6}\[.*)?", text):
-            return date.fromisoformat(text[:8])
-        if match := _DATE.match(text):
-            first, separator, middle, last = match.groups()
-            if first.isalpha():
-                first, middle = middle, first
-            if len(first) == 4:
-                order = "ymd"
-            elif middle.isalpha() or (separator == "." and order != "ymd"):
-                order = "dmy"
-            number = _MONTHS.index(middle[:3].lower()) + 1 if middle.isalpha() else int(middle)
-            parts = dict(zip(order, (int(first), number, int(last)), strict=True))
-            year = parts["y"] + (2_000 if parts["y"] < 100 else 0)
-            return date(year, parts["m"], parts["d"]) if 1_000 <= year < 2_100 else None
-    return None
+    return re.search(r"\w[- ]\d{3}", text) is not None and not is_date(text)
 
 
 class _StatementTable:
     """Turns the rows of a CSV file into entries."""
 
-    def __init__(self, header: list[str], rows: list[tuple[int, list[str]]], layout: CsvLayout) -> None:
-        self.columns = guess_columns(header)
-        self._header = header
-        self._rows = rows
+    def __init__(self, table: CsvTable, layout: CsvLayout) -> None:
+        self.columns = guess_columns(table.header)
+        self._notes, self._header, self._rows = table
+        self._details: dict[int, list[str]] = {}
         self._layout = layout
         self._proof: csv_inference.AmountReading | None = None
 
@@ -200,25 +118,36 @@ class _StatementTable:
         self._trim_rows()
         self._infer_columns()
         self._resolve_columns()
-        rows = [(line, cells) for line, cells in self._rows if any(self._get_amounts(cells))]
+        rows = self._group_rows()
         booked = [
             (line, cells)
             for line, cells in rows
             if not _UNBOOKED.search(f"{self._get(cells, 'status')} {self._get(cells, 'date')}")
+            and (self._get(cells, "date") or not any(map(is_date, cells)))  # only a value date so far
         ]
         cell_rows = [cells for _, cells in booked]
         self._check_signs(cell_rows)
         numbers = (text for cells in cell_rows for text in (*self._get_amounts(cells), self._get(cells, "balance")))
         decimal = self._layout.decimal or money.detect_decimal_separator(split_amount(text)[1] for text in numbers)
-        order = self._layout.date_order or _detect_date_order(
-            [self._get(cells, "date") for cells in cell_rows], decimal
+        others = [*self._notes, *(cell for cells in cell_rows[:MAX_SAMPLE_ROWS] for cell in cells if len(cell) <= 10)]
+        order = self._layout.date_order or detect_date_order(
+            [self._get(cells, "date") for cells in cell_rows], others, decimal
         )
-        entries, balances = [], []
+        entries, balances, fees, changes = [], [], [], []
         for line, cells in booked:
             try:
-                entries.append(entry := self._read_entry(cells, decimal, order))
+                entries.append(entry := self._read_entry(cells, self._details.get(line, []), decimal, order))
                 balance = self._get(cells, "balance")
                 balances.append(_parse_amount(balance, entry.currency, decimal) if balance else None)
+                if fee := self._get(cells, "fee").strip("0.,") and self._get(cells, "fee"):
+                    fees.append(
+                        StatementEntry(
+                            entry.booked_on, -abs(_parse_amount(fee, entry.currency, decimal)), entry.currency
+                        )
+                    )
+                changes.append(
+                    replace(entry, amount_minor=entry.amount_minor + fees[-1].amount_minor) if fee else entry
+                )
             except ParseError as error:
                 raise ParseError("in line {line}, {reason}", line=line, reason=error) from error
         currency = entries[0].currency if entries else "XXX"
@@ -226,20 +155,74 @@ class _StatementTable:
         if is_whole and not decimal and money.currency_exponent(currency):
             raise ParseError("the amounts could be in cents; if they are not, choose the decimal separator")
         return BankStatement(
-            "CSV", "", currency, tuple(entries), *_get_balances(entries, balances), len(rows) - len(booked)
+            "CSV", "", currency, (*entries, *fees), *_get_balances(changes, balances), len(rows) - len(booked)
         )
 
     def _trim_rows(self) -> None:
-        """Drop repeated headers, and the notes and balances around the transactions."""
-        rows = [row for row in self._rows if row[1] != self._header]
-        width = Counter(len(cells) for _, cells in rows[:_MAX_SAMPLE_ROWS] if any(map(_is_date, cells))).most_common(1)
-        for end in (0, -1) * _MAX_PREAMBLE_ROWS if width else ():
-            filled = list(filter(None, cells := rows[end][1]))
-            has_money = any(map(csv_inference.parse_hundredths, filled))
-            is_note = not any(map(_is_date, filled)) and (len(cells) < width[0][0] - 1 or not has_money)
-            if len(rows) > 1 and (is_note or (len(filled) < 6 and any(map(_BALANCE_LABEL.match, filled)))):
-                del rows[end]
+        """Move the balances before and after the transactions to the notes."""
+        dated = [index for index, (_, cells) in enumerate(self._rows) if any(map(is_date, cells))]
+        edges, rows = {*dated[:2], *dated[-2:]} | (set(range(len(self._rows))) - set(dated)), []
+        for index, (line, cells) in enumerate(self._rows):
+            if index in edges and sum(map(bool, cells)) < 6 and any(map(_BALANCE_LABEL.match, cells)):
+                self._notes += cells
+            else:
+                rows.append((line, cells))
         self._rows = rows
+
+    def _group_rows(self) -> list[CsvRow]:
+        """Return the rows with an amount, without totals and the parts of a batch. Keep the text below each."""
+        groups: list[tuple[CsvRow, list[CsvRow]]] = []
+        for line, cells in self._rows:
+            day, has_amount = self._get(cells, "date"), bool(re.search("[0-9]", "".join(self._get_amounts(cells))))
+            if has_amount and (day or not groups or any(map(is_date, cells))):
+                groups.append(((line, cells), []))
+            elif groups and not day:
+                groups[-1][1].append((line, cells))
+            elif is_date(day) and any(text.strip("-") for text in self._get_amounts(cells)):
+                groups.append(((line, cells), []))  # reported as unreadable
+        rows = []
+        for row, below in groups:
+            rows.append(row)
+            parts = [part for part in below if self._estimate(part[1])]
+            if parts and row is groups[-1][0]:
+                amounts = [self._estimate(cells) for _, cells in rows]
+                credit = sum(amount for amount in amounts if amount > 0)
+                totals = abs(sum(amounts)), credit, credit - sum(amounts)
+                parts = [part for part in parts if abs(self._estimate(part[1])) not in totals]
+            if parts and sum(self._estimate(cells) for _, cells in parts) != self._estimate(row[1]):
+                rows += parts
+            self._details[row[0]] = [cell for _, cells in below for cell in cells]
+        return rows
+
+    def _estimate(self, cells: list[str]) -> int:
+        first, *debit = (csv_inference.parse_hundredths(text) or 0 for text in self._get_amounts(cells))
+        return first - abs(sum(debit))
+
+    @cached_property
+    def _account_currency(self) -> str:
+        """The currency in the balance's header or in the notes, or else the layout's."""
+        codes = [get_header_currency(self._header[index]) for index in self.columns.get("balance", ())]
+        notes = (cell for cell in self._notes if re.search("[0-9:]", cell) or len(cell) == 3)
+        words = (word for cell in notes for word in re.findall(r"\b[A-Z]{3}\b|[€£]", cell))
+        stated = set(filter(None, codes)) or set(filter(None, map(find_currency, words)))
+        if len(stated) > 1 and self._layout.currency not in stated:
+            raise ParseError("several columns could be the currency; choose one")
+        return stated.pop() if len(stated) == 1 else self._layout.currency
+
+    def _get_currency(self, cells: list[str]) -> str:
+        """Return the currency that is stated nearest to the amount."""
+        names = ("amount",) if "amount" in self.columns else ("credit", "debit")
+        index = next(self.columns[name][0] for name in names if self._get(cells, name))
+        stated = self._get(cells, "currency")
+        beside = "".join(cells[index + 1 : index + 2]) if len(names) > 1 else ""
+        return (
+            get_header_currency(self._header[index])
+            or find_currency(stated)
+            or stated
+            or (find_currency(cells[index]) if len(names) > 1 else "")
+            or (find_currency(beside) if len(beside) == 3 else "")
+            or self._account_currency
+        ).upper()
 
     def _infer_amounts(self, values: csv_inference.ColumnValues) -> None:
         """Take the amounts that a balance proves, or else those that the header names, or else the only ones."""
@@ -266,16 +249,18 @@ class _StatementTable:
 
     def _infer_columns(self) -> None:
         """Find by their values the columns that no header names."""
-        width = min(len(self._header), _MAX_SAMPLE_COLUMNS)
-        sample = [cells[:width] for _, cells in self._rows[:_MAX_SAMPLE_ROWS] if any(map(_is_date, cells[:width]))]
+        width = min(len(self._header), MAX_SAMPLE_COLUMNS)
+        sample = [cells[:width] for _, cells in self._rows[:MAX_SAMPLE_ROWS] if is_entry(cells[:width])]
         values = dict(enumerate(zip_longest(*sample, fillvalue="")))
-        dates = [index for index, texts in values.items() if all(map(_is_date, texts))]
+        dates = [index for index, texts in values.items() if 2 * sum(map(is_date, texts)) > len(texts)]
         values = {index: texts for index, texts in values.items() if index not in dates}
         self._infer_amounts(values)
         known = {index for indexes in self.columns.values() for index in indexes}
         currencies = {
             tuple(map(find_currency, texts)): index for index, texts in values.items() if all(map(find_currency, texts))
         }
+        if len(currencies) > 1:  # an account has one currency; what varies is that of a purchase
+            currencies = {codes: index for codes, index in currencies.items() if len(set(codes)) == 1} or currencies
         words = [
             index
             for index, texts in values.items()
@@ -350,24 +335,20 @@ class _StatementTable:
     def _get_amounts(self, cells: list[str]) -> list[str]:
         return [self._get(cells, name) for name in (("amount",) if "amount" in self.columns else ("credit", "debit"))]
 
-    def _read_entry(self, cells: list[str], decimal: str | None, order: str) -> StatementEntry:
+    def _read_entry(self, cells: list[str], details: list[str], decimal: str | None, order: str) -> StatementEntry:
         if any(cells[len(self._header) :]):  # an unquoted decimal comma would shift the columns
             raise ParseError("there are more values than columns")
-        booked_on = _parse_date(self._get(cells, "date"), order)
+        booked_on = parse_date(self._get(cells, "date"), order)
         if booked_on is None:
             raise ParseError("'{text}' is not a date", text=truncate_input(self._get(cells, "date")))
-        amount_header = self._header[(self.columns.get("amount") or self.columns["credit"])[0]]
-        stated = self._get(cells, "currency")
-        currency = (
-            get_header_currency(amount_header) or find_currency(stated) or stated or self._layout.currency
-        ).upper()
+        currency = self._get_currency(cells)
         texts = [cells[index] for index in self.columns.get("text", ()) if index < len(cells)]
         references = [cell for cell in cells if "rf" in cell.lower() and find_payment_references(cell)]
         return StatementEntry(
             booked_on,
             self._read_amount(cells, currency, decimal),
             currency,
-            join_texts(*texts, *references),
+            join_texts(*texts, *details, *references),
             join_texts(self._get(cells, "name")),
             join_texts(self._get(cells, "iban")).replace(" ", ""),
             join_texts(self._get(cells, "id")),
@@ -400,6 +381,8 @@ def _parse_amount(text: str, currency: str, decimal: str | None) -> int:
     sign, digits, unit = split_amount(text)
     if unit and currency not in CURRENCIES_BY_SYMBOL.get(unit, unit):
         digits += f" {unit}"
+    if not money.currency_exponent(currency) and re.fullmatch("[0-9]{1,3}(?:,[0-9]{3})+", digits) and not decimal:
+        decimal = "."
     digits = re.sub("^(?=[.,]|$)", "0", digits)
     try:
         number = money.parse_number(digits, decimal=decimal)
@@ -410,20 +393,6 @@ def _parse_amount(text: str, currency: str, decimal: str | None) -> int:
     if decimal and re.search(rf"{re.escape('.' if decimal == ',' else ',')}[0-9]{{1,2}}$", digits):
         raise ParseError("'{text}' is ambiguous; choose the decimal separator", text=digits)
     return to_minor(-number if sign < 0 else number, currency)
-
-
-def _detect_date_order(texts: list[str], decimal: str | None) -> str:
-    """Prefer the order in which all dates exist, and then the one in which they are sorted."""
-    texts = list(dict.fromkeys(texts))
-    days = {order: [day for text in texts if (day := _parse_date(text, order))] for order in DATE_ORDERS}
-    ranks = {order: (len(row), len(row) > 3 and sorted(row) in (row, row[::-1])) for order, row in days.items()}
-    order = max(("dmy", "mdy"), key=ranks.__getitem__)
-    # No country with a decimal comma writes the month first.
-    is_tie = days["dmy"] != days["mdy"] and ranks["dmy"] == ranks["mdy"] and decimal != ","
-    years = {name: len({day.year for day in row}) for name, row in days.items()}
-    if is_tie or (len(days["ymd"]) == len(texts) and years["ymd"] < years[order]):
-        raise ParseError("the dates could have the day or the month first; choose the date format")
-    return order
 
 
 def _get_balances(entries: list[StatementEntry], balances: list[int | None]) -> tuple[int | None, int | None]:
