@@ -21,6 +21,7 @@ from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
 from coopnode.treasury import billing_statements, reports
+from coopnode.treasury.rpc_schemas import SetTreasuryAccount
 from coopnode.web.middleware import admin_sessions
 from tests.browser.page_checks import check_page
 from tests.browser.test_checkout import ShopNetwork, fill_cart
@@ -213,3 +214,28 @@ async def test_treasurer_collects_a_statement_by_direct_debit(
     await check_page(page, "direct-debit-member")
     await page.get_by_role("button", name="Revoke mandate").click()
     await expect(page.get_by_role("button", name="Give mandate")).to_be_visible()
+
+
+async def test_treasurer_invoices_a_fee(page: Page, network: ShopNetwork, monkeypatch: pytest.MonkeyPatch) -> None:
+    mill, hardware, _ = network.nodes
+    monkeypatch.setattr(reports, "get_treasurer_terms", lambda *_: {mill.node.context.member_id: [(0, 2**50)]})
+    owed = {(hardware.node.context.member_id, "EUR"): MemberStatement(fee_minor=1_250)}
+    monkeypatch.setattr(billing_statements, "load_statements", lambda *_: StatementRun(owed, (), (), {}))
+    await mill.perform(rpc(SetTreasuryAccount), account={"name": "Co-op", "iban": IBAN, "bic": ""})
+    await log_in(page, mill)
+    await page.goto(f"{mill.url}/admin/treasury/statement")
+    await page.get_by_role("main").get_by_role("link", name="Invoices", exact=True).click()
+    party = {"Legal business name": "Valley", "Street address": "Elm 3", "Postal code": "1010", "City": "Wien"}
+    for action, more in (("coop", {"VAT ID": "ATU13585627"}), ("issue", {"Tax rate": "20"})):
+        await page.locator("summary", has_text="Create invoice").click()
+        form = page.locator(f"form[action$={action}]")
+        for label, value in (party | more).items():
+            await form.get_by_label(label).fill(value)
+        await form.get_by_label("Country").select_option("AT")
+        await check_page(page, f"bills-{action}")
+        async with page.expect_navigation():
+            await form.get_by_role("button").click()
+    async with page.expect_download() as download:
+        await page.get_by_role("link", name="PDF").click()
+    assert (await (await download.value).path()).read_bytes().startswith(b"%PDF-")
+    await check_page(page, "bills-issued")

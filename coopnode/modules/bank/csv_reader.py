@@ -119,6 +119,8 @@ class _StatementTable:
         self._infer_columns()
         self._resolve_columns()
         rows = self._group_rows()
+        if not rows and any(len(cells) >= len(self._header) - 1 or is_entry(cells) for _, cells in self._rows):
+            raise ParseError("choose the columns for the date and the amount")
         booked = [
             (line, cells)
             for line, cells in rows
@@ -174,6 +176,8 @@ class _StatementTable:
         groups: list[tuple[CsvRow, list[CsvRow]]] = []
         for line, cells in self._rows:
             day, has_amount = self._get(cells, "date"), bool(re.search("[0-9]", "".join(self._get_amounts(cells))))
+            if line == self._rows[-1][0] and len(groups) > 1 and self._is_total(cells, groups):
+                break
             if has_amount and (day or not groups or any(map(is_date, cells))):
                 groups.append(((line, cells), []))
             elif groups and not day:
@@ -193,6 +197,11 @@ class _StatementTable:
                 rows += parts
             self._details[row[0]] = [cell for _, cells in below for cell in cells]
         return rows
+
+    def _is_total(self, cells: list[str], groups: list[tuple[CsvRow, list[CsvRow]]]) -> bool:
+        amounts = list(map(csv_inference.parse_hundredths, self._get_amounts(cells)))
+        is_sum = self._estimate(cells) == sum(self._estimate(row[1]) for row, _ in groups)
+        return all(amounts) and (len(amounts) > 1 or is_sum) and not any(map(is_date, cells))
 
     def _estimate(self, cells: list[str]) -> int:
         first, *debit = (csv_inference.parse_hundredths(text) or 0 for text in self._get_amounts(cells))
@@ -253,6 +262,9 @@ class _StatementTable:
         sample = [cells[:width] for _, cells in self._rows[:MAX_SAMPLE_ROWS] if is_entry(cells[:width])]
         values = dict(enumerate(zip_longest(*sample, fillvalue="")))
         dates = [index for index, texts in values.items() if 2 * sum(map(is_date, texts)) > len(texts)]
+        # A date that never changes, beside one that does, is when the file was made or its period began.
+        constant = [index for index in dates if len({text[:10] for text in values[index]}) == 1]
+        dates.sort(key=lambda index: index in constant and len(sample) > 2)
         values = {index: texts for index, texts in values.items() if index not in dates}
         self._infer_amounts(values)
         known = {index for indexes in self.columns.values() for index in indexes}

@@ -22,7 +22,7 @@ MAX_SAMPLE_ROWS, MAX_SAMPLE_COLUMNS = 200, 100
 _DELIMITERS = ";,\t|"
 _MAX_PREAMBLE_ROWS = 60
 _DATE = re.compile(
-    r"([0-9]{1,4}|[A-Za-z]{3,9})([-./ ]) ?([0-9]{1,2}|[A-Za-z]{3,9}),?\2 ?([0-9]{4}|[0-9]{1,2})(?![0-9])"
+    r"([0-9]{1,4}|[A-Za-z]{3,9})([-./ ]|(?<=[0-9]{4}):) ?([0-9]{1,2}|[A-Za-z]{3,9}),?\2 ?([0-9]{4}|[0-9]{1,2})(?![0-9])"
 )
 _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
 CsvRow = tuple[int, list[str]]

@@ -257,3 +257,41 @@ def test_zip_file_is_read_completely_or_not_at_all() -> None:
 def test_invoice_number_in_an_unknown_column_is_kept() -> None:
     (entry,) = read("Datum;Buchungstext;VWZ1;Soll/Haben\n14.01.2027;Gutschrift;Rechnung 4711;+9,50").entries
     assert (entry.text, entry.amount_minor) == ("Gutschrift Rechnung 4711", 950)
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        "14.01.2027;Mehl;12,50;K;22,50;CHF\n15.01.2027;b;7,00;M;15,50;CHF",
+        "Stand: CHF 15.50\nDag;Hva;Inn;Ut\n14.01.2027;Mehl;12,50;\n15.01.2027;b;;-7,00\nSum;;12,50;-7,00",
+        "Datum;Memo;Betrag;Saldo CHF\n14.01.2027;;12.50;\n;Mehl;;\n15.01.2027;b;-7.00;\n;c;-3.00;\n;d;-4.00;",
+        "Date,Memo,Amount CHF\nJan 1 2027,Opening balance,9.00\nJan 14 2027,Mehl,12.50\nJan 15 2027,b,(7.00)",
+        "01.02.2027;14.01.2027;Mehl;12.50 CHF\n01.02.2027;15.01.2027;b;-7.00 CHF\n01.02.2027;16.01.2027;c;0.00 CHF",
+    ],
+    ids=["unknown marks", "preamble and total", "detail rows", "opening balance", "print date"],
+)
+def test_rows_around_the_transactions_are_understood(data: str) -> None:
+    statement = read(data)
+    assert (list(filter(None, get_amounts(statement))), statement.currency) == ([1_250, -700], "CHF")
+    assert (statement.entries[0].booked_on, statement.entries[0].text) == (date(2027, 1, 14), "Mehl")
+
+
+def test_fee_column_is_a_debit_of_its_own() -> None:
+    statement = read("2027-01-14,a,-5.00,0.00,95.00\n2027-01-15,b,20.00,0.30,114.70")
+    assert (get_amounts(statement), statement.difference_minor) == ([-500, 2_000, -30], 0)
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        "Date,Bank,City,Memo,Amount,\n2027-01-14,a,-7.80",
+        "Date,Card,Amount\n2027-01-14,a,5.00\n2027-01-15,a,6.00\n2027-01-16,a,-11.00",
+        "Date,Memo,Amount\n27-01-14,a,5.00\n27-01-15,a,-6.00",
+        "Date,Memo,Amount\n2027-01-14,a,-5.00\n,b,6.00",
+        "2027-01-14,a,5.00,-900.00\n2027-01-15,b,6.00,-700.00",
+    ],
+    ids=["shifted columns", "card", "year first", "no date", "overdrawn"],
+)
+def test_doubtful_layout_is_never_read(data: str) -> None:
+    with pytest.raises(CsvLayoutError):
+        read(data)
