@@ -87,7 +87,9 @@ def read_csv(text: str, layout: CsvLayout) -> BankStatement:
         return table.read()
     except ParseError as error:
         raise CsvLayoutError(
-            error, table.list_examples(), {name: indexes[0] + 1 for name, indexes in table.columns.items()}
+            error,
+            table.list_examples(),
+            {name: indexes[0] + 1 for name, indexes in table.columns.items() if name in FIELD_LABELS},
         ) from error
 
 
@@ -176,8 +178,8 @@ class _StatementTable:
         groups: list[tuple[CsvRow, list[CsvRow]]] = []
         for line, cells in self._rows:
             day, has_amount = self._get(cells, "date"), bool(re.search("[0-9]", "".join(self._get_amounts(cells))))
-            if line == self._rows[-1][0] and len(groups) > 1 and self._is_total(cells, groups):
-                break
+            if line in (self._rows[0][0], self._rows[-1][0]) and self._is_total(cells, groups):
+                continue
             if has_amount and (day or not groups or any(map(is_date, cells))):
                 groups.append(((line, cells), []))
             elif groups and not day:
@@ -200,7 +202,7 @@ class _StatementTable:
 
     def _is_total(self, cells: list[str], groups: list[tuple[CsvRow, list[CsvRow]]]) -> bool:
         amounts = list(map(csv_inference.parse_hundredths, self._get_amounts(cells)))
-        is_sum = self._estimate(cells) == sum(self._estimate(row[1]) for row, _ in groups)
+        is_sum = len(groups) > 1 and self._estimate(cells) == sum(self._estimate(row[1]) for row, _ in groups)
         return all(amounts) and (len(amounts) > 1 or is_sum) and not any(map(is_date, cells))
 
     def _estimate(self, cells: list[str]) -> int:
@@ -238,7 +240,8 @@ class _StatementTable:
         numbers, fields = csv_inference.list_numbers(values), ("amount", "credit", "debit", "balance")
         exact = {name: self.columns.pop(name) for name in fields if name in self.columns}
         named = guess_loosely(self._header, [i for i in numbers if all(i not in old for old in exact.values())]) | exact
-        if "credit" in named and "debit" in named and ("amount" not in exact or len(named["amount"]) > 1):
+        has_amount = len(exact.get("amount", ())) == 1 and any(values.get(exact["amount"][0], ()))
+        if "credit" in named and "debit" in named and not has_amount:
             named.pop("amount", None)
         if len({tuple(values.get(index, ())) for index in named.get("amount", ())}) == 1:
             del named["amount"][1:]

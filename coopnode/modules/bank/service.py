@@ -78,7 +78,10 @@ def _store_series(
         for statement in statements
         for entry in statement.entries
         if entry.amount_minor > 0
-        or (entry.amount_minor < 0 and (entry.is_reversal or find_sales(tx, entry.text)))
+        or (
+            entry.amount_minor < 0
+            and (entry.is_reversal or find_sales(tx, entry.text) or invoices.bills.search(entry.text))
+        )
         or any(invoice.total_minor == -entry.amount_minor > 0 for invoice in invoices.search(entry.text))
     ]
     if not entries:
@@ -149,7 +152,9 @@ def record_transaction(mailbox: MessageBox, row: BankTransactionRow, invoices: I
 
 def _record_bills(mailbox: MessageBox, row: BankTransactionRow, keys: list[BillKey], invoices: InvoiceIndex) -> bool:
     due = invoices.bills.get_due(keys, row)
-    if row.is_reversal or find_sales(mailbox.tx, row.remittance) or invoices.search(row.remittance):
+    if row.amount_minor < 0:
+        reason = ReviewReason.UNEXPECTED_DEBIT
+    elif row.is_reversal or find_sales(mailbox.tx, row.remittance) or invoices.search(row.remittance):
         reason = ReviewReason.OTHER_ORDER
     elif sum(due.values()) != row.amount_minor or not all(map(due.get, keys)):
         reason = ReviewReason.OTHER_AMOUNT

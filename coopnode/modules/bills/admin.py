@@ -13,10 +13,11 @@ from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import SAVED
+from coopnode.web.rendering.flash import flash
 from coopnode.web.rendering.headers import download_response
 
 PATH = "/admin/bills"
+SAVED = flash("bill_saved", "Saved.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:

@@ -267,8 +267,9 @@ def test_invoice_number_in_an_unknown_column_is_kept() -> None:
         "Datum;Memo;Betrag;Saldo CHF\n14.01.2027;;12.50;\n;Mehl;;\n15.01.2027;b;-7.00;\n;c;-3.00;\n;d;-4.00;",
         "Date,Memo,Amount CHF\nJan 1 2027,Opening balance,9.00\nJan 14 2027,Mehl,12.50\nJan 15 2027,b,(7.00)",
         "01.02.2027;14.01.2027;Mehl;12.50 CHF\n01.02.2027;15.01.2027;b;-7.00 CHF\n01.02.2027;16.01.2027;c;0.00 CHF",
+        "Datum;Memo;Betrag;Soll CHF;Haben CHF\nSumme;;;7,00;12,50\n14.01.2027;Mehl;;;12,50\n15.01.2027;b;;7,00;",
     ],
-    ids=["unknown marks", "preamble and total", "detail rows", "opening balance", "print date"],
+    ids=["unknown marks", "preamble and total", "detail rows", "opening balance", "print date", "empty column"],
 )
 def test_rows_around_the_transactions_are_understood(data: str) -> None:
     statement = read(data)

@@ -177,8 +177,9 @@ def test_only_an_exact_transfer_is_booked_unaided(env: OrderEnvironment, name: s
     sell(env)
     pay(env, name, 500, reference := get_bill(env, name)["reference"])
     pay(env, name, minor, reference, COOP_IBAN if name == "bert" else INVOICE_SETTINGS["iban"])
+    pay(env, name, -minor, reference)
     ids = {row["review_reason"]: row["id"] for row in env.post.execute(name, rpc(ListBankTransactions))["transactions"]}
-    assert ids.keys() == {"other_amount", "other_account"}
+    assert ids.keys() == {"other_amount", "other_account", "unexpected_debit"}
     env.post.execute(name, rpc(AssignBankTransaction), transaction=ids["other_amount"], order=reference)
     pay(env, name, minor - 500, reference.lower().replace("-", " "))
     assert get_bill(env, name)["outstanding"]["minor"] == 0
