@@ -74,7 +74,9 @@ def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
     """Record a payment to or from the co-op. Raises NodeError if it is invalid or this member is not the treasurer."""
     require_treasurer(tx, context)
     entry = _build_journal_entry(tx, context, request)
-    if entry.kind not in journal.INCOME_KINDS and not request.allow_excess:
+    if entry.kind is journal.JournalEntryKind.REBATE:
+        _check_new_rebate(tx, context, entry)
+    if (entry.kind not in journal.INCOME_KINDS or entry.kind in journal.CAPITAL_KINDS) and not request.allow_excess:
         is_year_open = entry.accounting_month // 100 >= to_month(context.env.now_ms()) // 100
         if entry.kind is journal.JournalEntryKind.PATRONAGE_REFUND and is_year_open:
             raise InvalidInputError("A patronage refund is due only after the end of its year. Enter a past year.")
@@ -86,6 +88,19 @@ def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
                 amount=format_minor(remaining_minor, entry.currency),
             )
     return publish_journal_records(tx, context, dict(entry.record))
+
+
+def _check_new_rebate(tx: Transaction, context: NodeContext, rebate: journal.JournalEntry) -> None:
+    def describe(entry: journal.JournalEntry) -> object:
+        texts = [entry.record.get(name, "").casefold().split() for name in ("name", "description")]
+        return entry.kind, entry.member_id, entry.amount_minor, entry.currency, entry.accounting_month // 100, texts
+
+    for entry in reports.load_journal(tx, context).valid_entries:
+        if describe(entry) == describe(rebate):
+            raise InvalidInputError(
+                "This rebate is already recorded as {id}. If it is another one, give it its own description.",
+                id=entry.entry_id.hex(),
+            )
 
 
 def reverse_journal_entry(tx: Transaction, context: NodeContext, request: ReverseJournalEntry) -> RecordedJournalEntry:
@@ -236,7 +251,7 @@ def parse_period(text: str, now_ms: int) -> AccountingPeriod:
 
 
 def require_treasurer(tx: Transaction, context: NodeContext) -> None:
-    """Raise NodeError unless this member is a treasurer now."""
+    """Raise NodeError unless this member is a treasurer."""
     if not reports.is_treasurer(tx, context):
         raise NodeError(
             "Only the treasurer can record journal entries. To elect one, run `coopnode vote propose --elect "

@@ -59,12 +59,15 @@ CURRENCIES_BY_SYMBOL = {
     "$": "USD CAD AUD NZD SGD HKD MXN", "kr": "SEK NOK DKK ISK", "kr.": "DKK ISK",
 }  # fmt: skip
 MAX_AMOUNT_CHARS = 64
+_PLAIN_AMOUNT = re.compile("([-+]?)([0-9][0-9.,]*|(?<![-+]))")
 _AMOUNT = re.compile(r"([^0-9]{0,8}?)([.,]?[0-9][0-9.,' ]*)([^0-9]{0,8})")
 _SIGN_MARK = re.compile(r"[-−–+()]|(?<![A-Za-z])(?:C[Rr]|D[RrB]|[SHCD])(?=\|)")
 
 
 def split_amount(text: str) -> tuple[int, str, str]:
     """Return the sign (0 if none), digits and currency of "-1.234,50 €", "($12.00)" or "12,00 S"."""
+    if len(text) <= MAX_AMOUNT_CHARS and (plain := _PLAIN_AMOUNT.fullmatch(text)):
+        return -1 if plain[1] == "-" else len(plain[1]), plain[2], ""
     if len(text) > MAX_AMOUNT_CHARS or not (
         match := _AMOUNT.fullmatch(re.sub(r"[\s\ufffd]", " ", text).replace("’", "'"))
     ):

@@ -93,6 +93,12 @@ def read_csv(text: str, layout: CsvLayout) -> BankStatement:
         ) from error
 
 
+def _is_balance(cells: list[str]) -> bool:
+    """Return whether a row has a balance's label and no other words. A payer may use the same label."""
+    texts = [cell for cell in cells if re.search(r"[^\W\d]{4}", cell)]
+    return len(texts) == 1 and bool(_BALANCE_LABEL.match(texts[0])) and not find_payment_references(texts[0])
+
+
 def _has_number(text: str) -> bool:
     return re.search(r"\w[- ]\d{3}", text) is not None and not is_date(text)
 
@@ -167,7 +173,7 @@ class _StatementTable:
         dated = [index for index, (_, cells) in enumerate(self._rows) if any(map(is_date, cells))]
         edges, rows = {*dated[:2], *dated[-2:]} | (set(range(len(self._rows))) - set(dated)), []
         for index, (line, cells) in enumerate(self._rows):
-            if index in edges and sum(map(bool, cells)) < 6 and any(map(_BALANCE_LABEL.match, cells)):
+            if index in edges and _is_balance(cells):
                 self._notes += cells
             else:
                 rows.append((line, cells))
@@ -201,9 +207,11 @@ class _StatementTable:
         return rows
 
     def _is_total(self, cells: list[str], groups: list[tuple[CsvRow, list[CsvRow]]]) -> bool:
+        if any(map(is_date, cells)):
+            return False
         amounts = list(map(csv_inference.parse_hundredths, self._get_amounts(cells)))
         is_sum = len(groups) > 1 and self._estimate(cells) == sum(self._estimate(row[1]) for row, _ in groups)
-        return all(amounts) and (len(amounts) > 1 or is_sum) and not any(map(is_date, cells))
+        return all(amounts) and (len(amounts) > 1 or is_sum)
 
     def _estimate(self, cells: list[str]) -> int:
         first, *debit = (csv_inference.parse_hundredths(text) or 0 for text in self._get_amounts(cells))
@@ -348,7 +356,9 @@ class _StatementTable:
         return cells[indexes[0]] if indexes and indexes[0] < len(cells) else ""
 
     def _get_amounts(self, cells: list[str]) -> list[str]:
-        return [self._get(cells, name) for name in (("amount",) if "amount" in self.columns else ("credit", "debit"))]
+        if "amount" in self.columns:
+            return [self._get(cells, "amount")]
+        return [self._get(cells, "credit"), self._get(cells, "debit")]
 
     def _read_entry(self, cells: list[str], details: list[str], decimal: str | None, order: str) -> StatementEntry:
         if any(cells[len(self._header) :]):  # an unquoted decimal comma would shift the columns
@@ -398,7 +408,7 @@ def _parse_amount(text: str, currency: str, decimal: str | None) -> int:
         digits += f" {unit}"
     if not money.currency_exponent(currency) and re.fullmatch("[0-9]{1,3}(?:,[0-9]{3})+", digits) and not decimal:
         decimal = "."
-    digits = re.sub("^(?=[.,]|$)", "0", digits)
+    digits = "0" + digits if digits[:1] in ".," else digits
     try:
         number = money.parse_number(digits, decimal=decimal)
     except ParseError:

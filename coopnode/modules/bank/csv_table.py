@@ -107,6 +107,7 @@ def is_date(text: str) -> bool:
     return any(parse_date(text, order) for order in DATE_ORDERS)
 
 
+@lru_cache(maxsize=1_024)
 def parse_date(text: str, order: str) -> date | None:
     """Return a date if it can be read in this order. Two-digit years come last, and points never follow the month."""
     with suppress(ValueError):

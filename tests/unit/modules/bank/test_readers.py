@@ -296,3 +296,7 @@ def test_fee_column_is_a_debit_of_its_own() -> None:
 def test_doubtful_layout_is_never_read(data: str) -> None:
     with pytest.raises(CsvLayoutError):
         read(data)
+
+
+def test_transfer_that_sounds_like_a_balance_is_kept() -> None:
+    assert get_amounts(read(bank_csv((950, "Saldo"), (100, "Saldo finale")))) == [950, 100]
