@@ -19,6 +19,7 @@ from coopnode.modules.bills.tables import BillKey, BillRecord
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.bills import FEE
+from coopnode.sales.invoices.models import DocumentFormat
 from coopnode.sales.invoices.rpc_schemas import InvoiceSettings
 from coopnode.sales.invoices.settings import validate_settings
 from coopnode.sales.orders.seller_automation import require_current_stock
@@ -107,7 +108,9 @@ def export_bill(tx: Transaction, context: NodeContext, request: schemas.ExportBi
         for row in service.list_documents(tx, context)
         if request.document in (row.number, row.thread_id.hex())
     ]
-    if len(ids) != 1 or not (file := service.load_attachment(MessageBox(tx, context), ids[0], request.format)):
+    if len(ids) != 1 or not (
+        file := service.load_attachment(MessageBox(tx, context), ids[0], DocumentFormat(request.format))
+    ):
         raise NotFoundError("No single stored document is '{text}'. Use its ID.", text=truncate_input(request.document))
     return schemas.BillFile(*file)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, Literal
 
 from msgspec import Struct
 
@@ -10,7 +10,6 @@ from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.inputs import Argument, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
-from coopnode.sales.invoices.models import DocumentFormat
 
 
 class BillDocumentView(Struct):
@@ -108,4 +107,4 @@ class ExportBill(RpcRequest[BillFile], tag="bill.export"):
 
     permission = Permission.INVOICES_READ
     document: str
-    format: DocumentFormat = DocumentFormat.PDF
+    format: Literal["pdf", "ubl", "cii"] = "pdf"

@@ -33,7 +33,6 @@ from coopnode.modules.storefronts.rpc_schemas import GrantLicense, MarkCommissio
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.guests.emails import decode_email
 from coopnode.sales.invoices.emails import iter_attachments
-from coopnode.sales.invoices.models import DocumentFormat
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.orders import buyer_automation
 from coopnode.storage import Transaction
@@ -101,8 +100,8 @@ def issue(env: OrderEnvironment, issuer: str, **fields: Any) -> str:
     return str(number)
 
 
-def download(env: OrderEnvironment, name: str, number: str, file_format: str = "ubl") -> bytes:
-    context, request = env.net[name].context, ExportBill(number, DocumentFormat(file_format))
+def download(env: OrderEnvironment, name: str, number: str, file_format: Any = "ubl") -> bytes:
+    context, request = env.net[name].context, ExportBill(number, file_format)
     return context.database.read(lambda tx: operations.export_bill(tx, context, request)).content
 
 
