@@ -27,7 +27,7 @@ def _parse(message: DirectMessage) -> BillRecord:
 
 def _admit(mailbox: MessageBox, message: DirectMessage) -> None:
     tx, context, record = mailbox.tx, mailbox.context, _parse(message)
-    if record.author == context.member_id:
+    if record.author == context.member_id or record.event != DOCUMENT:  # another's payment has no effect here
         return
     if record.key.charge == FEE:
         terms = reports.get_treasurer_terms(tx, context.require_membership()).get(record.author, ())

@@ -16,7 +16,10 @@ from coopnode.modules.ownership import rpc_schemas as schemas
 @click.group("ownership")
 @with_examples("coopnode ownership shares", "coopnode ownership rebates", "coopnode ownership report 2027")
 def ownership() -> None:
-    """Shares, supplier rebates and the annual report. Record their payments with `coopnode treasury record`."""
+    """Shares, supplier rebates and the annual report.
+
+    Record their payments with `coopnode treasury record`.
+    """
 
 
 @add_command(ownership, "divide", "3f2a9c1e purchases.csv --total 60000")

@@ -159,17 +159,20 @@ def list_direct_messages(own_id: bytes, other_id: bytes, rfq_key: str) -> list[t
         ("audit", {"buyer": own_id, "seller": other_id, "month": 202612, "threads": [], **money}),
         ("audit", {"last": True, "part": encode([])}),
         ("commission", {"amount_minor": 9, "due": True, "number": "1", "order": bytes(16), "storefront": "s", **money}),
-        (
-            "bill",
-            {"event": "document", "charge": "commission", "month": 202612, "currency": "EUR", "number": "1", "at_ms": 1}
-            | {
-                "amount_minor": 119,
-                "net_minor": 100,
-                "tax_minor": 19,
-                "tax_category": "S",
-                "tax_bp": 1900,
-                "credits": "",
-            },
+        *(
+            (
+                "bill",
+                {"event": event, "charge": "commission", "month": 202612, "currency": "EUR", "number": "1", "at_ms": 1}
+                | {
+                    "amount_minor": 119,
+                    "net_minor": 100,
+                    "tax_minor": 19,
+                    "tax_category": "S",
+                    "tax_bp": 1900,
+                    "credits": "",
+                },
+            )
+            for event in ("document", "paid")
         ),
         ("license", {"storefront": "s0", "text": "Please"}),
         ("license", {"reason": "No"}),

@@ -66,7 +66,7 @@ def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
     coop.net.close()
 
 
-def sell(env: OrderEnvironment) -> str:
+def sell(env: OrderEnvironment, *, is_direct: bool = True) -> str:
     def place_order(tx: Transaction, context: NodeContext) -> str:
         via, limit = (
             {"referrer": {"member": env.net["bert"].member_id, "storefront": "corner"}},
@@ -85,6 +85,8 @@ def sell(env: OrderEnvironment) -> str:
 
     env.send_event("anna", order := env.post.execute("cara", place_order), "shipment")
     env.send_event("cara", order, "receive")
+    if is_direct:
+        env.send_event("anna", order, "confirm_payment")
     publish_all_accounts(env.post)
     return str(order)
 
@@ -188,7 +190,7 @@ def test_only_an_exact_transfer_is_booked_unaided(env: OrderEnvironment, name: s
 
 def test_central_billing_asks_for_no_second_payment(env: OrderEnvironment) -> None:
     set_policy(env.net, "central_billing", "yes")
-    sell(env)
+    sell(env, is_direct=False)
     for name in ("bert", "cara"):
         assert b">97</cbc:PaymentMeansCode>" in download(env, "anna", issue(env, name, tax="19", **PARTY))
     pay(env, "cara", 21_400, env.post.execute("cara", rpc(GetStatement), period=MONTH)["statements"][0]["number"])
