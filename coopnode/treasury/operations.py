@@ -10,7 +10,6 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
-from coopnode.common.i18n import _, format_month
 from coopnode.common.inputs import parse_date_ms, parse_last_day_ms
 from coopnode.common.money import format_minor, parse_price_input
 from coopnode.common.schemas import Json
@@ -33,17 +32,15 @@ from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.statements import MemberStatement
 from coopnode.sales.payments.transfers import parse_party
 from coopnode.storage import Transaction
-from coopnode.treasury import audits, billing_statements, bills, journal_export, payouts, reports, views
+from coopnode.treasury import audits, billing_statements, journal_export, payouts, reports, views
 from coopnode.treasury.journal_export import FILE_EXTENSIONS
 from coopnode.treasury.rpc_schemas import (
     ExportJournal,
     ExportStatements,
     GetSpendingCover,
     GetStatement,
-    GetStatementBill,
     GetTreasuryReport,
     MarkStatementPaid,
-    MemberBill,
     ProofRequestResult,
     RecordedJournalEntry,
     RecordJournalEntry,
@@ -167,31 +164,6 @@ def get_statement(tx: Transaction, context: NodeContext, request: GetStatement) 
     return report
 
 
-def get_statement_bill(tx: Transaction, context: NodeContext, request: GetStatementBill) -> MemberBill:
-    """Return a member's billing statement as a document. Raises InvalidInputError unless exactly one matches."""
-    report = get_statement(tx, context, GetStatement(request.period, request.member))
-    matches = [row for row in report.statements if request.currency.upper() in ("", row.currency)]
-    if len(matches) != 1 or report.first_month != report.last_month:
-        raise InvalidInputError("No single statement matches. Specify its month and currency.")
-    return MemberBill(
-        title=_("Statement for {month}", month=format_month(report.last_month)),
-        number=matches[0].number,
-        issuer=[context.require_membership().roster.name],
-        recipient=bills.get_address(tx, context, bytes.fromhex(report.member)),
-        currency=matches[0].currency,
-        items=[
-            (" · ".join(filter(None, (section.title, item.member_name))), item.order_number, -item.amount.minor)
-            for section in matches[0].sections
-            for item in section.items
-        ],
-        due_minor=-matches[0].outstanding.minor,
-        account=report.account,
-        issued_ms=context.env.now_ms(),
-        due_ms=report.due_ms,
-        has_ended=report.has_ended,
-    )
-
-
 def export_statements(tx: Transaction, context: NodeContext, request: ExportStatements) -> TreasuryExport:
     """Return all members' monthly billing statements as CSV."""
     period = parse_statement_period(request.period, context.env.now_ms())
@@ -253,9 +225,12 @@ def export_journal(tx: Transaction, context: NodeContext, request: ExportJournal
     if request.format not in FILE_EXTENSIONS:
         raise InvalidInputError("Unknown export format. Choose one of: {formats}.", formats=", ".join(FILE_EXTENSIONS))
     period = parse_period(request.period, context.env.now_ms())
-    entries = [entry for entry in reports.load_journal(tx, context).entries if period.contains(entry.payment_month)]
+    loaded = reports.load_journal(tx, context)
+    entries = [entry for entry in loaded.entries if period.contains(entry.payment_month)]
     get_payee = partial(reports.get_payee, catalog=CatalogReader(tx, context))
-    return TreasuryExport(journal_export.export_journal(entries, request.format, get_payee))
+    text = journal_export.export_journal(entries, request.format, get_payee)
+    invoices = (row for row in loaded.invoices if period.contains(to_month(row["at_ms"])))
+    return TreasuryExport(text + (journal_export.export_vat(invoices) if request.format == "hledger" else ""))
 
 
 def parse_period(text: str, now_ms: int) -> AccountingPeriod:
@@ -355,7 +330,6 @@ OPERATIONS = (
     mutation(ReverseJournalEntry, reverse_journal_entry),
     mutation(SetTreasuryAccount, set_treasury_account),
     query(GetStatement, get_statement),
-    query(GetStatementBill, get_statement_bill),
     query(ExportStatements, export_statements),
     mutation(MarkStatementPaid, mark_statement_paid),
     mutation(RequestProof, request_proof),
