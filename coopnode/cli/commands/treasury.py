@@ -11,7 +11,6 @@ from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.i18n import format_month
 from coopnode.common.money import format_minor
-from coopnode.protocol.treasury.journal import JournalEntryKind
 from coopnode.treasury import rpc_schemas
 
 
@@ -26,7 +25,15 @@ def _format_report(amount: PriceSchema | None) -> str:
 
 
 @add_command(treasury, "record", "contribution 250 --name 'Mill Street Bakery' --description 'for the market hall'")
-@click.argument("kind", type=click.Choice([kind.value for kind in JournalEntryKind]))
+@click.argument(
+    "kind",
+    type=click.Choice(
+        [
+            *("fee", "fee_refund", "contribution", "rebate", "expense", "patronage_refund", "payment", "payout"),
+            *("share_payment", "share_repayment"),
+        ]
+    ),
+)
 @click.argument("amount")
 @click.option("--currency", default="", type=CURRENCY, help="Currency. Default: the configured currency.")
 @click.option("--member", default="", help="Member ID of the payer or payee.")

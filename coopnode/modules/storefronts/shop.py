@@ -19,7 +19,7 @@ from coopnode.catalog.models import OfferHit, ProductGrouping, ProductHit, Searc
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NotFoundError
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, _
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_member_id
@@ -116,6 +116,7 @@ async def _render_refusal(node: NodeRuntime, request: web.Request, problem: Mess
 
 def _to_card(catalog: CatalogReader, listing: ListingView) -> ProductCard:
     member_id = bytes.fromhex(listing["member"])
+    listing = listing | {"member_name": _("Sold by {name}", name=listing["member_name"])}  # not by the storefront
     return format_card(catalog, listing, ProductHit(OfferHit(member_id, listing["sku"], 0, None), 0, None, 1, None))
 
 

@@ -119,7 +119,7 @@ def test_share_is_paid_once_and_repaid_after_leaving(coop: FakeTransport) -> Non
 def test_proposed_share_price_is_the_registers(coop: FakeTransport, typed: str, price: str) -> None:
     context = coop.net["mill"].context
     request = CreateProposal(title="Shares", effect=SetPolicyEffect(name="share price", value=typed))
-    assert context.write(build_draft, context, request).effect.get("value") == price
+    assert dict(context.write(build_draft, context, request).effect)["value"] == price
     set_policy(coop.net, "share_price", price)
     assert coop.net.run_operation("tools", rpc(GetShareRegister))["price"]["text"] == price
 
