@@ -174,17 +174,17 @@ class ProductRowParser:
             listing["title"] = fields.parse_title(cells["title"])
             if cells.get("variant_name"):
                 listing["title"] = fields.build_variant_title(listing["title"], [cells["variant_name"]])
-        for name, cell in cells.items():
-            if cell and name in parsers:
+        for name in cells:
+            if name in parsers and (cell := cells[name]):
                 key, parse = parsers[name]
                 try:
-                    value = self._parse_cell(name, parse, cell)
+                    value = parse(cell) if key in DESCRIPTIVE_FIELDS else self._parse_cell(name, parse, cell)
                 except ParseError:
                     if key not in DESCRIPTIVE_FIELDS:
                         raise
                     self._context.report_flaw(name, row.number)
                     continue
-                if value not in ("", []):  # zero and False are values
+                if value or value not in ("", []):  # zero and False are values
                     listing[key] = value  # type: ignore[literal-required]
         if self._has_families:
             self._add_numbered_fields(row, listing)
@@ -263,7 +263,7 @@ class ProductRowParser:
             listing["attributes"] = attributes
 
     def _add_size(self, row: TableRow, listing: ListingRecord) -> None:
-        unit, pack = row.get("unit"), row.get("pack")
+        unit, pack = row.cells.get("unit", ""), row.cells.get("pack", "")
         if self._price_column.measure:  # the price is for this amount, whatever the size of a pack
             unit, pack = self._price_column.measure, ""
         if unit:

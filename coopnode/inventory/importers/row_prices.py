@@ -172,7 +172,8 @@ class RowPriceParser:
         return codes[0]
 
     def _parse_currency(self, row: TableRow) -> str:
-        code = row.get("currency").upper()
+        if (code := row.get("currency").upper()) == self._currency:
+            return code
         code = {"€": "EUR", "EURO": "EUR", "£": "GBP"}.get(code, code) or self._find_currency(row.get("price"))
         if len(code) != 3 or not (code.isascii() and code.isalpha()):
             raise ParseError(

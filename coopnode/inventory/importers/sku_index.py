@@ -23,7 +23,8 @@ def normalize_sku(key: bytes) -> bytes:
     """Remove what retyping or a spreadsheet changes in a SKU: case, separators, leading zeros and a final ".0"."""
     if key.isalnum():
         return key.lower().lstrip(b"0")
-    return _SEPARATOR.sub(b"", key.decode().casefold().encode().removesuffix(b".0")).lstrip(b"0")
+    folded = key.lower() if key.isascii() else key.decode().casefold().encode()
+    return _SEPARATOR.sub(b"", folded.removesuffix(b".0")).lstrip(b"0")
 
 
 class CompactIndex:

@@ -87,7 +87,8 @@ async def test_api_matches_csv_export(member: FeedHarness, shop: FakeWooCommerce
     exported = [item for item in read_listings(file, currency="CHF") if isinstance(item, ImportedListing)]
     assert [item.sku for item in exported] == ["HOOD-B", "woo-3", "W4", "W7"]
     member.add_feed(file, currency="CHF")
-    assert (await member.run_feed()).new == 4
+    assert "share their stock" in str((await member.run_feed()).error_message)
+    assert (await member.run_feed(accept=True)).new == 4
     member.remove_feed("till")
     async with serve_http(shop.handle) as url:
         member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS)
