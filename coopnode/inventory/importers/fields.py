@@ -77,7 +77,7 @@ _DOCUMENT_UNIT_CODES = {"CT": "XCT", "CS": "XCS", "BG": "XBG", "BO": "XBO", "PT"
 
 def parse_title(text: str) -> str:
     """Return the title as one line without HTML. Raises ParseError if it is empty or too long."""
-    one_line = " ".join(strip_title_markup(text).split())
+    one_line = " ".join((strip_title_markup(text) if "<" in text or "&" in text else text).split())
     size = len(one_line.encode())
     if not one_line:
         raise ParseError("has no title")

@@ -109,12 +109,13 @@ class _RowEncoder:
         self._stock_values: dict[object, bytes] = {}
 
     def encode(self, row: ImportedListing) -> tuple[RowResult, list[EncodedRecord]]:
-        key = records.make_listing_key(row.sku)
         is_stock_only = row.stock and not row.listing and not row.complete_fields and row.dated_prices is None
+        # Encoding a listing validates its key.
+        key = records.make_listing_key(row.sku) if is_stock_only else row.sku.encode("utf-8", "surrogatepass")
         try:
             encoded = [] if is_stock_only else [(LISTING, key, _encode_listing(key, row))]
         except ProtocolError:
-            self._drop_flaws(key, row)
+            self._drop_flaws(records.make_listing_key(row.sku), row)
             encoded = [(LISTING, key, _encode_listing(key, row))]
         for level in row.stock:
             stock_key = records.make_stock_key(row.sku, level.location) if level.location else key + b"\0"

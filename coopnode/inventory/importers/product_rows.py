@@ -203,14 +203,15 @@ class ProductRowParser:
             complete = self._complete_with_unit if "unit" in listing else self._complete_with_price
         elif is_on_request or (self._rules.is_export and "price" in cells):  # the old price must not stay
             complete |= {"price_minor"}
-        is_plain = _STOCK_TERMS.isdisjoint(cells) and not self._families["quantity"]
+        is_plain = not self._families["quantity"] and _STOCK_TERMS.isdisjoint(cells)
         quantity = cells.get("quantity", "")
         stock = (
             self._parse_plain_stock(quantity)
             if is_plain and (not quantity or quantity[-1].isdigit())
             else self._parse_stock(row)
         )
-        return ImportedListing(sku, listing, stock, row.number, row.get_reported_line(), dated_prices, complete)
+        line = None if row.line == row.number else row.line
+        return ImportedListing(sku, listing, stock, row.number, line, dated_prices, complete)
 
     def _drop_worded_price(self, row: TableRow) -> bool:
         """Clear a price such as "on request", and return whether there was one."""

@@ -55,9 +55,9 @@ class TableFormat:
     """Rewrites rows that depend on each other, such as variants, so that each describes one listing."""
 
     @cached_property
-    def _patterns(self) -> list[tuple[str, re.Pattern[str]]]:
+    def _patterns(self) -> list[tuple[str, str]]:
         return [
-            (name, re.compile(pattern, re.IGNORECASE))
+            (name, pattern)
             for name, patterns in self.columns.items()
             for pattern in ((patterns,) if isinstance(patterns, str) else patterns)
         ]
@@ -66,7 +66,8 @@ class TableFormat:
         """Return the field of each column, or `UNREAD` and its name."""
         fields: dict[int, str] = {}
         uses: dict[str, int] = {}
-        for name, pattern in self._patterns:
+        for name, source in self._patterns:
+            pattern = re.compile(source, re.IGNORECASE)  # only now, because most formats are never used
             for index, column in enumerate(header):
                 if index not in fields and len(column) <= _MAX_NAME_CHARS and (match := pattern.fullmatch(column)):
                     key = f"{name}:{match[match.lastindex]}" if match.lastindex else name
@@ -82,7 +83,9 @@ class TableFormat:
         )
 
     def _find(self, name: str) -> list[re.Pattern[str]]:
-        return [pattern for candidate, pattern in self._patterns if candidate in name.split()]
+        return [
+            re.compile(pattern, re.IGNORECASE) for candidate, pattern in self._patterns if candidate in name.split()
+        ]
 
     def open(self, table: TableSource, context: ReadContext) -> FieldTable:
         """Name the table's columns by field, and report those that hold none."""
