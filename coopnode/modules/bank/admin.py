@@ -73,10 +73,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         The follow-up form carries the file as `content`, so nothing is stored before the import succeeds.
         """
         values: Json = {}
-        data = b""
+        data, config = b"", admin.node.context.config
         try:
             data = await _read_upload(request, form)
-            layout = _parse_layout(form, admin.node.context.config.currency)
+            layout = _parse_layout(form).with_defaults(config.currency, str(config.zone))
             statements = await asyncio.to_thread(read_statements, data, layout)
             report = await admin.execute(request, ImportBankStatements(statements, "ignore_balances" in form))
             while report.has_queued:
@@ -121,10 +121,10 @@ async def _read_upload(request: web.Request, form: Form) -> bytes:
     return data
 
 
-def _parse_layout(form: Form, default_currency: str) -> CsvLayout:
+def _parse_layout(form: Form) -> CsvLayout:
     return CsvLayout(
         {name: form[f"column-{name}"] for name in FIELD_LABELS if f"column-{name}" in form},
         form["decimal"] if form.get("decimal") in (",", ".") else "",
         form["date_order"] if form.get("date_order") in DATE_ORDERS else "",
-        form.get("currency", "").strip() or default_currency,
+        form.get("currency", "").strip(),
     )

@@ -78,7 +78,10 @@ def import_statement(
     if not all("=" in column for column in columns):
         raise click.BadParameter("Write it like amount=Total or amount=4.", param_hint="--column")
     mapping = dict(column.split("=", 1) for column in columns)
-    layout = CsvLayout(mapping, decimal or "", date_format or "", currency or state.load_config().currency)
+    config = state.load_config()
+    layout = CsvLayout(mapping, decimal or "", date_format or "", currency).with_defaults(
+        config.currency, str(config.zone)
+    )
     with file.open("rb") as stream:
         data = stream.read(MAX_FILE_BYTES + 1)
     try:
@@ -92,7 +95,7 @@ def import_statement(
             for number, example in enumerate(error.examples, 1):
                 fields = ", ".join(name for name, column in error.columns.items() if column == number)
                 output.print_note(f"Column {number}: {example}" + (f" (read as {fields})" if fields else ""))
-        raise NodeError(f"{error} See --column, --decimal and --date-format.", code=error.code) from error
+        raise NodeError(f"{error} See --column, --currency, --decimal and --date-format.", code=error.code) from error
     except NodeError as error:
         if error.code != UNBALANCED_STATEMENT:
             raise
@@ -178,6 +181,8 @@ def _print_transaction(transaction: BankTransactionView) -> None:
         output.print_line(f"  Ignored: {transaction.unallocated.text}")
     if transaction.explanation:
         output.print_line(f"  {transaction.explanation}")
+    if transaction.restore_warning:
+        output.print_line(f"  {transaction.restore_warning} To confirm, add --not-assigned-before.")
     if transaction.shortfall:
         output.print_line(
             f"  To grant {transaction.shortfall.text} as a discount: coopnode bank settle {transaction.id}"

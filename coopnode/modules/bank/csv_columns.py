@@ -27,15 +27,19 @@ _HEADERS = {
     "date": "booking date, buchungstag, buchungsdatum, buchung, posting date, posted date, date comptable, "
     "date de comptabilisation, boekingsdatum, boekdatum, completed date, date, datum, transaction date, "
     "date operation, date d operation, date de l operation, transactiedatum, fecha, fecha operacion, data contabile, "
-    "data, created, value date, valutadatum, wertstellung",
+    "data, created, value date, valutadatum, wertstellung, dato, data operacji, kirjauspaiva, дата, "
+    "дата операции, дата операціі, 记账日期, 交易日期, 取引日, 日付",
     "amount": "amount, betrag, umsatz, buchungsbetrag, montant, bedrag, transactiebedrag, importe, importo, kwota, "
-    "transaction amount",
+    "transaction amount, belopp, beløp, beløb, maara, summa, suma, castka, osszeg, valor, monto, tutar, сумма, сума, "
+    "金额, 交易金额, 金額",
     "credit": "credit, credit amount, haben, gutschrift, eingang, paid in, money in, deposit, deposits, entrate, "
-    "accredito, accrediti, avere, gutschriftsbetrag",
+    "accredito, accrediti, avere, gutschriftsbetrag, credito, abono, inn, inflow, кредит, приход, 收入, 入金金額",
     "debit": "debit, debit amount, debet, soll, lastschrift, belastung, ausgang, paid out, money out, withdrawal, "
-    "withdrawals, uscite, addebito, addebiti, dare, belastungsbetrag",
+    "withdrawals, uscite, addebito, addebiti, dare, belastungsbetrag, debito, cargo, ut, outflow, дебет, расход, "
+    "支出, 出金金額",
     "direction": "d c, c d, debit credit, credit debit, soll haben, soll haben kennzeichen, s h, af bij, sens",
-    "currency": "currency, wahrung, waehrung, buchungswahrung, devise, munt, muntsoort, moneda, divisa, waluta",
+    "currency": "currency, wahrung, waehrung, buchungswahrung, devise, munt, muntsoort, moneda, divisa, waluta, "
+    "币别, 币种, 货币",
     "text": "verwendungszweck, payment reference, reference, zahlungsreferenz, betalingskenmerk, description, details, "
     "gestructureerde mededeling, vrije mededeling, mededelingen, omschrijving, libelle, libelle operation, label, "
     "communication, memo, narrative, transaction description, message for payee, concepto, causale, descrizione, "
@@ -46,7 +50,8 @@ _HEADERS = {
     "contrepartie, name, naam, nom",
     "iban": "iban zahlungsbeteiligter, kontonummer iban, tegenrekening, tegenrekening iban bban, partner iban, "
     "rekeningnummer tegenpartij, counterparty iban, iban",
-    "balance": "balance, running balance, saldo, saldo nach buchung, saldo na trn, saldo na mutatie, solde",
+    "balance": "balance, running balance, saldo, saldo nach buchung, saldo na trn, saldo na mutatie, solde, zustatek, "
+    "egyenleg, остаток, залишок, 余额, 联机余额, 残高",
     "status": "status, state, info",
     "id": "transaction id, transaktions id",
 }
@@ -120,4 +125,4 @@ def get_header_currency(header: str) -> str:
 def normalize_name(text: str) -> str:
     """Return text in lower case without accents, punctuation and digits, which number continuation columns."""
     letters = "".join(char for char in normalize_unicode("NFKD", text.lower()) if not unicodedata.combining(char))
-    return " ".join(re.findall("[a-z]+", letters))
+    return " ".join(re.findall(r"[^\W\d_]+", letters))

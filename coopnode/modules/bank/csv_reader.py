@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
 from coopnode.common.i18n import Message
-from coopnode.modules.bank import csv_inference
+from coopnode.modules.bank import csv_inference, csv_locale
 from coopnode.modules.bank.csv_columns import (
     CURRENCIES_BY_SYMBOL,
     FIELD_LABELS,
@@ -46,8 +46,11 @@ from coopnode.sales.payments.references import find_payment_references
 _SIGNS = {
     **dict.fromkeys(("+", "c", "cr", "crdt", "credit", "h", "haben", "bij", "in", "inflow"), 1),
     **dict.fromkeys(("-", "d", "dr", "db", "dbit", "debit", "debet", "s", "soll", "af", "out", "outflow"), -1),
+    **dict.fromkeys(("kredit", "credito", "gutschrift", "кредит", "贷", "收入"), 1),
+    **dict.fromkeys(("debito", "belastung", "дебет", "借", "支出"), -1),
 }
 _UNBOOKED = re.compile("pending|vorgemerkt|offen|en attente|declined|reverted|failed|rejected", re.IGNORECASE)
+_TOTAL_LABEL = re.compile(r"^(?:tota+l|summ[ae]|gesamt|saldo|solde|balance|итого)|合[计計]", re.IGNORECASE)
 _BALANCE_LABEL = re.compile(
     r"\W*(?:(opening|closing|beginning|ending) balance|(anfangs|end|schluss)saldo|(alter |neuer )?kontostand"
     r"|solde? (au|initial|final)|saldo$|saldo (\w+ )?(anterior|ini[zc]ial|final))",
@@ -67,6 +70,15 @@ class CsvLayout:
     """One of `DATE_ORDERS`."""
     currency: str = ""
     """For files that do not name their currency."""
+    default_currency: str = ""
+    """Assumed if neither the file nor the person names one, unless the file looks foreign."""
+    country: str = ""
+    """Decides the code page, and the formats that a file in its currency leaves open."""
+
+    def with_defaults(self, currency: str, time_zone: str) -> CsvLayout:
+        """Return this layout with what a shop's settings suggest."""
+        country = csv_locale.get_country(time_zone)
+        return CsvLayout(self.columns, self.decimal, self.date_order, self.currency, currency, country)
 
 
 class CsvLayoutError(InvalidInputError):
@@ -137,12 +149,7 @@ class _StatementTable:
         ]
         cell_rows = [cells for _, cells in booked]
         self._check_signs(cell_rows)
-        numbers = (text for cells in cell_rows for text in (*self._get_amounts(cells), self._get(cells, "balance")))
-        decimal = self._layout.decimal or money.detect_decimal_separator(split_amount(text)[1] for text in numbers)
-        others = [*self._notes, *(cell for cells in cell_rows[:MAX_SAMPLE_ROWS] for cell in cells if len(cell) <= 10)]
-        order = self._layout.date_order or detect_date_order(
-            [self._get(cells, "date") for cells in cell_rows], others, decimal
-        )
+        decimal, order = self._detect_formats(cell_rows)
         entries, balances, fees, changes = [], [], [], []
         for line, cells in booked:
             try:
@@ -168,12 +175,26 @@ class _StatementTable:
             "CSV", "", currency, (*entries, *fees), *_get_balances(changes, balances), len(rows) - len(booked)
         )
 
+    def _detect_formats(self, rows: list[list[str]]) -> tuple[str | None, str]:
+        """Return the decimal separator and the date order."""
+        order, usual = csv_locale.get_formats(self._layout.country, self._get_currency(rows[0]) if rows else "")
+        texts = (text for cells in rows for text in (*self._get_amounts(cells), self._get(cells, "balance")))
+        numbers = [split_amount(text)[1] for text in texts if text]
+        decimal = self._layout.decimal or money.detect_decimal_separator(numbers)
+        # Beside "50", "1.000" is a thousand where points group digits. Alone, it could have three decimals.
+        if not decimal and {len(text) < 4 for text in numbers if text.isdigit()} == {True}:
+            decimal = usual if set(re.findall("[.,]", "".join(numbers))) == {".", ","} - {usual} and usual else None
+        others = [*self._notes, *(cell for cells in rows[:MAX_SAMPLE_ROWS] for cell in cells if len(cell) <= 10)]
+        dates = [self._get(cells, "date") for cells in rows]
+        return decimal, self._layout.date_order or detect_date_order(dates, others, decimal, order)
+
     def _trim_rows(self) -> None:
         """Move the balances before and after the transactions to the notes."""
         dated = [index for index, (_, cells) in enumerate(self._rows) if any(map(is_date, cells))]
         edges, rows = {*dated[:2], *dated[-2:]} | (set(range(len(self._rows))) - set(dated)), []
         for index, (line, cells) in enumerate(self._rows):
-            if index in edges and _is_balance(cells):
+            is_footer = len(dated) > 1 and index > dated[-1] and _TOTAL_LABEL.search(next(filter(None, cells), ""))
+            if (is_footer and not find_payment_references(" ".join(cells))) or (index in edges and _is_balance(cells)):
                 self._notes += cells
             else:
                 rows.append((line, cells))
@@ -224,9 +245,35 @@ class _StatementTable:
         notes = (cell for cell in self._notes if re.search("[0-9:]", cell) or len(cell) == 3)
         words = (word for cell in notes for word in re.findall(r"\b[A-Z]{3}\b|[€£]", cell))
         stated = set(filter(None, codes)) or set(filter(None, map(find_currency, words)))
-        if len(stated) > 1 and self._layout.currency not in stated:
-            raise ParseError("several columns could be the currency; choose one")
-        return stated.pop() if len(stated) == 1 else self._layout.currency
+        chosen, default = self._layout.currency, self._layout.default_currency
+        if len(stated) == 1:
+            return stated.pop()
+        if chosen or default in stated:
+            return chosen or default
+        sample = [cells[:MAX_SAMPLE_COLUMNS] for _, cells in self._rows[:MAX_SAMPLE_ROWS] if is_entry(cells)]
+        by_payer = {
+            i for name, indexes in guess_columns(self._header).items() if name in ("text", "name") for i in indexes
+        }
+        columns = [set(texts) for i, texts in enumerate(zip(*sample, strict=False)) if i not in by_payer]
+        labels = [part.strip() for cell in (*self._notes, *self._header) for part in re.split("[:：()（）]", cell)]
+        names = [text for texts in columns if all(map(csv_locale.find_currencies, texts)) for text in texts]
+        named = [codes for text in (*labels, *names) if (codes := csv_locale.find_currencies(text))]
+        constants = labels + [min(texts) for texts in columns if len(texts) == 1 < len(sample)]
+        if not stated and named and all(default in codes for codes in named):
+            return default
+        if not stated and len(sample) > 1 and len(meant := set().union(*named)) == 1:
+            return meant.pop()
+        lines = list(map(" ".join, sample))
+        if stated or named or csv_locale.looks_foreign(default, " ".join(self._header), constants, lines):
+            raise ParseError("the account may not be in {currency}; choose its currency", currency=default)
+        return default
+
+    def _parse_currency(self, text: str) -> str:
+        if code := find_currency(text):
+            return code
+        codes = csv_locale.find_currencies(text) | set(CURRENCIES_BY_SYMBOL.get(text, "").split())
+        codes = codes & {self._layout.currency or self._layout.default_currency} or codes
+        return codes.pop() if len(codes) == 1 else text
 
     def _get_currency(self, cells: list[str]) -> str:
         """Return the currency that is stated nearest to the amount."""
@@ -236,8 +283,7 @@ class _StatementTable:
         beside = "".join(cells[index + 1 : index + 2]) if len(names) > 1 else ""
         return (
             get_header_currency(self._header[index])
-            or find_currency(stated)
-            or stated
+            or (stated and self._parse_currency(stated))
             or (find_currency(cells[index]) if len(names) > 1 else "")
             or (find_currency(beside) if len(beside) == 3 else "")
             or self._account_currency
@@ -387,7 +433,7 @@ class _StatementTable:
             return amounts[0] - abs(amounts[1])  # banks differ in whether debits have a minus sign
         if "direction" not in self.columns:
             return amounts[0]
-        sign = _parse_sign(mark := self._get(cells, "direction"))
+        sign = _parse_sign(mark := self._get(cells, "direction")) or int(mark == "K")
         if not (sign := sign or (self._proof.signs.get(mark, 0) if self._proof else 0)):
             raise ParseError("'{text}' means neither credit nor debit", text=truncate_input(mark))
         if sign > 0 > amounts[0]:
@@ -396,7 +442,10 @@ class _StatementTable:
 
 
 def _parse_sign(mark: str) -> int:
-    return _SIGNS.get(mark) or _SIGNS.get(normalize_name(mark), 0)
+    if mark in _SIGNS:
+        return _SIGNS[mark]
+    signs = {_SIGNS.get(word, 0) for word in normalize_name(mark).split()}  # some banks write it in two languages
+    return signs.pop() if len(signs) == 1 else 0
 
 
 def _parse_amount(text: str, currency: str, decimal: str | None) -> int:

@@ -16,13 +16,15 @@ from typing import NamedTuple
 from coopnode.common.errors import ParseError
 from coopnode.modules.bank.csv_columns import guess_columns
 from coopnode.modules.bank.csv_inference import parse_hundredths
+from coopnode.modules.bank.csv_locale import find_month
 
 DATE_ORDERS = ("dmy", "mdy", "ymd")
 MAX_SAMPLE_ROWS, MAX_SAMPLE_COLUMNS = 200, 100
 _DELIMITERS = ";,\t|"
 _MAX_PREAMBLE_ROWS = 60
 _DATE = re.compile(
-    r"([0-9]{1,4}|[A-Za-z]{3,9})([-./ ]|(?<=[0-9]{4}):) ?([0-9]{1,2}|[A-Za-z]{3,9}),?\2 ?([0-9]{4}|[0-9]{1,2})(?![0-9])"
+    r"([0-9]{1,4}|[A-Za-z]{3,9})([-./ ]|(?<=[0-9]{4}):) ?([0-9]{1,2}|[^\W\d]{3,12})[,.]??"
+    r"\2 ?([0-9]{4}|[0-9]{1,2})(?![0-9])"
 )
 _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
 CsvRow = tuple[int, list[str]]
@@ -82,7 +84,8 @@ def _is_caption(head: list[list[str]], index: int, entries: list[int]) -> bool:
 
 def _clean(cell: str) -> str:
     """Remove the quoting that some banks add for spreadsheets."""
-    return cell.strip().removeprefix('="').strip("\"' ")
+    text = cell.strip().removeprefix('="').strip("\"' ")
+    return "" if text in ("—", "--") else text
 
 
 def _score(text: str, delimiter: str) -> tuple[bool, int, int]:
@@ -113,7 +116,7 @@ def parse_date(text: str, order: str) -> date | None:
     with suppress(ValueError):
         if re.fullmatch(r"20[0-9]{6}(?:[0-9]{6}\[.*)?", text):
             return date.fromisoformat(text[:8])
-        if match := _DATE.match(text):
+        if match := _DATE.match(text.replace("年", "-").replace("月", "-")):
             first, separator, middle, last = match.groups()
             if first.isalpha():
                 first, middle = middle, first
@@ -121,15 +124,21 @@ def parse_date(text: str, order: str) -> date | None:
                 order = "ymd"
             elif middle.isalpha() or (separator == "." and order != "ymd"):
                 order = "dmy"
-            number = _MONTHS.index(middle[:3].lower()) + 1 if middle.isalpha() else int(middle)
+            number = _parse_month(middle)
             parts = dict(zip(order, (int(first), number, int(last)), strict=True))
             year = parts["y"] + (2_000 if parts["y"] < 100 else 0)
             return date(year, parts["m"], parts["d"]) if 1_000 <= year < 2_100 else None
     return None
 
 
-def detect_date_order(texts: list[str], others: list[str], decimal: str | None) -> str:
-    """Prefer the order in which these and the *others* in the file are dates, and then the one that sorts them."""
+def _parse_month(text: str) -> int:
+    if not text.isalpha():
+        return int(text)
+    return _MONTHS.index(text.lower()) + 1 if text.lower() in _MONTHS else find_month(text)
+
+
+def detect_date_order(texts: list[str], others: list[str], decimal: str | None, usual: str) -> str:
+    """Prefer the order in which these and the *others* are dates, then the one that sorts them, then the *usual*."""
     texts = list(dict.fromkeys(texts))
     days = {order: [day for text in texts if (day := parse_date(text, order))] for order in DATE_ORDERS}
     ranks = {
@@ -137,6 +146,7 @@ def detect_date_order(texts: list[str], others: list[str], decimal: str | None) 
             len(row),
             sum(bool(parse_date(text, order)) for text in others),
             len(row) > 3 and sorted(row) in (row, row[::-1]),
+            order == usual,
         )
         for order, row in days.items()
     }

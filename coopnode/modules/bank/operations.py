@@ -119,6 +119,7 @@ def assign_transaction(tx: Transaction, context: NodeContext, request: AssignBan
     mailbox, row = MessageBox(tx, context), _require_under_review(tx, request.transaction)
     if recovery.recall_allocations(mailbox, [row]):
         return _finish(mailbox, row.id)
+    _check_restore(tx, row, is_confirmed=request.not_assigned_before)
     left_minor = _check_unchanged(_get_unallocated_minor(tx, row), request.expected_minor)
     amount_minor = (
         parse_price_input(request.amount, row.currency, "amount") if request.amount.strip() else abs(left_minor)
@@ -157,6 +158,7 @@ def settle_transaction(tx: Transaction, context: NodeContext, request: SettleBan
     mailbox, row = MessageBox(tx, context), _require_transaction(tx, request.transaction)
     if recovery.recall_allocations(mailbox, [row]):
         return _finish(mailbox, row.id)
+    _check_restore(tx, row, is_confirmed=request.not_assigned_before)
     if not (discounts := short_payments.plan_discounts(mailbox, row, InvoiceIndex(mailbox))):
         raise InvalidInputError(
             "This is not a small short payment. Assign it, and change the order to give a discount."
@@ -172,6 +174,7 @@ def credit_transaction(tx: Transaction, context: NodeContext, request: CreditBan
     mailbox, row = MessageBox(tx, context), _require_under_review(tx, request.transaction)
     if recovery.recall_allocations(mailbox, [row]):
         return _finish(mailbox, row.id)
+    _check_restore(tx, row, is_confirmed=request.not_assigned_before)
     left_minor = _check_unchanged(_get_unallocated_minor(tx, row), request.expected_minor)
     service.allocate_prepaid(mailbox, row, request.customer, left_minor)
     return _finish(mailbox, row.id)
@@ -252,6 +255,15 @@ def _require_under_review(tx: Transaction, transaction_id: str) -> BankTransacti
 
 def _get_unallocated_minor(tx: Transaction, row: BankTransactionRow) -> int:
     return row.amount_minor - sum(item.amount_minor for item in service.list_current_allocations(tx, row.id))
+
+
+def _check_restore(tx: Transaction, row: BankTransactionRow, *, is_confirmed: bool) -> None:
+    if (
+        not is_confirmed
+        and row.status != TransactionStatus.MATCHED
+        and (warning := recovery.get_restore_warning(tx, row))
+    ):
+        raise InvalidInputError(warning)
 
 
 def _check_unchanged(amount_minor: int, expected_minor: int | None) -> int:

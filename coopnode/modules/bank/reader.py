@@ -10,6 +10,7 @@ import zlib
 
 from coopnode.common.errors import InvalidInputError, ParseError
 from coopnode.modules.bank.camt_reader import read_camt
+from coopnode.modules.bank.csv_locale import get_code_page
 from coopnode.modules.bank.csv_reader import CsvLayout, read_csv
 from coopnode.modules.bank.models import BankStatement
 
@@ -64,7 +65,7 @@ def _read_file(data: bytes, layout: CsvLayout) -> list[BankStatement]:
     try:
         if data.startswith((b"PK\x03\x04", b"%PDF")):
             raise ParseError("it is an archive, a spreadsheet or a PDF; unpack it or export it in another format")
-        text = _decode(data)
+        text = _decode(data, layout.country)
         if text.lstrip().startswith("<"):
             return read_camt(data)
         blocks = (text[end - _MAX_LINE_CHARS : end] for end in range(_MAX_LINE_CHARS, len(text), _MAX_LINE_CHARS))
@@ -85,11 +86,11 @@ def _is_mt940(text: str) -> bool:
     return bool(tag) and not _CSV_SYNTAX.search(preamble) and _MT940_BALANCE.search(text) is not None
 
 
-def _decode(data: bytes) -> str:
+def _decode(data: bytes, country: str = "") -> str:
     """Decode text. A wrong legacy code page can garble names, but not amounts or references."""
     if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         return data.decode("utf-16", errors="replace")
     try:
         return data.decode("utf-8-sig")
     except UnicodeDecodeError:
-        return data.decode("cp1252", errors="replace")
+        return data.decode(get_code_page(country), errors="replace")

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
-from coopnode.common.i18n import to_date
+from coopnode.common.i18n import Message, to_date
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.modules.bank import service
 from coopnode.modules.bank.duplicates import MAX_DATE_SHIFT_DAYS
@@ -30,6 +30,7 @@ from coopnode.sales.customer_accounts import get_accounts
 from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.payments.recording import PaymentOutcome
 from coopnode.sales.payments.status import iter_events
+from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
 from coopnode.treasury import reports
 
@@ -44,6 +45,17 @@ class _Payment(NamedTuple):
     currency: str
     target: bytes
     outcome: str
+
+
+def get_restore_warning(tx: Transaction, row: BankTransactionRow) -> Message | None:
+    """Return a warning if the transaction predates a restore. No node can know that all its payments are back."""
+    restored_ms = tx.meta.get_int(RESTORED_AT_KEY)
+    if not restored_ms or _count_days(_format_day(restored_ms), row.booked_on) > MAX_DATE_SHIFT_DAYS:
+        return None
+    return Message(
+        "A backup was restored, so this money may already be assigned to a customer who is offline. "
+        "Confirm that you had not assigned it, or it may count twice."
+    )
 
 
 def recall_allocations(mailbox: MessageBox, rows: list[BankTransactionRow], *, with_recent: bool = False) -> set[str]:

@@ -71,6 +71,8 @@ class BankTransactionView(Struct):
     suggestions: list[OrderSuggestion]
     shortfall: PriceSchema | None
     """The discount that `SettleBankTransaction` would grant."""
+    restore_warning: Message | None = None
+    """If set, recording it requires `not_assigned_before`."""
 
 
 class StatementSummary(Struct):
@@ -148,6 +150,9 @@ class ListBankTransactions(RpcRequest[BankTransactionList], tag="bank.list"):
     offset: int = 0
 
 
+NotAssignedBefore = Annotated[bool, Option("Confirm that you had not assigned this money before restoring a backup.")]
+
+
 class AssignBankTransaction(RpcRequest[BankTransactionView], tag="bank.assign"):
     """Record a transaction on orders or invoices, separated by commas."""
 
@@ -158,6 +163,7 @@ class AssignBankTransaction(RpcRequest[BankTransactionView], tag="bank.assign"):
     """The part to record, without a sign. By default, all that is left."""
     expected_minor: int | None = None
     """The unallocated amount shown to the user. If it has changed since, nothing is recorded."""
+    not_assigned_before: NotAssignedBefore = False
 
 
 class SettleBankTransaction(RpcRequest[BankTransactionView], tag="bank.settle"):
@@ -167,6 +173,7 @@ class SettleBankTransaction(RpcRequest[BankTransactionView], tag="bank.settle"):
     transaction: str
     expected_minor: int | None = None
     """The shortfall shown to the user. If it has changed since, nothing is recorded."""
+    not_assigned_before: NotAssignedBefore = False
 
     def list_permissions(self) -> list[Permission]:
         """It also records a payment and issues credit notes."""
@@ -181,6 +188,7 @@ class CreditBankTransaction(RpcRequest[BankTransactionView], tag="bank.credit"):
     customer: str
     expected_minor: int | None = None
     """As in `AssignBankTransaction`."""
+    not_assigned_before: NotAssignedBefore = False
 
 
 class IgnoreBankTransaction(RpcRequest[BankTransactionView], tag="bank.ignore"):

@@ -12,7 +12,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
-from coopnode.modules.bank import service, short_payments
+from coopnode.modules.bank import recovery, service, short_payments
 from coopnode.modules.bank.duplicates import is_similar_name, normalize_text
 from coopnode.modules.bank.invoice_numbers import InvoiceIndex
 from coopnode.modules.bank.rpc_schemas import AllocationView, BankTransactionView, OrderSuggestion, TransactionStatus
@@ -111,6 +111,9 @@ class TransactionViewBuilder:
             allocations=[build_allocation_view(self._mailbox.tx, item, row.currency) for item in allocations],
             suggestions=self._suggest_orders(row, unallocated_minor) if row.status == TransactionStatus.REVIEW else [],
             shortfall=PriceSchema.from_minor(shortfall_minor, row.currency) if shortfall_minor else None,
+            restore_warning=recovery.get_restore_warning(self._mailbox.tx, row)
+            if row.status == TransactionStatus.REVIEW
+            else None,
         )
 
     def _suggest_orders(self, row: BankTransactionRow, amount_minor: int) -> list[OrderSuggestion]:

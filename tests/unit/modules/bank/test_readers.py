@@ -24,7 +24,7 @@ SHARED = Path(__file__).parents[4].parent / "shared" / "data" / "bank"
 
 def read(data: bytes | str, **layout: Any) -> BankStatement:
     (statement,) = read_statements(
-        data.encode() if isinstance(data, str) else data, CsvLayout(currency="EUR", **layout)
+        data.encode() if isinstance(data, str) else data, CsvLayout(default_currency="EUR", **layout)
     )
     return statement
 

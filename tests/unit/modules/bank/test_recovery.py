@@ -17,12 +17,12 @@ from tests.unit.sales.payments.test_recording import get_state
 FILE = to_camt((950, "Thanks"))
 
 
-def spend(shop: OrderEnvironment, order: str, target: str) -> None:
+def spend(shop: OrderEnvironment, order: str, target: str, **fields: bool) -> None:
     (transaction,) = list_transactions(shop)
     if target == "credit":
-        decide(shop, CreditBankTransaction, transaction, customer="bert")
+        decide(shop, CreditBankTransaction, transaction, customer="bert", **fields)
     else:
-        assign(shop, transaction, order)
+        assign(shop, transaction, order, **fields)
 
 
 def count_money(shop: OrderEnvironment, *orders: str) -> int:
@@ -44,7 +44,12 @@ def test_second_assignment(
         if is_late:
             patch.setattr(type(shop.post), "deliver_all", lambda *_: None)
         restore(shop, "anna")
-        spend(shop, orders[1], second)
+        if is_late:
+            with pytest.raises(InvalidInputError, match="Confirm that you had not assigned it"):
+                spend(shop, orders[1], second)
+            (waiting,) = list_transactions(shop)
+            assert (bool(waiting["restore_warning"]), waiting["allocations"]) == (True, [])
+        spend(shop, orders[1], second, not_assigned_before=is_late)
     catch_up(shop, "anna")
     if is_late and "order" in (first, second):
         import_files(shop, to_camt((-1, "Bank fee")))
@@ -52,7 +57,7 @@ def test_second_assignment(
         with pytest.raises(InvalidInputError, match="before and after a restore"):
             decide(shop, IgnoreBankTransaction, transaction)
         decide(shop, ReopenBankTransaction, transaction)
-        spend(shop, orders[1], second)
+        spend(shop, orders[1], second, not_assigned_before=True)
     assert (count_money(shop, *orders), list_transactions(shop)) == (950, [])
 
 

@@ -1,0 +1,64 @@
+"""What the shop's country and currency decide about a CSV file, and what they must not."""
+
+from __future__ import annotations
+
+import pytest
+
+from coopnode.modules.bank.csv_reader import CsvLayout, CsvLayoutError
+from coopnode.modules.bank.reader import read_statements
+
+ZONES = {"EUR": "Europe/Berlin", "GBP": "Europe/London", "USD": "America/Chicago", "UAH": "Europe/Kyiv"}
+ROWS = "\n2027-01-14;9.50;{0}\n2027-01-15;-1.00;{0}"
+
+
+def read_first(data: str | bytes, shop: str = "EUR", chosen: str = "") -> str:
+    layout = CsvLayout(currency=chosen).with_defaults(shop, ZONES[shop])
+    entry = read_statements(data.encode() if isinstance(data, str) else data, layout)[0].entries[0]
+    return f"{entry.booked_on} {entry.amount_minor} {entry.currency}"
+
+
+@pytest.mark.parametrize(
+    ("name", "code"), [("人民币", "CNY"), ("美元", "USD"), ("Schweizer Franken", "CHF"), ("российский рубль", "RUB")]
+)
+@pytest.mark.parametrize(
+    "file", ["Date;Amount;Unit" + ROWS, "Date;Amount;Currency" + ROWS, "Unit: {0}\nDate;Amount;Memo" + ROWS.format("a")]
+)
+def test_currency_by_name(file: str, name: str, code: str) -> None:
+    assert read_first(file.format(name)) == f"2027-01-14 950 {code}"
+
+
+def test_payer_cannot_name_the_currency() -> None:
+    assert read_first("Date;Amount;Memo" + ROWS.format("Swiss Franc")) == "2027-01-14 950 EUR"
+
+
+@pytest.mark.parametrize(
+    "file",
+    [
+        "交易日期;金额;摘要" + ROWS.format("a"),
+        ("交易日期;金额;摘要" + ROWS.format("a")).encode("gb18030"),
+        "Account;CH9300762011623852957\nDate;Amount;Memo" + ROWS.format("a"),
+        "Date;Amount;Memo" + ROWS.format("Transfer of CHF 9.50"),
+    ],
+)
+def test_doubtful_currency_is_asked_for(file: str | bytes) -> None:
+    with pytest.raises(CsvLayoutError, match="may not be in EUR"):
+        read_first(file)
+    assert read_first(file, chosen="EUR") == "2027-01-14 950 EUR"
+
+
+@pytest.mark.parametrize(
+    ("shop", "file", "expected"),
+    [
+        ("GBP", "Date;Amount;Memo\n03/04/2027;+9.50;a", "2027-04-03 950 GBP"),
+        ("USD", "Date;Amount;Memo\n03/04/2027;+9.50;a", "2027-03-04 950 USD"),
+        ("EUR", "Date;Amount;Memo\n3 août 2027;1.000;a\n4 déc. 2027;-50;b\nTotal;7;", "2027-08-03 100000 EUR"),
+        ("UAH", "Дата;Дебет;Кредит\n03.04.2027;;9.50".encode("cp1251"), "2027-04-03 950 UAH"),
+    ],
+)
+def test_local_formats(shop: str, file: str | bytes, expected: str) -> None:
+    assert read_first(file, shop) == expected
+
+
+def test_foreign_account_does_not_follow_local_formats() -> None:
+    with pytest.raises(CsvLayoutError, match="choose the date format"):
+        read_first("Date;Amount;Currency\n03/04/2027;+9.50;USD", "GBP")
