@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, Route, expect
 
+from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.modules.bank.direct_debits.service import load_mandate
 from coopnode.modules.stripe import jobs as stripe_reconciler
 from coopnode.modules.trade_accounts.rpc_schemas import SetCustomerTerms
@@ -142,14 +143,17 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
     await expect(page.get_by_role("heading", name="1 transaction recorded on orders")).to_be_visible()
     await page.get_by_text("Prepaid credit", exact=True).click()
     await check_page(page, "bank-short-payment")
+    await hardware.node.context.awrite(lambda tx: tx.meta.set_int(RESTORED_AT_KEY, 1_800_000_000_000))
     await page.get_by_role("button", name="Settle with a discount of €0.02").click()
     await expect(page.get_by_text("The order is paid.")).to_be_visible()
     await page.get_by_text("Prepaid credit", exact=True).click()
     await page.get_by_label("Customer", exact=True).fill(terms.customer)
+    await page.get_by_label("I had not assigned it before the restore").last.check()
+    await check_page(page, "bank-after-restore")
     await page.get_by_role("button", name="Record as prepaid credit").click()
     await expect(page.get_by_text("Recorded as prepaid credit.")).to_be_visible()
     await wait_for_guest_orders(mill, ["paid", "paid", "unpaid"])
-    await upload_statement(page, "export.csv", b"When;What;Total\n03/01/2027;Rent;-900,00\n")
+    await upload_statement(page, "export.csv", b"When;What;Total;Net\n03/01/2027;Rent;-900,00;-756,30\n")
     await check_page(page, "bank-columns")
     await page.get_by_label("Booking date").select_option("1")
     await page.get_by_label("Amount").first.select_option("3")

@@ -57,7 +57,7 @@ _HEADERS = {
 }
 """Normalized headers by field, best first."""
 _KNOWN_HEADERS = {field: headers.split(", ") for field, headers in _HEADERS.items()}
-_CURRENCY_SUFFIX = re.compile(r"(?<=\w)(?: in)?[ (]+([A-Z]{3}|€|£|[Ee]uros?)\)?$")
+_CURRENCY_SUFFIX = re.compile(r"(?<=\w)(?: in)?[ (]+([A-Z]{3}|€|£|(?i:euros?))\)?$")
 _CURRENCY_SYMBOLS = {"€": "EUR", "£": "GBP", "euro": "EUR", "euros": "EUR"}
 CURRENCIES_BY_SYMBOL = {
     "€": "EUR", "£": "GBP", "zł": "PLN", "Kč": "CZK", "Ft": "HUF", "R$": "BRL", "₹": "INR", "¥": "JPY CNY",

@@ -433,7 +433,7 @@ class _StatementTable:
             return amounts[0] - abs(amounts[1])  # banks differ in whether debits have a minus sign
         if "direction" not in self.columns:
             return amounts[0]
-        sign = _parse_sign(mark := self._get(cells, "direction")) or int(mark == "K")
+        sign = _parse_sign(mark := self._get(cells, "direction"))
         if not (sign := sign or (self._proof.signs.get(mark, 0) if self._proof else 0)):
             raise ParseError("'{text}' means neither credit nor debit", text=truncate_input(mark))
         if sign > 0 > amounts[0]:

@@ -52,6 +52,7 @@ def test_doubtful_currency_is_asked_for(file: str | bytes) -> None:
         ("GBP", "Date;Amount;Memo\n03/04/2027;+9.50;a", "2027-04-03 950 GBP"),
         ("USD", "Date;Amount;Memo\n03/04/2027;+9.50;a", "2027-03-04 950 USD"),
         ("EUR", "Date;Amount;Memo\n3 août 2027;1.000;a\n4 déc. 2027;-50;b\nTotal;7;", "2027-08-03 100000 EUR"),
+        ("EUR", "Date;Montant(EUROS);Montant(FRANCS)\n29/05/2027;-1,00;-6,56", "2027-05-29 -100 EUR"),
         ("UAH", "Дата;Дебет;Кредит\n03.04.2027;;9.50".encode("cp1251"), "2027-04-03 950 UAH"),
     ],
 )
