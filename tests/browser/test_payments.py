@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -143,7 +144,7 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
     await expect(page.get_by_role("heading", name="1 transaction recorded on orders")).to_be_visible()
     await page.get_by_text("Prepaid credit", exact=True).click()
     await check_page(page, "bank-short-payment")
-    await hardware.node.context.awrite(lambda tx: tx.meta.set_int(RESTORED_AT_KEY, 1_800_000_000_000))
+    await asyncio.to_thread(hardware.node.context.write, lambda tx: tx.meta.set_int(RESTORED_AT_KEY, 1_800_000_000_000))
     await page.get_by_role("button", name="Settle with a discount of €0.02").click()
     await expect(page.get_by_text("The order is paid.")).to_be_visible()
     await page.get_by_text("Prepaid credit", exact=True).click()
@@ -152,6 +153,7 @@ async def test_guest_pays_three_shops_in_three_ways(page: Page, network: ShopNet
     await check_page(page, "bank-after-restore")
     await page.get_by_role("button", name="Record as prepaid credit").click()
     await expect(page.get_by_text("Recorded as prepaid credit.")).to_be_visible()
+    await asyncio.to_thread(hardware.node.context.write, lambda tx: tx.meta.set_int(RESTORED_AT_KEY, 0))
     await wait_for_guest_orders(mill, ["paid", "paid", "unpaid"])
     await upload_statement(page, "export.csv", b"When;What;Total;Net\n03/01/2027;Rent;-900,00;-756,30\n")
     await check_page(page, "bank-columns")

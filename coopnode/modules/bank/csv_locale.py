@@ -6,10 +6,10 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from functools import cache
+from typing import TYPE_CHECKING
 
-from babel import Locale, UnknownLocaleError
-from babel.core import get_global
-from babel.numbers import get_decimal_symbol, get_territory_currencies
+if TYPE_CHECKING:
+    from babel import Locale  # imported on first use to keep startup fast
 
 _LATIN = "en de fr es it nl pt pl cs hu ro sv da nb fi tr"
 _SCRIPTS = {
@@ -25,6 +25,8 @@ _IBAN = re.compile("([A-Z]{2})[0-9]{2}(?: ?[A-Z0-9]){11,30}")
 
 def get_country(time_zone: str) -> str:
     """Return the country of an IANA time zone, or ""."""
+    from babel.core import get_global
+
     zones = get_global("zone_territories")
     country = str(zones.get(time_zone) or zones.get(get_global("zone_aliases").get(time_zone, ""), ""))
     return country if country.isalpha() else ""
@@ -37,6 +39,8 @@ def get_code_page(country: str) -> str:
 
 def get_formats(country: str, currency: str) -> tuple[str, str]:
     """Return a country's date order and decimal separator, or blanks if the account is in a foreign currency."""
+    from babel.numbers import get_decimal_symbol, get_territory_currencies
+
     if currency not in get_territory_currencies(country) or not (locale := _find_locale(country)):
         return "", ""
     order = "".join(dict.fromkeys(re.findall("[dmy]", locale.date_formats["short"].pattern.lower())))
@@ -58,6 +62,8 @@ def find_currencies(name: str) -> set[str]:
 
 def looks_foreign(currency: str, header: str, constants: Sequence[str], lines: Sequence[str]) -> bool:
     """Return whether the header's script, the account's IBAN or most lines speak against an assumed currency."""
+    from babel.numbers import get_territory_currencies
+
     if re.search("[\u0080-\u00ff]{4}|\ufffd.?\ufffd", header):  # another country's code page
         return True
     if re.search(r"[^\W\x00-\u036f\u1e00-\u1eff]", header):
@@ -78,6 +84,9 @@ def _list_languages(text: str) -> list[str]:
 
 
 def _find_locale(country: str) -> Locale | None:
+    from babel import Locale, UnknownLocaleError
+    from babel.core import get_global
+
     spoken = get_global("territory_languages").get(country, {})
     try:
         return Locale.parse(f"{max(spoken, key=lambda name: spoken[name]['population_percent'])}_{country}")
@@ -87,12 +96,16 @@ def _find_locale(country: str) -> Locale | None:
 
 @cache
 def _load_months(language: str) -> dict[str, int]:
+    from babel import Locale
+
     months = Locale.parse(language).months["format"]
     return {name.casefold().strip("."): n for width in ("wide", "abbreviated") for n, name in months[width].items()}
 
 
 @cache
 def _load_currencies(language: str) -> dict[str, set[str]]:
+    from babel import Locale
+
     locale, names, current = Locale.parse(language), defaultdict(set), _list_current_currencies()
     for code, name in (*locale.currencies.items(), *locale.currency_symbols.items()):
         if code in current:
@@ -102,4 +115,7 @@ def _load_currencies(language: str) -> dict[str, set[str]]:
 
 @cache
 def _list_current_currencies() -> set[str]:
+    from babel.core import get_global
+    from babel.numbers import get_territory_currencies
+
     return {code for country in get_global("territory_currencies") for code in get_territory_currencies(country)}

@@ -257,7 +257,7 @@ class _StatementTable:
         columns = [set(texts) for i, texts in enumerate(zip(*sample, strict=False)) if i not in by_payer]
         labels = [part.strip() for cell in (*self._notes, *self._header) for part in re.split("[:：()（）]", cell)]
         names = [text for texts in columns if all(map(csv_locale.find_currencies, texts)) for text in texts]
-        named = [codes for text in (*labels, *names) if (codes := csv_locale.find_currencies(text))]
+        named = list(filter(None, map(csv_locale.find_currencies, (*labels, *names))))
         constants = labels + [min(texts) for texts in columns if len(texts) == 1 < len(sample)]
         if not stated and named and all(default in codes for codes in named):
             return default
