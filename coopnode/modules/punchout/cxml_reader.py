@@ -170,7 +170,10 @@ def _read_note(parent: Element) -> str:
             )
             if words := " ".join((*attributes, *child.itertext())).split():
                 lines.append(f"{child.tag}: {' '.join(words)}")
-    if parent.find("Comments/Attachment") is not None:
+    urls = [_get_text(attachment, "URL").lower() for attachment in parent.iter("Attachment")]
+    if any(url.startswith("cid:") for url in urls):
+        raise PunchOutError(450, "Attached files cannot be passed on. Remove them, or send web links.")
+    if not all(url.startswith(("https://", "http://")) for url in urls):
         lines.append("Attached files are not passed on. Ask the buyer for them.")
     return "\n".join(lines)
 

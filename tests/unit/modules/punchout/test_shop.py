@@ -290,11 +290,17 @@ async def test_order_reaches_the_seller_in_full_or_is_refused(admin: BuyerBrowse
         return cxml.write_request(cxml.write_order(items, order_id).replace("</ShipTo>", f"</ShipTo>{extra}"))
 
     assert get_status(await post(shop, write(header.replace('"DE"', '"FR"')))).startswith("412")
+    attachment = "<Attachment><URL>cid:drawing@example.org</URL></Attachment>"
+    for extra in (f"<Comments>{attachment}</Comments>", f'<Extrinsic name="Drawing">{attachment}</Extrinsic>'):
+        assert get_status(await post(shop, write(extra))).startswith("450")
+    header = header.replace("twice", "twice" + attachment.replace("cid:drawing@", "https://"))
     await post(shop, write(header))
     assert get_status(await post(shop, write(header.replace("twice", "once")))).startswith("409")
     [summary] = (await shop.node.execute(ListOrders())).orders
     order = await shop.perform(rpc(GetOrder), order=summary.id)
     assert order["customer"]["billing_address"]["street"] == "Ledger Lane 1"
-    assert order["history"][-1]["text"] == "Comments: Ring twice\nRequested delivery date: 2999-02-28"
+    assert (
+        order["history"][-1]["text"] == "Comments: Ring twice https://example.org\nRequested delivery date: 2999-02-28"
+    )
     await shop.node.execute(SetDeliveryDays(order["shipping_method"]["name"], (1,), time_zone="UTC"))
     assert get_status(await post(shop, write("", "2"))).startswith("412")
