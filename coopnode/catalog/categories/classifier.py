@@ -23,12 +23,13 @@ NO_MAPPINGS: CategoryMappings = MappingProxyType({})
 _Match = tuple[CategoryPath, bool]
 """A category that a keyword names, and whether it does so only within the parent category."""
 _WORD = re.compile(r"[^\W\d_]+")
-_LIST_SEPARATOR = re.compile(r"[&,/+]| (?:and|und|et) ")
+LIST_SEPARATOR = re.compile(r"[&,/+]| (?:and|und|et) ")
 _TITLE_DETAILS = re.compile(  # A pattern that starts with a character set is searched three times as fast.
     r"[,(| ](?:(?<! )|[-–\d]|(?:for|with|without|type?|size|in|fur|mit|ohne|aus|pour|avec|sans|en|au|aux|a) )"
 )
 _ENDINGS = ("s", "es", "e", "n", "en", "x")
 _MIN_COMPOUND_PART = 4
+_FRESH_AISLES = frozenset({"produce", "dairy", "meat"})
 _VAGUE_LABELS = frozenset(
     {"accessories", "accessoires", "zubehor", "oils", "ole", "huiles", "water", "wasser", "eaux", "the", "son"}
     | {"pots", "topfe", "bags", "sacs", "tops", "hosen", "rocke", "wasche", "locks", "protection"}
@@ -44,7 +45,7 @@ def classify_listing(
 
     *category* is the seller's own path. *title* is used only if that does not lead to a leaf of the tree.
     """
-    path = classify_category(category, mappings)
+    path = classify_category(category, mappings) if mappings else _follow_names((), category)
     if path and path not in _get_branches():
         return path
     name = fold_text(title)
@@ -72,15 +73,47 @@ def classify_category(category: tuple[str, ...], mappings: CategoryMappings = NO
 
 @lru_cache(maxsize=4_096)  # Categories repeat within a catalog.
 def _follow_names(start: CategoryPath, names: tuple[str, ...]) -> CategoryPath:
-    """Descend from *start* by each of the seller's category names, ignoring those that do not fit."""
+    return _get_common_path(list_category_paths(names, start))
+
+
+@lru_cache(maxsize=4_096)
+def list_category_paths(names: tuple[str, ...], start: CategoryPath = ()) -> tuple[CategoryPath, ...]:
+    """Return all categories below *start* that a seller's category covers, ignoring names that do not fit."""
     paths: tuple[CategoryPath, ...] = (start,)
     for name in names:
-        parts = (_WORD.findall(part) for part in _LIST_SEPARATOR.split(fold_text(name)))
+        parts = (_WORD.findall(part) for part in LIST_SEPARATOR.split(fold_text(name)))
         matches = {path for words in parts for path in _match_name(paths, words)}
         # "Clothing & shoes" is all of clothing, which includes shoes.
         broadest = (path for path in matches if not any(path[:depth] in matches for depth in range(len(path))))
         paths = tuple(broadest) or paths
-    return _get_common_path(paths)
+    return paths
+
+
+@lru_cache(maxsize=4_096)
+def get_shelved_foods(names: tuple[str, ...], mapped: CategoryPath = ()) -> Mapping[str, bool]:
+    """Return, for each word that names a food, whether a seller's category is where that food belongs.
+
+    Elsewhere, the word is a flavor or a shape: apple among drinks, eggs among sweets. *mapped* is the seller's choice.
+    """
+    paths = (mapped,) if mapped else list_category_paths(names)
+    if not names or ("food",) in paths:
+        return {}
+    return _index_foods(frozenset(path[1] if path[0] == "food" else "" for path in paths if path))
+
+
+@cache  # There are few combinations of aisles.
+def _index_foods(aisles: frozenset[str]) -> Mapping[str, bool]:
+    if len(aisles) > 3:  # too broad to tell
+        return {}
+    # Shops agree on where fresh food goes, but not on the rest, which is out of place only among these.
+    is_distinct = bool(aisles) and aisles <= {*_FRESH_AISLES, "drinks", ""}
+    foods = {}
+    for word, matches in _get_keywords().items():
+        if all(path[0] == "food" and path[1:] and not is_vague for path, is_vague in matches):
+            homes = {path[1] for path, _ in matches}
+            if homes & aisles or is_distinct or homes <= _FRESH_AISLES:
+                foods[word] = bool(homes & aisles)
+    return foods
 
 
 @lru_cache(maxsize=4_096)
@@ -151,7 +184,7 @@ def _get_keywords() -> dict[str, list[_Match]]:
     exact: dict[str, list[_Match]] = defaultdict(list)
     inflected: dict[str, list[_Match]] = defaultdict(list)
     for category in get_default_tree():
-        labels = [part.strip() for label in category.labels for part in _LIST_SEPARATOR.split(fold_text(label))]
+        labels = [part.strip() for label in category.labels for part in LIST_SEPARATOR.split(fold_text(label))]
         for keyword in (*labels, *category.keywords):
             phrase = " ".join(_WORD.findall(keyword))
             match = (category.path, keyword.startswith("~") or phrase in _VAGUE_LABELS)

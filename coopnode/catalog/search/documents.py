@@ -17,7 +17,13 @@ from hashlib import sha256
 import msgspec
 
 from coopnode.catalog import product_identity, unit_prices
-from coopnode.catalog.categories.classifier import NO_MAPPINGS, CategoryMappings, classify_listing
+from coopnode.catalog.categories.classifier import (
+    NO_MAPPINGS,
+    CategoryMappings,
+    classify_category,
+    classify_listing,
+    get_shelved_foods,
+)
 from coopnode.catalog.categories.tree import CategoryPath
 from coopnode.catalog.search import ranking, title_terms, tokenizer
 from coopnode.catalog.search.measures import parse_measure
@@ -131,7 +137,8 @@ def build_documents(
         for fingerprint in compute_fingerprints(listing.title, listing.gtin):
             document.terms += " #" + fingerprint.hex()
     # One stage at a time, which keeps its code and tables in the processor's caches.
-    for add in (_add_title, _add_descriptions, partial(_add_category, mappings), _add_prices, _add_product):
+    _add_titles(entries, mappings)
+    for add in (_add_descriptions, partial(_add_category, mappings), _add_prices, _add_product):
         for document, listing in entries:
             add(document, listing)
     return [_encode_document(document).decode() for document, _ in entries]
@@ -216,12 +223,16 @@ def _start_documents(
     return entries
 
 
-def _add_title(document: IndexDocument, listing: SearchableListing) -> None:
-    words, terms, length = title_terms.analyze_title(listing.title, listing.language)
-    document.title, document.brevity = " ".join(words), _encode_brevity(length)
-    document.terms += terms
-    if listing.language in title_terms.COMPOUNDING_LANGUAGES:
-        document.suffixes = document.title[::-1]
+def _add_titles(entries: Iterable[tuple[IndexDocument, SearchableListing]], mappings: CategoryMappings) -> None:
+    for document, listing in entries:
+        foods = get_shelved_foods(
+            listing.category, classify_category(listing.category, mappings)[:2] if mappings else ()
+        )
+        words, terms, length = title_terms.analyze_title(listing.title, listing.language, foods)
+        document.title, document.brevity = " ".join(words), _encode_brevity(length)
+        document.terms += terms
+        if listing.language in title_terms.COMPOUNDING_LANGUAGES:
+            document.suffixes = document.title[::-1]
 
 
 def _add_category(mappings: CategoryMappings, document: IndexDocument, listing: SearchableListing) -> None:

@@ -10,10 +10,12 @@ if TYPE_CHECKING:
     import tantivy
 
 LANGUAGES = {"en": "english", "de": "german", "fr": "french"}
+"""The languages of the thesaurus."""
+STEMMERS = {**LANGUAGES, "es": "spanish"}
 """Languages with stemming enabled. Tantivy supports eighteen."""
 _SHORT_WORD_LENGTH = 3
 _PLURAL_ENDINGS = (
-    *(("", "s"), ("y", "ies"), ("f", "ves"), ("fe", "ves"), ("z", "ces"), ("e", "en"), ("u", "ux"), ("al", "aux")),
+    *(("", "s"), ("y", "ies"), ("f", "ves"), ("fe", "ves"), ("e", "en"), ("u", "ux"), ("al", "aux")),
     *((ending, ending + "es") for ending in ("s", "x", "ch", "sh", "o", "or", "el", "on", "ad")),
 )
 """(singular, plural) endings of English, German, French and Spanish that rarely connect unrelated words."""
@@ -45,7 +47,9 @@ def generate_inflections(word: str, language: str = "") -> tuple[str, ...]:
 def stem_word(word: str, language: str) -> str:
     """Return the stem of a word. French plural endings are removed first, so "petit" and "petits" share a stem."""
     singular = word.rstrip("sx") if language == "fr" and len(word) > _SHORT_WORD_LENGTH else word
-    return "".join(_get_stemmer(language).analyze(singular))
+    stem = "".join(_get_stemmer(language).analyze(singular))
+    # Spanish spells one sound as c before e and i and as z elsewhere, which Snowball does not undo.
+    return stem.replace("z", "c") if language == "es" else stem
 
 
 @lru_cache
@@ -53,4 +57,4 @@ def _get_stemmer(language: str) -> tantivy.TextAnalyzer:
     import tantivy  # Commands that never stem a word start faster without it.
 
     builder = tantivy.TextAnalyzerBuilder(tantivy.Tokenizer.whitespace())
-    return builder.filter(tantivy.Filter.stemmer(LANGUAGES[language])).build()
+    return builder.filter(tantivy.Filter.stemmer(STEMMERS[language])).build()

@@ -78,6 +78,8 @@ class ProductThesaurus:
         self._max_lengths: dict[str, dict[str, int]] = {language: {} for language in LANGUAGES}
         self._compound_cache: dict[str, tuple[ConceptPhrase, ...]] = {}
         rows = list(_iter_rows(products_text))
+        self.aisles = dict(enumerate(_iter_aisles(products_text)))
+        """For each kind of product, by ID, the subcategories of groceries where it belongs. Empty if it is no food."""
         self._add_concepts(row for _, row in rows)
         self._build_hierarchy([row for _, row in rows])
         self._first_qualifier = len(self._names)
@@ -263,6 +265,15 @@ def _iter_rows(text: str) -> Iterator[tuple[int, list[str]]]:
                     f"expected names in {len(LANGUAGES)} languages and optional narrower concepts: {line!r}"
                 )
             yield paragraph, columns
+
+
+def _iter_aisles(text: str) -> Iterator[tuple[str, ...]]:
+    aisles: tuple[str, ...] = ()
+    for line in text.splitlines():
+        if line.startswith("# ──"):
+            aisles = tuple(line.rpartition("──")[2].split())
+        elif line.strip() and not line.startswith("#"):
+            yield aisles
 
 
 def _parse_name(concept: int, text: str, language: str) -> ConceptName:

@@ -7,7 +7,7 @@ neither its subject nor part of a scoring pair, so repetition can only cost poin
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from itertools import pairwise, repeat
 from operator import add
@@ -58,8 +58,11 @@ def find_free_from(folded: str) -> list[re.Match[str]]:
     return list(_FREE_FROM.finditer(folded)) if "fre" in folded else []
 
 
-def analyze_title(title: str, language: str) -> tuple[list[str], str, int]:
-    """Return a title's words and measures, its derived terms separated by spaces, and its length for ranking."""
+def analyze_title(title: str, language: str, foods: Mapping[str, bool] | None = None) -> tuple[list[str], str, int]:
+    """Return a title's words and measures, its derived terms separated by spaces, and its length for ranking.
+
+    *foods* says which foods belong in the listing's category. One that does not is a flavor, and never the subject.
+    """
     folded = tokenizer.fold_text(title)
     words = folded.split()
     is_plain = "".join(words).isalpha()
@@ -68,10 +71,15 @@ def analyze_title(title: str, language: str) -> tuple[list[str], str, int]:
     else:
         tokens = zip(repeat(""), words) if is_plain else tokenizer.scan_text(folded)
         words, content, terms, nouns = _scan_title(tokens, get_stop_words(title))
-    for match in find_free_from(folded):
-        terms += f" {ABSENT}{to_key(match[1])}"
+    if "fre" in folded:
+        terms += "".join(f" {ABSENT}{to_key(match[1])}" for match in find_free_from(folded))
     keys = [word.rstrip("s") or word for word in content]
-    subject = to_key(nouns[0 if language == "fr" else -1]) if nouns else ""
+    subject = nouns[0 if language == "fr" else -1] if nouns else ""
+    if foods and len(nouns) > 1:
+        subject = subject if foods.get(subject, True) else ""
+        if language == "de" and subject not in foods:  # A variety may follow the noun: "Apfel Elstar".
+            subject = next(filter(foods.get, nouns), subject)
+    subject = subject.rstrip("s") or subject
     if len(set(keys)) == len(keys):
         terms += f" {SUBJECT}{subject} {PAIR}" + f" {PAIR}".join(map(add, keys, keys[1:]))
     else:

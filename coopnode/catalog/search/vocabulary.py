@@ -31,7 +31,7 @@ from coopnode.catalog.search.documents import (
     language_term,
 )
 from coopnode.catalog.search.query_parser import QueryWord
-from coopnode.catalog.search.stemming import LANGUAGES, generate_inflections, stem_word
+from coopnode.catalog.search.stemming import STEMMERS, generate_inflections, stem_word
 from coopnode.catalog.search.synonyms import ConceptName, ConceptPhrase, load_thesaurus
 from coopnode.catalog.search.title_terms import ABSENT, PAIR, PART, to_key
 from coopnode.common.inline_work import check_deadline, is_inline, require_thread
@@ -152,7 +152,8 @@ class Vocabulary:
     def look_up_code(self, code: str) -> list[WordMatch]:
         """Return the matches of a normalized GTIN, SKU or MPN, or of its start. They weigh as much as a label."""
         matches = self.look_up_derived(MatchKind.CODE, [code_term(code), gtin_term(code)])
-        if not code.isdigit():
+        # A number that is a whole code, or that titles use, stands for itself.
+        if not (code.isdigit() and (matches or self.searcher.doc_freq(TERMS, PART + code))):
             matches += self.look_up_derived(MatchKind.CODE_PREFIX, self._complete_fairly(TERMS, code_term(code)))
         return [match._replace(field=LABEL) for match in matches]
 
@@ -286,10 +287,12 @@ class Vocabulary:
 
     def _iter_stem_matches(self, word: str) -> Iterator[WordMatch]:
         """Yield the words with the same stem, in listings that do not declare another language than the stemmer's."""
-        for language in LANGUAGES:
+        for language in STEMMERS:
             if language == "en" or language in self._languages:
                 stem = stem_word(word, language)
                 prefix = stem if word.startswith(stem) else stem[:-1]
+                if language == "es":  # The stem's last letter may be spelled differently.
+                    prefix = word[: len(stem) - 1]
                 candidates = self._complete_fairly(TITLE, prefix, 64) if stem[2:] else ()
                 related = [term for term in candidates if term != word and stem_word(term, language) == stem]
                 others = [language_term(other) for other in self._languages if other != language]

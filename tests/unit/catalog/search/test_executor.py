@@ -444,6 +444,28 @@ def test_synonym_finds_listing(shops: SearchHarness) -> None:
     assert shops.search_skus("Sechskantmuttern") == ["nut"]
 
 
+def test_food_in_its_own_aisle_ranks_above_a_flavor(shops: SearchHarness) -> None:
+    shops.add_listings(
+        "bert",
+        {
+            "sweet": {"title": "Nougat Eier 90g", "language": "de", "category": ["Ostern"]},
+            "eggs": {"title": "Hofgut Eier Freilandhaltung 10 Stück", "language": "de", "category": ["Molkerei"]},
+        },
+    )
+    assert shops.search_skus("Eier") == ["eggs", "sweet"]
+
+
+def test_digits_find_the_start_of_an_sku(shops: SearchHarness) -> None:
+    shops.add_listings("bert", {"551208K2": "Oil filter"})
+    assert shops.search_skus("551208") == ["551208K2"]
+
+
+@pytest.mark.parametrize(("text", "title"), [("luces", "Luz"), ("nuez", "Nueces"), ("panes", "Pan"), ("rojas", "Rojo")])
+def test_spanish_is_stemmed(shops: SearchHarness, text: str, title: str) -> None:
+    shops.add_listings("bert", {"es": {"title": title, "language": "es"}})
+    assert "es" in shops.search_skus(text)
+
+
 def test_quoted_phrase_is_not_expanded(shops: SearchHarness) -> None:
     assert shops.search('"spelt flour"').is_partial_match, "no listing has the phrase, so the query is relaxed"
 
