@@ -95,9 +95,9 @@ def _iter_products(directory: Path, catalog: str) -> Iterator[tuple[str, str, li
 
 
 def judge_match(line: JudgedLine, match: LineMatch, *, is_sold: bool) -> Counter[str]:
-    """Count the outcome of one line. `offered` means bought rightly, or not bought and among the first three."""
+    """Count the outcome of one line. `offered` means bought rightly, or among the first three choices."""
     bought = match.cheapest_product
-    is_right = any(line.accepts(product.best_offer.listing) for product in ([bought] if bought else match.products[:3]))
+    is_right = any(line.accepts(product.best_offer.listing) for product in ([bought] if bought else match.choices[:3]))
     return Counter(
         lines=1,
         wrong=int(bought is not None and not is_right),

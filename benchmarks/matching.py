@@ -64,7 +64,7 @@ def benchmark_matching() -> Iterator[BenchmarkResult]:
     confident = [match.is_correct for match in matches if match.score.confidence >= _HIGH_CONFIDENCE]
     yield _percentage_result(f"  with confidence of at least {_HIGH_CONFIDENCE} %", sum(confident), len(confident))
     absent = len(UNAVAILABLE_PRODUCTS)
-    yield _percentage_result("unavailable products have no match", absent - false_matches, absent)
+    yield _percentage_result("unavailable products are not bought", absent - false_matches, absent)
 
 
 def label_judged_queries() -> tuple[list[LabeledMatch], int, int]:
@@ -79,7 +79,7 @@ def label_judged_queries() -> tuple[list[LabeledMatch], int, int]:
         ]:
             for rank, (index, score) in enumerate(find_best_scores(shop, ShoppingListLine(text, text))):
                 matches.append(LabeledMatch(score, grades is not None and grades.get(index) == RELEVANT, rank))
-                false_matches += grades is None and not rank and score.is_plausible
+                false_matches += grades is None and not rank and score.is_certain
     return matches, len(judged), false_matches
 
 

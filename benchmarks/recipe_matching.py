@@ -1,4 +1,4 @@
-"""Match real recipe lines against a grocery: `python -m benchmarks.recipe_matching CSV... [--held-out] [--fit]`.
+"""Match real recipe lines against a grocery: `python -m benchmarks.recipe_matching CSV... [--held-out]`.
 
 The files are the labeled `train/data/*/*.csv` of github.com/strangetom/ingredient-parser. Lines are split by their
 SHA-256: an even first byte is for development, and an odd one is held out. The shop stocks the most frequent ingredient
@@ -7,8 +7,7 @@ sugar".
 
 A line is *found* if the product that a plan would buy has its labeled name. Its *quantity* is right if the parser reads
 one of its labeled amounts. Confidence is compared with how often a match has the labeled name, including for
-lines whose ingredient is not in stock. `--fit` prints the weights of the confidence model, fitted to the development
-lines and the judged queries of `benchmarks.matching`.
+lines whose ingredient is not in stock.
 """
 
 from __future__ import annotations
@@ -26,17 +25,14 @@ from fractions import Fraction
 from itertools import combinations
 from pathlib import Path
 
-from benchmarks.matching import LabeledMatch, find_best_scores, label_judged_queries, open_shop
+from benchmarks.matching import LabeledMatch, find_best_scores, open_shop
 from coopnode.common.units import UNITS_BY_CODE
-from coopnode.modules.shopping.match_scoring import CONFIDENCE_WEIGHTS, MatchScore
+from coopnode.modules.shopping.match_scoring import MatchScore
 from coopnode.modules.shopping.parser.models import LineQuantity
 from coopnode.modules.shopping.parser.parse import parse_list
 from coopnode.modules.shopping.recipe_lines import to_product_line
 
 STOCK_SIZE = 600
-_TOP_MATCH_WEIGHT = 7
-"""In fitting, the top match counts as much as the seven other products shown."""
-_FIXED_WEIGHTS = ("conflict", "uncertain_head", "typo", "synonym")
 _TOLERANCE = 0.02
 _CONDITION_WORDS = frozenset({"fresh", "ripe", "cold", "warm", "boiling", "large", "small", "good", "quality"})
 """Words that the labels count as part of a name, although no shop sells a separate product for them."""
@@ -99,7 +95,7 @@ def normalize_name(name: str) -> str:
 def is_decided_by_name(score: MatchScore) -> bool:
     """Return whether a different name proves a match wrong. It does not for a synonym or a variety."""
     comparison = score.comparison
-    is_variety = comparison.extra_words and not (comparison.missing_words or score.is_outranked)
+    is_variety = comparison.doubts.get("extra_words") and not comparison.missing_words
     return not (score.is_plausible and (comparison.synonyms or is_variety))
 
 
@@ -136,24 +132,6 @@ def _parse_label(text: str) -> float | None:
         return None
 
 
-def fit_weights(matches: Sequence[LabeledMatch]) -> dict[str, float]:
-    """Fit the confidence model by coordinate-wise Newton steps, with a standard normal prior on each weight."""
-    groups: Counter[tuple[tuple[float, ...], bool]] = Counter()
-    for match in matches:
-        features = tuple(round(match.score.features[name], 1) for name in CONFIDENCE_WEIGHTS)
-        groups[features, match.is_correct] += 1 if match.rank else _TOP_MATCH_WEIGHT
-    weights = list(CONFIDENCE_WEIGHTS.values())
-    for index in [index for index, name in enumerate(CONFIDENCE_WEIGHTS) if name not in _FIXED_WEIGHTS] * 60:
-        gradient, curvature = -weights[index], 1.0
-        for (features, is_correct), count in groups.items():
-            if features[index]:
-                probability = 1 / (1 + math.exp(-sum(map(math.prod, zip(weights, features, strict=True)))))
-                gradient += count * (is_correct - probability) * features[index]
-                curvature += count * probability * (1 - probability) * features[index] ** 2
-        weights[index] += max(-1.0, min(gradient / curvature, 1.0))
-    return {name: round(weight, 2) for name, weight in zip(CONFIDENCE_WEIGHTS, weights, strict=True)}
-
-
 def format_calibration(matches: Sequence[LabeledMatch]) -> Iterator[str]:
     """Yield a reliability table and the expected calibration error for the top matches, and then for all."""
     for title, selection in (("top matches", [match for match in matches if not match.rank]), ("all shown", matches)):
@@ -178,11 +156,8 @@ def main() -> None:
     parser.add_argument("files", nargs="+", type=Path, metavar="CSV")
     parser.add_argument("--held-out", action="store_true", help="use the held-out lines")
     parser.add_argument("--lines", type=int, default=3_000, help="size of the sample")
-    parser.add_argument("--fit", action="store_true", help="print fitted weights for the confidence model")
     parser.add_argument("--failures", action="store_true", help="print the lines that fail")
     options = parser.parse_args()
-    if options.fit and options.held_out:
-        parser.error("the held-out lines must not be used for fitting")
     all_lines = read_lines(options.files)
     names = {normalize_name(line.name): line.name for line in all_lines}
     frequent = Counter(normalize_name(line.name) for line in all_lines if not re.search(r"\b(?:or|and)\b", line.name))
@@ -191,7 +166,7 @@ def main() -> None:
         {"title": f"{names[key].capitalize()} 500 {'ml' if _LIQUID.search(names[key]) else 'g'}", "language": "en"}
         for key in stock
     ]
-    found, quantities, matches = [], [], []
+    found, quantities, matches, asked = [], [], [], 0
     with open_shop(listings) as shop:
         for line in [line for line in all_lines if line.digest[0] % 2 == options.held_out][: options.lines]:
             items = parse_list(line.text)
@@ -202,7 +177,9 @@ def main() -> None:
             ]
             if normalize_name(line.name) not in stock:
                 continue
-            product = shop.match_line(items[0]).cheapest_product if len(items) == 1 else None
+            match = shop.match_line(items[0]) if len(items) == 1 else None
+            product = (match.cheapest_product or next(iter(match.choices), None)) if match else None
+            asked += bool(match and match.choices)
             bought = product and stock[int(product.best_offer.listing["sku"])]
             found.append(bought == normalize_name(line.name))
             quantity = (items[0].quantity or to_product_line(items[0]).quantity) if items else None
@@ -211,12 +188,9 @@ def main() -> None:
             if options.failures and (not found[-1] or is_right is False):
                 print(f"{line.text} | {line.name} | {bought} | {is_right} {[(i.words, i.quantity) for i in items]}")
     print(f"found: {100 * sum(found) / len(found):.1f} % of {len(found)} lines whose ingredient is in stock")
+    print(f"asked: {asked} of these lines, where the first choice counts")
     print(f"right quantity: {100 * sum(quantities) / len(quantities):.1f} % of the {len(quantities)} that state one")
     print(*format_calibration(matches), sep="\n")
-    if options.fit:
-        judged = label_judged_queries()[0]
-        print("judged queries:", *format_calibration(judged), sep="\n")
-        print(fit_weights(matches + judged))
 
 
 if __name__ == "__main__":

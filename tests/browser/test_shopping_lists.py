@@ -78,3 +78,13 @@ async def test_list_and_plan_pages_are_accessible(page: Page, shop: RunningNode)
         await expect(page.get_by_role("heading", level=1)).to_contain_text(re.compile("found|stops"))
         await expand_details(page)
         await check_page(page, name)
+
+
+async def test_doubtful_line_is_settled_with_one_tap(page: Page, shop: RunningNode) -> None:
+    await page.goto(f"{shop.url}/list")
+    await page.get_by_label("Your shopping list").fill("soap\nzorbled flour")
+    await page.get_by_role("button", name="Find products").click()
+    await expect(page.get_by_role("heading", name="Which one do you mean?")).to_be_visible()
+    await check_page(page, "choices")
+    await page.get_by_role("button", name="Wheat flour, 1 kg").click()
+    await expect(page.get_by_role("heading", level=1)).to_have_text("2 of 2 items found")

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import shlex
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from datetime import datetime
 from pathlib import Path
 from typing import Any, get_args
@@ -45,9 +46,9 @@ def save_list(state: CliContext, name: str, file: str) -> None:
 
 @add_command(shopping_list, "set-preference", "flour --only 8040000000056", "flour")
 @click.argument("line")
-@click.option("--only", multiple=True, type=int, help="Accept only this product number. Repeatable.")
-@click.option("--exclude", multiple=True, type=int, help="Exclude this product number. Repeatable.")
-def set_preference(state: CliContext, line: str, only: tuple[int, ...], exclude: tuple[int, ...]) -> None:
+@click.option("--only", multiple=True, help="Accept only this product number. Repeatable.")
+@click.option("--exclude", multiple=True, help="Exclude this product number. Repeatable.")
+def set_preference(state: CliContext, line: str, only: tuple[str, ...], exclude: tuple[str, ...]) -> None:
     """Save your product preference for LINE on all lists.
 
     Without options, the preference is cleared.
@@ -75,6 +76,8 @@ def match_list(state: CliContext, file: str, near: str) -> None:
         ("item", "best match", ">quantity", ">cost", "seller", "product"), map(_format_match_row, response.lines)
     )
     output.print_line(f"{response.found} of {output.pluralize(len(response.lines), 'item')} found.")
+    for line in response.lines:
+        _print_choices(line.raw, [product for product in line.products if product.number in line.choices])
     if response.note:
         output.print_note(response.note)
 
@@ -172,6 +175,16 @@ def print_plan(plan: TripPlanSchema) -> None:
         _print_items(shipment.items)
     for item in plan.missing:
         output.print_line(f"Missing: {item.line}. {item.text}")
+        _print_choices(item.line, item.choices)
+
+
+def _print_choices(line: str, choices: Sequence[ListCandidateSchema]) -> None:
+    if choices:
+        output.print_line(f"Choose with `coopnode shopping-list set-preference {shlex.quote(line)} --only NUMBER`:")
+    for product in choices:
+        offer = product.offers[0]
+        cost = offer.cost.text if offer.cost else "price on request"
+        output.print_line(f"   {product.number}  {offer.quantity_text} {offer.title}, {cost}, {offer.member_name}")
 
 
 def _print_items(items: Iterable[TripPurchaseSchema]) -> None:
@@ -195,7 +208,7 @@ def _format_plan_row(plan: TripPlanSchema) -> tuple[str, ...]:
 def _format_match_row(line: ListLineSchema) -> tuple[str, ...]:
     product = min((item for item in line.products if item.is_acceptable), key=_get_cost_sort_key, default=None)
     if product is None:
-        return line.raw, "not available", "", "", "", ""
+        return line.raw, "choose below" if line.choices else "not available", "", "", "", ""
     offer = product.offers[0]
     more = f" and {product.seller_count - 1} more" if product.seller_count > 1 else ""
     cost = "" if offer.cost is None else offer.cost.text

@@ -44,7 +44,7 @@ def describe_reasons(product: MatchedProduct) -> list[str]:
         MatchReason.OTHER_MEASURE: _("Sold in a different unit."),
         MatchReason.SOLD_OUT: _("Sold out."),
         MatchReason.PACK_TOO_LARGE: _("The smallest pack is much larger than you need."),
-        MatchReason.SIZE_UNKNOWN: _("Pack size not specified."),
+        MatchReason.SIZE_UNKNOWN: _("Pack size not specified, so one pack is bought. For more, write “3 packs”."),
         MatchReason.SIZE_ESTIMATED: _("Sold in a different unit, so the quantity is an estimate."),
         MatchReason.OTHER_PACK_SIZE: _("This is not the size you asked for."),
         MatchReason.EXCLUDED: _("You excluded this product."),
@@ -97,6 +97,8 @@ def format_item_quantity(item: TripItem) -> str:
 
 def describe_unfulfilled(item: UnfulfilledItem) -> str:
     """Explain why a shopping plan does not buy an item in full."""
+    if item.match.choices:
+        return _("Choose a product for this item first.")
     if item.is_partial:
         return _("Only part of this item is available on this trip.")
     labels = {

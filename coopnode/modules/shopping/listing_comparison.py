@@ -1,38 +1,35 @@
 """Word-by-word comparison of a shopping list line with one listing. This module does no I/O.
 
-A listing is ruled out by a *conflict*: another head noun, a word in an incompatible role, or a missing word that must
-not be guessed, such as a size, a model number or "gluten-free". Other differences only make the match less certain.
+A listing is ruled out by a *conflict*: another head noun, a word in an incompatible role, or another size or model.
+Other differences are *doubts*, which `match_scoring` weighs.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+import math
+import re
+from collections.abc import Iterable, Iterator
 from functools import cached_property, lru_cache
-from itertools import combinations, groupby, pairwise
+from itertools import groupby, pairwise
 
 from msgspec import Struct
 from rapidfuzz import fuzz
 
-from coopnode.catalog.categories.classifier import NO_MAPPINGS, classify_listing
+from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.search import tokenizer
 from coopnode.catalog.search.measures import parse_measure
-from coopnode.catalog.search.stemming import LANGUAGES, stem_word
+from coopnode.catalog.search.stemming import LANGUAGES, STEMMERS, generate_inflections, stem_word
 from coopnode.catalog.search.synonyms import load_thesaurus
 from coopnode.common.units import find_unit
 from coopnode.modules.shopping.match_models import EXCLUSION_SIGN
-from coopnode.modules.shopping.product_text import (
-    HEAD_FIRST_LANGUAGES,
-    ProductText,
-    ProductWord,
-    WordRole,
-    analyze_text,
-)
-from coopnode.protocol.catalog.listings import ListingDetails
+from coopnode.modules.shopping.product_text import MAX_ENDING_CHARS, ProductText, ProductWord, WordRole, analyze_text
 
 _MIN_TYPO_SIMILARITY = 80
 """In percent."""
 _MIN_TYPO_CHARS, _MIN_COMPOUND_PART_CHARS = 5, 4
 _MAX_DESCRIPTION_CHARS = 2_000
+_ADJECTIVE_ENDINGS = ("e", "er", "es")
+"""In German. After any other word, a noun is likely to be a flavor: "Haferfleks Honig"."""
 _NEGATIONS = (WordRole.WITHOUT, WordRole.FREE)
 _COMPLEMENTS = (WordRole.WITH, WordRole.FOR)
 _NEUTRAL_WORDS = frozenset(
@@ -44,14 +41,6 @@ _NEUTRAL_WORDS = frozenset(
     )
 )
 """Words that rarely tell one product from another."""
-_ESSENTIAL_WORDS = frozenset(
-    tokenizer.tokenize(
-        "vegan vegane veganer veganes vegetarian vegetarisch végétarien halal decaf decaffeinated entkoffeiniert"
-        " décaféiné alcohol alkohol alcool caffeine koffein caféine gluten lactose laktose sugar zucker sucre dairy"
-        " non not nicht electric elektrisch elektrische électrique cordless wireless male female left right"
-    )
-)
-"""Words that a listing must state, with or without a negation, because a wrong guess makes the product useless."""
 
 
 class ListingComparison(Struct, frozen=True):
@@ -61,26 +50,15 @@ class ListingComparison(Struct, frozen=True):
     """Whether the listing is not what the line asks for, or must not be assumed to be."""
     missing_words: tuple[str, ...]
     """Words of the line that the listing does not have."""
-    neutral_count: int
-    """How many of the missing words are like "fresh" or "large"."""
     are_attributes_missing: bool
-    """Whether there are missing words and all are known attributes, such as "organic"."""
-    extra_nouns: int
-    """Kinds of product in the title's main part that the line does not name: "garlic butter" for "butter"."""
-    extra_words: int
-    """All words of the title that describe the product and that the line does not have, except brand and sizes."""
-    is_head_uncertain: bool
-    """Whether the title may be about something else, as when an unknown word follows the requested noun."""
-    inversions: int
-    """Pairs of words that the two main parts have in opposite order. "Flour, wheat" has none for "wheat flour"."""
-    has_typo: bool
+    """Whether all missing words are known attributes, such as "organic"."""
     synonyms: tuple[str, ...]
     """Synonyms that the listing uses for words of the line."""
-    is_same_concept: bool
-    """Whether the title's head noun is known to be the requested kind of product."""
+    doubts: dict[str, float]
+    """By their names in `match_scoring.CONFIDENCE_WEIGHTS`."""
 
 
-def compare_listing(text: str, listing: ListingDetails) -> ListingComparison:
+def compare_listing(text: str, listing: ListingView) -> ListingComparison:
     """Compare the words of a shopping list line with a decoded listing."""
     return _WordAlignment(text, listing).summarize()
 
@@ -88,16 +66,15 @@ def compare_listing(text: str, listing: ListingDetails) -> ListingComparison:
 class _WordAlignment:
     """Finds, for each word of a line, the words of a listing's title that mean the same."""
 
-    def __init__(self, text: str, listing: ListingDetails) -> None:
+    def __init__(self, text: str, listing: ListingView) -> None:
         self._text, self._listing = text, listing
-        language = listing.get("language", "")[:2].lower()
-        self._language = language
+        self._language = language = listing.get("language", "")[:2].lower()
         self._line = analyze_text(text, None, "" if language in LANGUAGES else language)
-        self._title = analyze_text(listing["title"], language)
+        self._title = analyze_text(_remove_brand(listing, text), language)
         self._links: list[set[int]] = [set() for _ in self._line.words]
         """For each word of the line, the indexes of its counterparts in the title."""
         self._synonyms: list[str] = []
-        self._has_typo = False
+        self._has_typo = self._has_part = False
         self._link_words()
         self._link_sizes()
         self._link_synonyms()
@@ -105,78 +82,122 @@ class _WordAlignment:
         self._linked = set().union(*self._links)
 
     def summarize(self) -> ListingComparison:
-        words = self._line.words
-        missing = [index for index, word in enumerate(words) if not self._links[index] and not self._is_stated(word)]
-        brand = tokenizer.tokenize(self._listing.get("brand", ""))
+        line, title = self._line, self._title
+        missing = [
+            word for word, links in zip(line.words, self._links, strict=True) if not (links or self._is_stated(word))
+        ]
+        head_links = set() if line.head is None else self._links[line.head]
+        # "Carrot" in the category "Seeds"
+        is_category = bool(self._linked) and any(
+            is_same_word(line.words[line.head or 0].text, tokenizer.fold_text(name), self._language)
+            for name in self._listing.get("category", ())
+        )
+        if not head_links and self._linked and line.head is not None and not is_category:
+            missing = list(dict.fromkeys([*missing, line.words[line.head]]))
+        return ListingComparison(
+            has_conflict=self._has_other_head(head_links)
+            or self._has_role_conflict()
+            or any(map(self._is_required, missing)),
+            missing_words=tuple(dict.fromkeys(map(_format_word, missing))),
+            are_attributes_missing=all(word.phrase.is_qualifier or word.role in _NEGATIONS for word in missing),
+            synonyms=tuple(dict.fromkeys(self._synonyms)),
+            doubts={
+                "missing_words": sum(
+                    1 + (word is line.words[-1]) / 2 for word in missing if not self._is_neutral(word)
+                ),
+                "neutral_words": any(map(self._is_neutral, missing)),
+                "typo": self._has_typo,
+                # A word with several meanings is easily mistranslated: "raisins".
+                "synonym": bool(self._synonyms) * (3 if len(line.head_concepts) > 1 else 1),
+                "outside_name": not any(title.words[at].role is WordRole.MAIN for at in head_links) and not is_category,
+                "complement": any(
+                    word.role is WordRole.MAIN and {title.words[at].role for at in links} == {WordRole.WITH}
+                    for word, links in zip(line.words, self._links, strict=True)
+                ),
+                **({} if is_category and not head_links else self._weigh_title(head_links)),
+            },
+        )
+
+    def _weigh_title(self, head_links: set[int]) -> dict[str, float]:
+        """Return the doubts that arise from the title's other words and their order."""
+        line, title = self._line, self._title
         extras = {
             index: word
-            for index, word in enumerate(self._title.words)
-            if (word.role is WordRole.MAIN or (word.role is WordRole.DETAIL and _names_variety(word)))
-            and index not in self._linked
-            and not (word.number or word.text in brand or word.text in _NEUTRAL_WORDS)
-            and word.phrase.concepts.isdisjoint(self._line.head_concepts)
+            for index, word in enumerate(title.words)
+            if index not in self._linked
+            and not (word.is_identifier or word.text in _NEUTRAL_WORDS or _is_packaging(title, index))
+            and word.phrase.concepts.isdisjoint(line.head_concepts)
         }
-        is_same_concept = not self._title.head_concepts.isdisjoint(_with_subtypes(self._line.head_concepts))
-        foreign_nouns = {
-            word.phrase
-            for word in extras.values()
-            if word.is_noun and word.role is WordRole.MAIN and not self._is_head_phrase(word)
-        }
-        unrequested = sum(  # "Sugar-free cola" for "cola"
-            word.role in (WordRole.WITH, *_NEGATIONS) and index not in self._linked
-            for index, word in enumerate(self._title.words)
-        )
-        main_links = ([at for at in links if self._title.words[at].role is WordRole.MAIN] for links in self._links)
+        main = {index: word for index, word in extras.items() if word.role is WordRole.MAIN}
+        subtypes = _with_subtypes(line.head_concepts)
+        foreign = [word for word in main.values() if word.phrase.concepts.isdisjoint(subtypes)]
+        main_links = ([at for at in links if title.words[at].role is WordRole.MAIN] for links in self._links)
         order = [
             min(links)
-            for word, links in zip(words, main_links, strict=True)
+            for word, links in zip(line.words, main_links, strict=True)
             if links and word.role is WordRole.MAIN and not word.is_identifier
         ]
-        return ListingComparison(
-            has_conflict=self._has_other_head(is_same_concept)
-            or self._has_role_conflict()
-            or any(self._is_required(index, extras) for index in missing),
-            missing_words=tuple(dict.fromkeys(_format_word(words[index]) for index in missing)),
-            neutral_count=len({words[index].text for index in missing} & _NEUTRAL_WORDS),
-            are_attributes_missing=bool(missing)
-            and all(words[index].phrase.is_qualifier or words[index].role in _NEGATIONS for index in missing),
-            extra_nouns=len(foreign_nouns),
-            extra_words=len(extras) + unrequested,
-            is_head_uncertain=self._is_head_uncertain(extras),
-            inversions=0 if self._synonyms else sum(first > second for first, second in combinations(order, 2)),
-            has_typo=self._has_typo,
-            synonyms=tuple(dict.fromkeys(self._synonyms)),
-            is_same_concept=is_same_concept,
+        # Any word in the place of the head noun may name an accessory.
+        rivals = [
+            word
+            for index, word in main.items()
+            if order and word in foreign and not word.phrase.is_qualifier
+            if (index < min(order) if title.is_head_first else index > max(*order, *head_links, 0))
+        ]
+        is_swapped = (
+            bool(line.head_concepts and title.head_concepts and head_links) and title.head in self._linked - head_links
         )
+        extra_count = sum(
+            0.5 if word.phrase.is_qualifier else word.role is not WordRole.DETAIL or word.is_noun
+            for word in extras.values()
+        )
+        return {
+            "uncertain_head": bool(rivals),
+            "swapped_nouns": is_swapped and title.head_concepts.isdisjoint(subtypes),
+            "subtype": not title.head_concepts.isdisjoint(subtypes - line.head_concepts),
+            "compound": self._has_part,
+            "extra_nouns": max(
+                (word.is_noun + (word.is_food and self._language == "en") for word in foreign), default=0
+            ),
+            "extra_words": math.log2(1 + extra_count),
+            "reordered": not self._synonyms and order != sorted(order),
+            **(
+                self._weigh_german(head_links, main.get(min(order, default=0) - 1), rivals)
+                if self._language == "de"
+                else {}
+            ),
+        }
+
+    def _weigh_german(self, links: set[int], before: ProductWord | None, after: list[ProductWord]) -> dict[str, float]:
+        """German joins a noun to its modifiers. After a space, a food has its variety or flavor: "Apfel Elstar"."""
+        title, heads = self._listing["title"], [self._title.words[at] for at in links]
+        folded, nouns = tokenizer.fold_text(title), tokenizer.fold_text(" ".join(filter(str.istitle, title.split())))
+        is_food = any(word.is_food or (word.number and word.text.endswith(("g", "ml"))) for word in self._title.words)
+        is_modifier = (not is_food and any(word.text in nouns for word in after)) or any(
+            re.search(rf"{re.escape(word.text)}-?[a-z]{{3}}", folded)
+            or {name.language for name in word.phrase.names} == {"en"}
+            for word in heads
+        )
+        is_joined = before is not None and f"{before.text} " not in folded
+        is_flavor = before is not None and not (is_joined or before.text.endswith(_ADJECTIVE_ENDINGS))
+        return {
+            "uncertain_head": bool(after) and is_modifier,
+            "compound": is_joined or self._has_part,
+            "flavor": is_flavor or any(word.text in nouns for word in after) / 2,
+        }
 
     # Alignment
 
-    def _stem(self, word: str) -> str:
-        return _stem_word(word.lower(), self._language)
-
-    def _iter_spellings(self, text: ProductText) -> Iterator[tuple[str, tuple[int, ...]]]:
-        """Yield the stem of each word and of each adjacent pair written together, with the words' indexes."""
-        for index, word in enumerate(text.words):
-            if not word.number:
-                yield self._stem(word.text), (index,)
-        for index, (first, second) in enumerate(pairwise(text.words)):
-            is_rating = first.text == first.number and second.text.isalpha()  # "2700 K"
-            if first.role is second.role and (is_rating or not first.number):
-                yield self._stem(first.text + second.text), (index, index + 1)
-
     def _link_words(self) -> None:
-        positions: dict[str, set[int]] = {}
-        for spelling, indexes in self._iter_spellings(self._title):
-            positions.setdefault(spelling, set()).update(indexes)
-        for spelling, indexes in self._iter_spellings(self._line):
+        spellings = list(_iter_spellings(self._title))
+        for spelling, indexes in _iter_spellings(self._line):
+            positions = {at for other, ats in spellings if is_same_word(spelling, other, self._language) for at in ats}
             for index in indexes:
-                if spelling in positions and len(indexes) == 1:
+                if len(indexes) == 1:
                     word, others = self._line.words[index], self._title.words
-                    self._links[index] |= {
-                        at for at in positions[spelling] if not _are_different_products(word, others[at])
-                    }
-                elif spelling in positions and not self._links[index]:
-                    self._links[index] |= positions[spelling]
+                    self._links[index] |= {at for at in positions if not _are_different_products(word, others[at])}
+                elif not self._links[index]:
+                    self._links[index] |= positions
 
     def _link_sizes(self) -> None:
         """Link equal sizes. The parts of a dimension, such as "4 x 40" or "M8 x 40", must follow each other."""
@@ -204,13 +225,21 @@ class _WordAlignment:
                 if not self._links[index]:
                     self._link_concepts([index], _get_word_concepts(words[index].text))
 
-    def _link_concepts(self, indexes: Iterable[int], concepts: frozenset[int]) -> bool:
-        wanted = _with_subtypes(concepts)
+    def _link_concepts(self, indexes: list[int], concepts: frozenset[int]) -> bool:
+        wanted, literal = _with_subtypes(concepts), {at for index in indexes for at in self._links[index]}
+        # A roller may be a paint roller, but a lawn roller is not.
+        is_bare = (
+            sum(
+                word.role is WordRole.MAIN and not (word.number or word.phrase.is_qualifier)
+                for word in self._title.words
+            )
+            < 2
+        )
         names = {
             position: name
             for position, word in enumerate(self._title.words)
             for name in word.phrase.names
-            if name.concept in wanted
+            if name.concept in wanted and (is_bare or len(name.words) >= len(indexes) or position not in literal)
         }
         if names:
             self._synonyms.append(next(iter(names.values())).text)
@@ -229,6 +258,7 @@ class _WordAlignment:
                 is_part = other.text.endswith(word.text) or (other.text.startswith(word.text) and word is not head)
                 if is_part and self._language != "en" and not _are_different_products(word, other):
                     links.add(position)
+                    self._has_part |= word is head
                 elif may_be_typo and _is_misspelling(word.text, other.text):
                     links.add(position)
                     self._has_typo = True
@@ -253,55 +283,48 @@ class _WordAlignment:
 
     def _find_outside_title(self, word: ProductWord) -> Iterator[ProductWord]:
         """Yield the counterparts of a line's word in the listing's other fields. Only labels can name the product."""
-        concepts, stem = _with_subtypes(word.phrase.concepts | _get_word_concepts(word.text)), self._stem(word.text)
+        concepts = _with_subtypes(word.phrase.concepts | _get_word_concepts(word.text))
         is_head = self._line.head is not None and word is self._line.words[self._line.head]
         for other in self._label_words if is_head else (*self._label_words, *self._description_words):
-            if _is_same_size(word, other) or self._stem(other.text) == stem or concepts & other.phrase.concepts:
+            if (
+                _is_same_size(word, other)
+                or is_same_word(word.text, other.text, self._language)
+                or concepts & other.phrase.concepts
+            ):
                 yield other
 
     def _is_stated(self, word: ProductWord) -> bool:
         """Return whether other fields state a word that the title lacks. They cannot overrule the title's size."""
         if word.is_identifier and any(_is_same_kind(word, other) for other in self._title.words):
             return False
+        # A bicycle shop's lock is a bike lock, but an almond farm's milk is not almond milk.
+        if word is not self._line.words[self._line.head or 0] and not any(
+            other.is_food or (other.is_noun and at not in self._linked) for at, other in enumerate(self._title.words)
+        ):
+            seller = tokenizer.tokenize(self._listing.get("member_name", ""))
+            if any(_get_word_concepts(word.text) & _get_word_concepts(part) for part in seller):
+                return True
         is_negated = word.role in _NEGATIONS
         return any((other.role in _NEGATIONS) == is_negated for other in self._find_outside_title(word))
 
     # Conflicts
 
-    def _is_head_phrase(self, word: ProductWord) -> bool:
-        return self._title.head is not None and word.phrase is self._title.words[self._title.head].phrase
-
-    def _has_other_head(self, is_same_concept: bool) -> bool:
-        """Return whether the title names another kind of product, such as a bread knife for "bread"."""
+    def _has_other_head(self, links: set[int]) -> bool:
+        """Return whether the title names another kind of product. *links* are its words for the line's head noun."""
         line, title = self._line, self._title
-        if _spell_main_part(line) == _spell_main_part(title):  # However differently the two were analyzed.
+        if not links or _spell_main_part(line) == _spell_main_part(title):
             return False
-        if line.head is None or title.head is None:
-            return not self._linked
-        links = self._links[line.head]
-        if links and all(title.words[position].role in _COMPLEMENTS for position in links):
-            return True
-        if is_same_concept or not title.words[title.head].is_noun:
-            return False
-        head_words = {index for index, word in enumerate(title.words) if self._is_head_phrase(word)}
-        if head_words & links and not line.head_concepts:
-            return False
-        if title.head not in self._linked:
-            # A noun that only modifies the requested one is harmless, as in "garden sprayer".
-            is_modifier = any(
-                title.words[position].role is WordRole.MAIN and (position < title.head) == title.is_head_first
-                for position in links
+        return all(
+            word.role in _COMPLEMENTS
+            # The noun is only a part of another product's name: "oat milk", "bread knife".
+            or (
+                word.is_noun
+                and word.phrase.concepts.isdisjoint(_with_subtypes(line.head_concepts))
+                and any(other.phrase is word.phrase and at not in self._linked for at, other in enumerate(title.words))
+                and bool(line.head_concepts)
             )
-            return not is_modifier and bool(links or line.head_concepts)
-        categories = map(self._stem, self._listing.get("category", ()))
-        if not links and self._stem(line.words[line.head].text) in categories:  # "Carrot" in the category "Seeds"
-            return False
-        if line.head_concepts and title.head_concepts:
-            if not line.head_concepts.isdisjoint(_with_subtypes(title.head_concepts)):
-                return False
-            # The same words may be segmented differently: "pepper, black".
-            return not (head_words <= self._linked and title.head in links)
-        return line.words[line.head].is_noun and title.head not in links
+            for word in (title.words[at] for at in links)
+        )
 
     def _has_role_conflict(self) -> bool:
         """Return whether the title reverses a direction, or has a word of the line in an incompatible role."""
@@ -322,86 +345,55 @@ class _WordAlignment:
                 return True
         return False
 
-    def _is_required(self, index: int, extras: Mapping[int, ProductWord]) -> bool:
-        """Return whether the listing is ruled out because it lacks the line's word at *index*."""
-        word = self._line.words[index]
-        if word.number and f"({word.label})" in self._text.lower():  # A remark need not be confirmed.
-            return any(_is_same_kind(word, other) for other in self._title.words)
-        if word.is_identifier or word.text in _ESSENTIAL_WORDS or word.role in (WordRole.FREE, WordRole.WITH):
-            return True
-        if word.role is WordRole.WITHOUT:
+    def _is_neutral(self, word: ProductWord) -> bool:
+        """Return whether a word need not be confirmed: a size in brackets, or an attribute that has no opposite."""
+        if word.role in _NEGATIONS:
             return False
-        if word.role is WordRole.FOR:
-            return bool(extras or self._synonyms) or any(other.role is WordRole.FOR for other in self._title.words)
-        if index == self._line.head:
+        if word.number:
+            return f"({word.label})" in self._text.lower()
+        return word.text in _NEUTRAL_WORDS or (word.phrase.is_qualifier and not _get_opposites(word))
+
+    def _is_required(self, word: ProductWord) -> bool:
+        """Return whether the listing is ruled out because it lacks this word of the line."""
+        if word.role in (WordRole.FREE, WordRole.WITH):
             return True
-        if word.phrase.is_qualifier or word.text in _NEUTRAL_WORDS:
-            return self._is_contradicted(word)
-        if self._is_sellers_trade(word):
-            return any(other.is_noun for other in extras.values()) or self._is_head_uncertain(extras)
-        # An unknown word is forgiven only if the rest is beyond doubt: "guitar strings" must not buy string cheese.
-        unknown_extras = sum(not other.phrase.names for other in extras.values())
-        if self._synonyms or self._has_typo or unknown_extras > 1 or self._is_head_uncertain(extras):
+        if word.is_identifier:
+            return not self._is_neutral(word) or any(_is_same_kind(word, other) for other in self._title.words)
+        if self._line.head is not None and word is self._line.words[self._line.head]:
             return True
-        return word.is_noun or self._may_be_head(index) or self._has_rival(index, extras)
-
-    def _is_sellers_trade(self, word: ProductWord) -> bool:
-        """Return whether the seller's name supplies a noun that its titles omit: a bicycle shop's lock is a bike lock.
-
-        In the name of a food, such a noun is an ingredient and cannot be assumed.
-        """
-        fields: Mapping[str, object] = self._listing  # A bare record does not name its seller.
-        name = tokenizer.tokenize(str(fields.get("member_name", "")))
-        if not any(_get_word_concepts(word.text) & _get_word_concepts(part) for part in name):
-            return False
-        return classify_listing((), self._listing["title"], self._language, NO_MAPPINGS)[:1] != ("food",)
-
-    def _is_contradicted(self, word: ProductWord) -> bool:
-        """Return whether the title states a conflicting attribute. "Smoked salmon" is one concept but still smoked."""
-        opposites = load_thesaurus().get_exclusive_qualifiers(word.phrase.concepts | _get_word_concepts(word.text))
+        opposites = _get_opposites(word)  # "Smoked salmon" is one concept but still smoked.
         return any(opposites & (other.phrase.concepts | _get_word_concepts(other.text)) for other in self._title.words)
 
-    def _may_be_head(self, index: int) -> bool:
-        """Return whether an unknown word ends an English name, so that it is the real head: "lemon zester"."""
-        line = self._line
-        if line.head is None or index < line.head or line.words[index].role is not WordRole.MAIN:
-            return False
-        if line.words[index].text.endswith(("ed", "ly")):
-            return False
-        languages = {name.language for name in line.words[line.head].phrase.names}
-        return self._language not in ("de", *HEAD_FIRST_LANGUAGES) and (not languages or "en" in languages)
 
-    def _has_rival(self, index: int, extras: Mapping[int, ProductWord]) -> bool:
-        """Return whether the title has another word in place of an unknown one: "Norvik drill" for "Acme drill"."""
-        word = self._line.words[index]
-        is_name = any(part[0].isupper() and word.text in tokenizer.tokenize(part) for part in self._text.split())
-        if is_name and self._listing.get("brand") and self._language != "de":
-            return True
-        neighbors = {position - 1 for links in self._links[index + 1 : index + 2] for position in links}
-        neighbors |= {position + 1 for links in self._links[max(index - 1, 0) : index] for position in links}
-        return any(not extras[position].phrase.names for position in neighbors & extras.keys())
-
-    def _is_head_uncertain(self, extras: Mapping[int, ProductWord]) -> bool:
-        links = set() if self._line.head is None else self._links[self._line.head]
-        if not links:
-            return self._line.head is not None
-        is_first = self._title.is_head_first
-        return any(
-            position < min(links) if is_first else position > max(links)
-            for position, word in extras.items()
-            if word.role is WordRole.MAIN and not word.phrase.is_qualifier
-        )
+def is_same_word(word: str, other: str, language: str) -> bool:
+    """Return whether two words differ only by inflection. A stem alone would also equate "sauce" and "saucisse"."""
+    if word[:1] != other[:1] or not word.isalpha():
+        return word.lower() == other.lower()
+    language = language if language in STEMMERS else "en"
+    return other in generate_inflections(word) or (
+        abs(len(word) - len(other)) <= MAX_ENDING_CHARS and stem_word(word, language) == stem_word(other, language)
+    )
 
 
-@lru_cache(maxsize=16_384)
-def _stem_word(word: str, language: str) -> str:
-    if not word.isalpha():
-        return word
-    if language not in LANGUAGES or language == "en":
-        return stem_word(
-            word[:-3] + "f" if word.endswith(("eaves", "oaves", "alves")) and word != "valves" else word, "en"
-        )
-    return stem_word(word, language)
+def _remove_brand(listing: ListingView, text: str) -> str:
+    """Return the title without the brand, unless the line asks for that. "Honey Farm" makes nothing honey."""
+    title, brand = listing["title"], listing.get("brand", "")
+    if not brand or tokenizer.fold_text(brand) in tokenizer.fold_text(text):
+        return title
+    return f" {title} ".replace(f" {brand} ", " ", 1).strip() or title
+
+
+def _iter_spellings(text: ProductText) -> Iterator[tuple[str, tuple[int, ...]]]:
+    """Yield each word and each adjacent pair written together, with the words' indexes."""
+    yield from ((word.text, (index,)) for index, word in enumerate(text.words) if not word.number)
+    for index, (first, second) in enumerate(pairwise(text.words)):
+        is_rating = first.text == first.number and second.text.isalpha()  # "2700 K"
+        if first.role is second.role and (is_rating or not first.number):
+            yield first.text + second.text, (index, index + 1)
+
+
+def _get_opposites(word: ProductWord) -> frozenset[int]:
+    return load_thesaurus().get_exclusive_qualifiers(word.phrase.concepts | _get_word_concepts(word.text))
 
 
 def _are_different_products(word: ProductWord, other: ProductWord) -> bool:
@@ -416,9 +408,10 @@ def _spell_main_part(text: ProductText) -> str:
     return "".join(word.text for word in text.words if word.role is WordRole.MAIN and not word.number)
 
 
-def _names_variety(word: ProductWord) -> bool:
-    """Return whether a detail is like "wheat" in "Flour, wheat", rather than packaging or an unknown word."""
-    return bool(word.phrase.names) and find_unit(word.text) is None
+def _is_packaging(title: ProductText, index: int) -> bool:
+    """Return whether a word is like "bag" in "Onions 2 kg bag" and "Onions, bag", but not in "Tool bag"."""
+    word = title.words[index]
+    return (word.role is WordRole.DETAIL or bool(title.words[index - 1].number)) and find_unit(word.text) is not None
 
 
 def _with_subtypes(concepts: Iterable[int]) -> frozenset[int]:

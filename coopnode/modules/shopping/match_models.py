@@ -12,6 +12,7 @@ from coopnode.catalog.listing_views import ListingView
 from coopnode.modules.shopping.pack_counts import PackOption, RequiredAmount
 from coopnode.modules.shopping.parser.models import ShoppingListLine
 
+MAX_CHOICES = 4
 EXCLUSION_SIGN = "-"
 """Precedes a missing word that the line excludes, as in a search query."""
 
@@ -91,6 +92,8 @@ class MatchedProduct:
     """Synonyms that the product uses for words of the line."""
     is_acceptable: bool = False
     """Whether the planner may buy it. Otherwise it is a substitute that only the buyer can choose."""
+    is_plausible: bool = False
+    """Whether it may be what the line names, so that it is worth asking about."""
 
     @property
     def best_offer(self) -> SellerOffer:
@@ -113,6 +116,14 @@ class LineMatch:
     def acceptable_products(self) -> tuple[MatchedProduct, ...]:
         """The matching products that the planner may buy for this shopping list line."""
         return tuple(product for product in self.products if product.is_acceptable)
+
+    @property
+    def choices(self) -> tuple[MatchedProduct, ...]:
+        """The products to ask about. Empty if the line is settled or skipped, or if nothing like it is sold."""
+        ruled_out = {MatchReason.SOLD_OUT, MatchReason.EXCLUDED}
+        products = [product for product in self.products if ruled_out.isdisjoint(product.reasons)][:MAX_CHOICES]
+        is_open = not self.acceptable_products and any(product.is_plausible for product in products)
+        return tuple(products) if is_open else ()
 
     @property
     def cheapest_product(self) -> MatchedProduct | None:

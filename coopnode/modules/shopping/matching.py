@@ -7,6 +7,7 @@ Search retrieves candidates by product code or words. Every offer is then checke
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
@@ -20,10 +21,11 @@ from coopnode.catalog.seller_share import share_first_page
 from coopnode.common.units import BaseUnit
 from coopnode.modules.shopping import food_measures, pack_counts, recipe_lines
 from coopnode.modules.shopping.match_models import LineMatch, LinePreference, MatchedProduct, MatchReason, SellerOffer
-from coopnode.modules.shopping.match_scoring import MatchScore, rank_listings, score_listing
+from coopnode.modules.shopping.match_scoring import EQUIVALENCE_MARGIN, MatchScore, rank_listings, score_listing
 from coopnode.modules.shopping.pack_counts import PackSizeSource, RequiredAmount
 from coopnode.modules.shopping.parser.models import ShoppingListLine
 from coopnode.modules.shopping.parser.parse import parse_line
+from coopnode.modules.shopping.product_kinds import are_different_kinds, get_aisles, get_measure
 from coopnode.modules.shopping.product_text import WordRole, analyze_text
 from coopnode.storage import Transaction
 
@@ -103,22 +105,20 @@ class ShoppingListMatcher:
         self, tx: Transaction, catalog: CatalogReader, readings: Sequence[str], filters: SearchQuery
     ) -> list[ScoredCandidate]:
         """Search for the readings of a line until one is matched in full, and return the results, best first."""
-        hits: dict[int, tuple[ProductHit, ListingView]] = {}
-        candidates: list[ScoredCandidate] = []
+        hits: dict[int, ScoredCandidate] = {}
         for text in _list_queries(readings):
             for product in self._search(tx, text, filters):
-                if product.product_id not in hits and (
-                    listing := catalog.get_listing(product.offer.member_id, product.offer.sku)
-                ):
-                    hits[product.product_id] = product, listing
-            candidates = _rank_hits(readings, list(hits.values()))
-            if candidates and candidates[0].score.is_complete:
-                return candidates
+                if product.product_id not in hits and (hit := _score_offer(catalog, readings, product, product.offer)):
+                    hits[product.product_id] = hit
+            if any(hit.score.is_certain for hit in hits.values()):
+                return _rank_hits(list(hits.values()))
         # The offer that represents a product in search need not be the one that fits the line.
-        for candidate in candidates[:MAX_RECHECKED_PRODUCTS]:
-            if candidate.product.offer_count > 1:
-                hits[candidate.product.product_id] = self._find_best_offer(tx, catalog, readings, candidate, filters)
-        return _rank_hits(readings, list(hits.values()))
+        for product in [hit.product for hit in _rank_hits(list(hits.values()))[:MAX_RECHECKED_PRODUCTS]]:
+            for offer in self._find_offers(tx, product.product_id, filters) if product.offer_count > 1 else ():
+                hit = _score_offer(catalog, readings, product, offer)
+                if hit and hit.score.log_odds > hits[product.product_id].score.log_odds:
+                    hits[product.product_id] = hit
+        return _rank_hits(list(hits.values()))
 
     # Helpers
 
@@ -131,20 +131,6 @@ class ShoppingListMatcher:
         if result.is_partial_match:
             return result.products
         return (*result.products, *self._search_service.search(tx, structs.replace(query, synonyms_only=True)).products)
-
-    def _find_best_offer(
-        self,
-        tx: Transaction,
-        catalog: CatalogReader,
-        readings: Sequence[str],
-        candidate: ScoredCandidate,
-        filters: SearchQuery,
-    ) -> tuple[ProductHit, ListingView]:
-        hits = [(candidate.product, candidate.listing)]
-        for offer in self._find_offers(tx, candidate.product.product_id, filters):
-            if listing := catalog.get_listing(offer.member_id, offer.sku):
-                hits.append((structs.replace(candidate.product, offer=offer), listing))
-        return min(hits, key=lambda hit: score_listing(readings, hit[1]).tier)
 
     def _add_other_offers(
         self,
@@ -203,9 +189,17 @@ def _shorten(products: Sequence[MatchedProduct]) -> list[MatchedProduct]:
     return share_first_page(ranked, MAX_PRODUCTS, lambda product: product.best_offer.listing["member"])[:MAX_PRODUCTS]
 
 
-def _rank_hits(readings: Sequence[str], hits: Sequence[tuple[ProductHit, ListingView]]) -> list[ScoredCandidate]:
-    ranking = rank_listings(readings, [listing for _, listing in hits])
-    return [ScoredCandidate(*hits[index], score) for index, score in ranking]
+def _score_offer(
+    catalog: CatalogReader, readings: Sequence[str], product: ProductHit, offer: OfferHit
+) -> ScoredCandidate | None:
+    if (listing := catalog.get_listing(offer.member_id, offer.sku)) is None:
+        return None
+    return ScoredCandidate(structs.replace(product, offer=offer), listing, score_listing(readings, listing))
+
+
+def _rank_hits(hits: Sequence[ScoredCandidate]) -> list[ScoredCandidate]:
+    ranking = rank_listings([hit.listing for hit in hits], [hit.score for hit in hits])
+    return [structs.replace(hits[index], score=score) for index, score in ranking]
 
 
 def _read_count_as_model(line: ShoppingListLine, candidates: Sequence[ScoredCandidate]) -> ShoppingListLine | None:
@@ -257,7 +251,7 @@ def _filter_offers(
     for offer in offers:
         score = score_listing(readings, offer.listing)
         has_same_gtin = bool(matched.get("gtin")) and offer.listing.get("gtin") == matched["gtin"]
-        if score.fits_as_well_as(reference) or (has_same_gtin and score.is_plausible):
+        if score.is_certain or score.log_odds >= reference.log_odds or (has_same_gtin and score.is_plausible):
             fitting.append(offer)
     return tuple(fitting)
 
@@ -283,6 +277,7 @@ def _build_product(required: RequiredAmount, candidate: ScoredCandidate) -> Matc
         tuple(reasons),
         () if score.by_code else score.comparison.missing_words,
         () if score.by_code else score.comparison.synonyms,
+        is_plausible=score.is_plausible,
     )
 
 
@@ -336,7 +331,7 @@ def _get_reason(score: MatchScore) -> MatchReason:
     if comparison.missing_words:
         is_unstated = comparison.are_attributes_missing and not comparison.has_conflict
         return MatchReason.ATTRIBUTE_UNSTATED if is_unstated else MatchReason.MISSING_WORDS
-    if comparison.has_conflict or comparison.is_head_uncertain:
+    if not score.is_certain:
         return MatchReason.UNCERTAIN
     return MatchReason.SYNONYM if comparison.synonyms else MatchReason.GOOD_MATCH
 
@@ -348,32 +343,46 @@ def _select_products(
     usable = [
         (product, score)
         for product, score in scored
-        if score.is_plausible and MatchReason.OTHER_MEASURE not in product.reasons
+        if score.is_certain and MatchReason.OTHER_MEASURE not in product.reasons
     ]
     equivalent = [item[0] for item in usable if _is_equivalent(item, usable[0])]
+    if any(are_different_kinds(product.best_offer.listing, equivalent[0].best_offer.listing) for product in equivalent):
+        equivalent = []
     rejections = _check_pack_sizes(line, required, equivalent)
     numbers = {product.number for product in equivalent}
-    return [
-        *(replace(product, is_acceptable=True) for product in equivalent if product.number not in rejections),
-        *(
-            replace(product, reasons=(*product.reasons, rejections[product.number]))
-            for product in equivalent
-            if product.number in rejections
-        ),
-        *(product for product, _ in scored if product.number not in numbers),
-    ]
+    # Among choices, another category is worth more than the same again.
+    seen: Counter[tuple[str, ...]] = Counter()
+    ranked = []
+    for product, score in scored:
+        seen[category := tuple(product.best_offer.listing.get("category", ()))] += 1
+        rejection = [rejections[product.number]] if product.number in rejections else []
+        marked = replace(
+            product,
+            reasons=tuple(dict.fromkeys((*product.reasons, *rejection))),
+            is_acceptable=product.number in numbers and not rejection,
+        )
+        repetition = 0 if numbers else min(seen[category], 3) * EQUIVALENCE_MARGIN
+        ranked.append(((not marked.is_acceptable, repetition - score.log_odds), marked))
+    return [product for _, product in sorted(ranked, key=lambda item: item[0])]
 
 
 def _is_equivalent(candidate: tuple[MatchedProduct, MatchScore], best: tuple[MatchedProduct, MatchScore]) -> bool:
-    """Return whether a product fits as well as the best match, and is of the same kind or in the same category."""
+    """Return whether a product fits as well as the best match, so that the price may decide between them."""
     (product, score), (best_product, best_score) = candidate, best
-    if score.tier > best_score.tier:
-        return False
-    if score.by_code or product.best_offer.listing.get("category") == best_product.best_offer.listing.get("category"):
+    listing, best_listing = product.best_offer.listing, best_product.best_offer.listing
+    if score.log_odds >= best_score.log_odds - EQUIVALENCE_MARGIN:
         return True
-    # Sellers name their categories differently.
-    is_same_seller = product.best_offer.listing["member"] == best_product.best_offer.listing["member"]
-    return not is_same_seller and score.comparison.is_same_concept and best_score.comparison.is_same_concept
+    # Another seller may use another language, or categories that say less.
+    return (
+        listing["member"] != best_listing["member"]
+        and not (best_score.by_code or are_different_kinds(listing, best_listing))
+        and (bool(get_aisles(listing)) or get_measure(listing) is get_measure(best_listing))
+        and all(
+            best_score.comparison.doubts.get(name)
+            for name, value in score.comparison.doubts.items()
+            if value and name != "synonym"
+        )
+    )
 
 
 def _check_pack_sizes(
@@ -402,6 +411,8 @@ def _check_pack_sizes(
         pack = product.best_offer.pack
         if is_binding and pack.size_source is PackSizeSource.STATED and not pack.bulk_unit_size:
             rejections[product.number] = MatchReason.OTHER_PACK_SIZE
+        elif pack.size_source is PackSizeSource.UNKNOWN and (sized or is_length or required.measure is BaseUnit.PIECE):
+            rejections[product.number] = MatchReason.SIZE_UNKNOWN
         elif _get_surplus_ratio(required, product) > _MAX_SURPLUS_RATIO * max(min_surplus, 1):
             rejections[product.number] = MatchReason.PACK_TOO_LARGE
     return rejections

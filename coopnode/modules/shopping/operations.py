@@ -26,7 +26,9 @@ from coopnode.modules.shopping.rpc_schemas import (
 from coopnode.modules.shopping.tables import ShoppingListRow, ShoppingTable
 from coopnode.storage import Transaction
 
-MAX_LISTS, MAX_NAME_CHARS = 200, 100
+MAX_LISTS, MAX_NAME_CHARS, MAX_BUYER_PREFERENCES = 200, 100, 500
+MEMBER_ACCOUNT = 0
+"""Stands for the node's own member where a buyer's account ID is expected."""
 
 
 def save_shopping_list(tx: Transaction, context: NodeContext, request: SaveShoppingList) -> SavedListView:
@@ -73,26 +75,30 @@ def set_product_preference(
     line = parse.parse_line(request.line)
     if line is None:
         raise InvalidInputError("Enter the item that this preference applies to, such as flour.")
-    key, preference = models.get_line_key(line), LinePreference(frozenset(request.only), frozenset(request.exclude))
+    key = models.get_line_key(line)
+    preference = LinePreference(frozenset(map(int, request.only)), frozenset(map(int, request.exclude)))
     save_preferences(tx, ShoppingList(request.line).with_preference(line, preference), [key])
     return ProductPreferenceView(key, sorted(preference.only), sorted(preference.exclude))
 
 
-def load_preferences(tx: Transaction) -> dict[str, LinePreference]:
+def load_preferences(tx: Transaction, account_id: int = MEMBER_ACCOUNT) -> dict[str, LinePreference]:
     """Return the saved product preferences, keyed by shopping list line (see `models.get_line_key`)."""
-    return models.deserialize_preferences(
-        {key: json.loads(preference) for key, preference in tx.table(ShoppingTable).get_preferences().items()}
-    )
+    rows = tx.table(ShoppingTable).get_preferences(account_id)
+    return models.deserialize_preferences({key: json.loads(preference) for key, preference in rows.items()})
 
 
-def save_preferences(tx: Transaction, shopping_list: ShoppingList, keys: list[str]) -> None:
+def save_preferences(
+    tx: Transaction, shopping_list: ShoppingList, keys: list[str], account_id: int = MEMBER_ACCOUNT
+) -> None:
     """Remember a shopping list's product preferences for the lines in *keys*, for use in later lists.
 
     If such a line has no preference, the one saved earlier is deleted.
     """
     packed = models.serialize_preferences(shopping_list.preferences)
     for key in keys:
-        tx.table(ShoppingTable).save_preference(key, json.dumps(packed[key]) if key in packed else "")
+        tx.table(ShoppingTable).save_preference(key, json.dumps(packed[key]) if key in packed else "", account_id)
+    if account_id != MEMBER_ACCOUNT:
+        tx.table(ShoppingTable).prune_preferences(account_id, MAX_BUYER_PREFERENCES)
 
 
 def _build_list_view(row: ShoppingListRow, shopping_list: ShoppingList) -> SavedListView:

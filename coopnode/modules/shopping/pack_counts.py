@@ -7,8 +7,9 @@ using integer arithmetic. Another measure, such as volume instead of weight, is 
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
+from functools import lru_cache
 
 from msgspec import Struct
 
@@ -20,6 +21,7 @@ from coopnode.common import units
 from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit
 from coopnode.modules.shopping.parser.models import LineQuantity, ShoppingListLine
 from coopnode.modules.shopping.parser.quantities import parse_numeral
+from coopnode.modules.shopping.product_text import analyze_text
 
 _MICRO_PER_MILLI = 1_000
 _MICRO_PER_PIECE = 1_000_000
@@ -44,6 +46,8 @@ _MIN_SUFFIX_CHARS = 3
 """Shorter words are not looked for inside compounds."""
 _BULK_SHEETS = 50
 """This many sheets are never bought singly."""
+_MAX_COUNTED_PACKS = 12
+"""A higher count of something that is sold by weight is taken to mean pieces."""
 _SET = re.compile(r"\b(?:sets?|kit|satz|garnitur|jeu)\b")
 """A set of six screwdrivers counts as one piece."""
 
@@ -78,6 +82,8 @@ class RequiredAmount:
     """For converting between weight and volume. 0 if unknown."""
     piece_weight_g: int = 0
     """For converting pieces to weight. 0 if unknown."""
+    line_text: str = field(default="", compare=False)
+    """For pieces, the line. If it is like "12 x" and a listing's code or whole title, it counts packs."""
 
 
 class PackPriceTier(Struct, frozen=True):
@@ -127,7 +133,9 @@ def get_required_amount(line: ShoppingListLine) -> RequiredAmount:
         return RequiredAmount(max(-(-line.quantity.milli // 1_000), 1), unit=line.quantity.unit)
     measure, micro = parsed
     if measure is BaseUnit.PIECE:
-        return RequiredAmount(max(-(-micro // _MICRO_PER_PIECE), 1), measure, _get_package_suffix_unit(line.words))
+        return RequiredAmount(
+            max(-(-micro // _MICRO_PER_PIECE), 1), measure, _get_package_suffix_unit(line.words), line_text=line.raw
+        )
     return RequiredAmount(max(micro // _MICRO_PER_MILLI, 1), measure)
 
 
@@ -141,14 +149,16 @@ def build_pack_option(listing: ListingView, required: RequiredAmount) -> PackOpt
         return _build_counted_pack(listing, required, tiers, min_quantity)
     contents = unit_prices.get_listing_amount(listing)
     if required.measure is BaseUnit.PIECE:
-        pieces, weight = _count_pieces(listing, contents, required), _get_contents(listing)
+        pieces, weight = _count_pieces(listing, contents, required), get_contents(listing)
         if pieces == 1 and required.piece_weight_g and weight is not None and weight[0] is BaseUnit.KILOGRAM:
             pieces = max(weight[1] // _MICRO_PER_MILLI // required.piece_weight_g, 1)
             return PackOption(pieces, PackSizeSource.ESTIMATED, tiers, min_quantity)
+        if pieces == 1 and required.amount > 1 and _may_hold_several(listing, required):
+            return PackOption(required.amount, PackSizeSource.UNKNOWN, tiers, min_quantity)
         return PackOption(pieces, PackSizeSource.STATED, tiers, min_quantity)
     if contents is not None and contents[0] is required.measure and "pack_milli" not in listing:
         return _build_bulk_pack(contents, required, tiers, min_quantity)
-    contents = _get_contents(listing)
+    contents = get_contents(listing)
     if contents is not None and contents[0] is not BaseUnit.PIECE:
         size = -(-contents[1] // _MICRO_PER_MILLI)  # Rounded up, so that two packs of 1 lb cover 2 lb.
         if contents[0] is required.measure:
@@ -166,10 +176,10 @@ def build_pack_option(listing: ListingView, required: RequiredAmount) -> PackOpt
 def has_pack_size(listing: ListingView, size: LineQuantity) -> bool:
     """Return whether a listing's pack has exactly the given size."""
     expected = _to_amount(size)
-    return expected is not None and expected == _get_contents(listing)
+    return expected is not None and expected == get_contents(listing)
 
 
-def _get_contents(listing: ListingView) -> BaseAmount | None:
+def get_contents(listing: ListingView) -> BaseAmount | None:
     """Return what one pack holds, preferring a measure in the title to a count of pieces."""
     contents = unit_prices.get_listing_amount(listing)
     if contents is None or contents[0] is BaseUnit.PIECE:
@@ -235,8 +245,26 @@ def _build_counted_pack(
     return PackOption(1, PackSizeSource.STATED, tiers, min_quantity)
 
 
+def _may_hold_several(listing: ListingView, required: RequiredAmount) -> bool:
+    """Return whether a pack that states no count may hold many pieces: "Deck screws, 5 lb", but not "Butter, 250 g"."""
+    contents, named = get_contents(listing), required.line_text.partition(" ")[2]
+    if named == f"x {listing['title']}" or (
+        not named.isalpha() and named.removeprefix("x ") in (listing.get("gtin"), listing.get("sku"))
+    ):
+        return False
+    if (contents and contents[0] is not BaseUnit.KILOGRAM) or _PIECES.search(_normalize_title(listing["title"])):
+        return False
+    title = analyze_text(listing["title"], listing.get("language", "")[:2])
+    if title.head is None or (contents and required.amount > _MAX_COUNTED_PACKS):
+        return True
+    noun = title.words[title.head]
+    if noun.phrase.names:  # The thesaurus has the singular of what can be counted.
+        return all(noun.text not in name.words for name in noun.phrase.names)
+    return noun.text.endswith(("s", "en")) and not noun.text.endswith("ss")
+
+
 def _is_sold_by_weight(listing: ListingView) -> bool:
-    contents = _get_contents(listing)
+    contents = get_contents(listing)
     return contents is not None and contents[0] is BaseUnit.KILOGRAM
 
 
@@ -273,6 +301,7 @@ def _count_pieces(listing: ListingView, contents: BaseAmount | None, required: R
     return 1
 
 
+@lru_cache(maxsize=4_096)
 def _parse_title_amount(title: str) -> BaseAmount | None:
     """Return the total weight or volume in a title ("2,5 kg", "6 x 0.5 l"), or else its only length in meters."""
     plain = _normalize_title(title)

@@ -18,6 +18,7 @@ from coopnode.catalog.search import tokenizer
 from coopnode.catalog.search.measures import SIZES_PATTERN, read_sizes
 from coopnode.catalog.search.synonyms import STOP_WORDS, ConceptPhrase, load_thesaurus
 
+MAX_ENDING_CHARS = 2
 MAX_WORDS = 40
 """Further words are ignored, which bounds the cost of comparing two texts."""
 
@@ -55,15 +56,6 @@ _TRANSLATED_PREPOSITIONS = {
 HEAD_FIRST_LANGUAGES = frozenset({"fr", *_TRANSLATED_PREPOSITIONS})
 _DIRECTION_WORDS = frozenset({"to", "auf", "zu", "nach", "vers"})
 _IGNORED_WORDS = STOP_WORDS | _DIRECTION_WORDS | {"x"}
-_ACCESSORIES = frozenset(
-    tokenizer.tokenize(
-        "adapter attachment bag battery blade box bracket cable cartridge case charger cover filter holder kit lid"
-        " mount protector rack refill set sleeve stand strap chips dip dressing extract flakes jelly juice mix paste"
-        " powder sauce seasoning seeds syrup Akku Deckel Halter Halterung Hülle Koffer Ladegerät Tasche batterie"
-        " chargeur coque couvercle étui housse support"
-    )
-)
-"""Nouns that make a different product of what they follow, whether or not the thesaurus has them."""
 _REWRITES = tuple(
     (re.compile(pattern), replacement)
     for pattern, replacement in (
@@ -110,7 +102,12 @@ class ProductWord(Struct, frozen=True):
     @property
     def is_noun(self) -> bool:
         """Whether it is known to name a kind of product."""
-        return self.text in _ACCESSORIES or (bool(self.phrase.names) and not self.phrase.is_qualifier)
+        return bool(self.phrase.names) and not self.phrase.is_qualifier
+
+    @property
+    def is_food(self) -> bool:
+        """Whether it is known to name a food."""
+        return any(load_thesaurus().aisles.get(name.concept) for name in self.phrase.names)
 
 
 class ProductText(Struct, frozen=True):
@@ -214,5 +211,10 @@ def _build_words(tokens: Sequence[ProductWord], language: str | None) -> list[Pr
             words += group
             continue
         for phrase in load_thesaurus().segment([token.text for token in group], language):
-            words += (ProductWord(text, role, phrase) for text in phrase.words if text not in _IGNORED_WORDS)
+            # A stem alone would make sausages ("saucisses") of a sauce.
+            is_inflected = any(
+                abs(len(name.words[-1]) - len(phrase.words[-1])) <= MAX_ENDING_CHARS for name in phrase.names
+            )
+            known = phrase if is_inflected else ConceptPhrase(phrase.words)
+            words += (ProductWord(text, role, known) for text in phrase.words if text not in _IGNORED_WORDS)
     return words

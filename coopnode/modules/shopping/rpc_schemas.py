@@ -14,6 +14,7 @@ from coopnode.modules.shopping.schemas import (
     MaxDistanceM,
     MaxMinutes,
     MaxStops,
+    ProductNumbers,
     TripModeName,
     TripPlanResponse,
     VehicleName,
@@ -94,8 +95,8 @@ class SetProductPreference(RpcRequest[ProductPreferenceView], tag="shopping_list
 
     permission = Permission.PURCHASING_WRITE
     line: str
-    only: tuple[int, ...] = ()
-    exclude: tuple[int, ...] = ()
+    only: ProductNumbers = ()
+    exclude: ProductNumbers = ()
 
 
 class MatchShoppingList(RpcRequest[ListMatchResponse], tag="shopping_list.match"):

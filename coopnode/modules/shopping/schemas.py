@@ -117,6 +117,9 @@ class ListLineSchema(ApiResponse, frozen=True, kw_only=True):
     key: Annotated[str, describe_field("Identifies the line in `preferences`.")]
     amount: Annotated[str, describe_field("Requested amount, formatted: 1.5 kg. Empty: one of any size.")]
     found: bool
+    choices: Annotated[
+        tuple[ProductId, ...], describe_field("If any, nothing is bought until `preferences` picks one.")
+    ]
     is_stale: Annotated[bool, describe_field("The chosen product is unavailable, so another is substituted.")]
     products: tuple[ListCandidateSchema, ...]
 
@@ -171,7 +174,9 @@ class TripMissingItemSchema(ApiResponse, frozen=True, kw_only=True):
     """A shopping list item that the trip plan does not buy."""
 
     line: str
-    reason: Literal["no_offer", "sold_out", "out_of_reach", "too_expensive"]
+    reason: Literal["no_offer", "sold_out", "out_of_reach", "too_expensive", "needs_choice"]
+    key: Annotated[str, describe_field("Identifies the line in `preferences`.")]
+    choices: Annotated[tuple[ListCandidateSchema, ...], describe_field("The products to pick from.")]
     is_partial: Annotated[bool, describe_field("Whether the item is partly covered.")]
     text: str
 

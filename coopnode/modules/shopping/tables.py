@@ -36,15 +36,21 @@ class ShoppingTable(ModuleTable):
         """Delete a saved shopping list and return whether it existed."""
         return self._execute("DELETE FROM shopping_lists WHERE name = ?", (name,)).rowcount > 0
 
-    def save_preference(self, key: str, preference: str) -> None:
+    def save_preference(self, key: str, preference: str, account_id: int) -> None:
         """Save the product preference for a shopping list line. An empty *preference* deletes it."""
-        self._execute("DELETE FROM shopping_preferences WHERE line_key = ?", (key,))
+        self._execute("DELETE FROM shopping_preferences WHERE account_id = ? AND line_key = ?", (account_id, key))
         if preference:
-            self._execute("INSERT INTO shopping_preferences VALUES (?, ?)", (key, preference))
+            self._execute("INSERT INTO shopping_preferences VALUES (?, ?, ?)", (account_id, key, preference))
 
-    def get_preferences(self) -> dict[str, str]:
+    def get_preferences(self, account_id: int) -> dict[str, str]:
         """Return the saved product preferences, keyed by the shopping list line that they apply to."""
-        return dict(self._execute("SELECT line_key, preference FROM shopping_preferences"))
+        sql = "SELECT line_key, preference FROM shopping_preferences WHERE account_id = ?"
+        return dict(self._execute(sql, (account_id,)))
+
+    def prune_preferences(self, account_id: int, keep: int) -> None:
+        """Delete all but an account's latest preferences."""
+        older = "SELECT rowid FROM shopping_preferences WHERE account_id = ? ORDER BY rowid DESC LIMIT -1 OFFSET ?"
+        self._execute(f"DELETE FROM shopping_preferences WHERE rowid IN ({older})", (account_id, keep))
 
 
 class AccountListTable(ModuleTable):

@@ -23,6 +23,7 @@ def serialize_line_match(match: LineMatch) -> schemas.ListLineSchema:
         key=get_line_key(match.line),
         amount=labels.format_required_amount(match.required),
         found=bool(match.acceptable_products),
+        choices=tuple(str(product.number) for product in match.choices),
         is_stale=match.is_stale,
         products=tuple(_serialize_product(product, match.required) for product in match.products),
     )
@@ -67,7 +68,9 @@ def serialize_trip(trip: ShoppingTrip) -> schemas.TripPlanSchema:
         missing=tuple(
             schemas.TripMissingItemSchema(
                 line=item.match.line.raw,
-                reason=item.reason.value,
+                reason="needs_choice" if item.match.choices else item.reason.value,
+                key=get_line_key(item.match.line),
+                choices=tuple(_serialize_product(product, item.match.required) for product in item.match.choices),
                 is_partial=item.is_partial,
                 text=labels.describe_unfulfilled(item),
             )

@@ -5,11 +5,13 @@ CREATE TABLE shopping_lists (
     updated_at_ms INTEGER NOT NULL
 ) STRICT, WITHOUT ROWID;
 
--- The product last chosen for a shopping list line.
+-- The product last chosen for a shopping list line, by a buyer or by the member (account 0).
 CREATE TABLE shopping_preferences (
-    line_key TEXT PRIMARY KEY,
-    preference TEXT NOT NULL
-) STRICT, WITHOUT ROWID;
+    account_id INTEGER NOT NULL,
+    line_key TEXT NOT NULL,
+    preference TEXT NOT NULL,
+    PRIMARY KEY (account_id, line_key)
+) STRICT;
 
 -- The lists in buyers' accounts, encoded as in their links.
 CREATE TABLE buyer_lists (

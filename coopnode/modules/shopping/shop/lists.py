@@ -28,11 +28,10 @@ from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import csrf
 from coopnode.web.rendering.templates import find_customer_id, render_page
-from coopnode.web.request_bodies import (
-    read_posted_form,
-)
+from coopnode.web.request_bodies import read_posted_form
 from coopnode.web.services import listing_lookup
 from coopnode.web.services.container import WebServices
+from coopnode.web.shop.account.session import BuyerAuth
 
 PATH = "/list"
 MultiForm = Mapping[str, Sequence[str]]
@@ -57,7 +56,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         form: MultiForm = {}
         try:
             form = await read_multi_form(request)
-            shopping_list = await apply_saved_preferences(request, form, await asyncio.to_thread(parse_list_form, form))
+            shopping_list = await read_list(services, request, form)
             buyer_id = await auth.get_buyer_id(request)
             matches = await node.services.get(ShoppingService).match_list(
                 shopping_list, SearchQuery(excluded_seller=buyer_id), customer_id=await find_customer_id(node, request)
@@ -78,24 +77,26 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
         return await render_page(node, request, "shop/list_matches.html", build)
 
-    async def apply_saved_preferences(
-        request: web.Request, form: MultiForm, shopping_list: ShoppingList
-    ) -> ShoppingList:
-        """Save a logged-in member's product choices for a shopping list, and add the choices they saved earlier.
-
-        A guest's list is returned unchanged, because guests' choices are never stored.
-        """
-        if not await auth.is_authorized_form(request, _get_text(form, csrf.CSRF_FIELD), Permission.PURCHASING_WRITE):
-            return shopping_list
-        keys = {models.get_line_key(line) for line in await asyncio.to_thread(shopping_list.parse_lines)}
-        if any(name.startswith("shown") for name in form):
-            await node.write(operations.save_preferences, shopping_list, sorted(keys))
-        saved = {
-            key: preference for key, preference in (await node.read(operations.load_preferences)).items() if key in keys
-        }
-        return replace(shopping_list, preferences=saved | dict(shopping_list.preferences))
-
     return [web.get(PATH, show_list_form), web.post(PATH, show_matches)]
+
+
+async def read_list(services: WebServices, request: web.Request, form: MultiForm) -> ShoppingList:
+    """Parse a posted list. For a signed-in member or buyer, save its choices and add those saved earlier."""
+    node, shopping_list = services.node, await asyncio.to_thread(parse_list_form, form)
+    if await AdminAuth(node).is_authorized_form(request, _get_text(form, csrf.CSRF_FIELD), Permission.PURCHASING_WRITE):
+        account_id = operations.MEMBER_ACCOUNT
+    elif session := await BuyerAuth(node).find_session(request):
+        csrf.check_origin(request, node.context.config.public_url)
+        account_id = session.user.account_id
+    else:
+        return shopping_list
+    keys = [models.get_line_key(line) for line in await asyncio.to_thread(shopping_list.parse_lines)]
+    # Choices that only came with someone else's link are not the buyer's own.
+    if changed := [key for index, key in enumerate(keys) if _read_choice(form, index) is not None]:
+        await node.write(operations.save_preferences, shopping_list, changed, account_id)
+    saved = await node.read(operations.load_preferences, account_id)
+    preferences = {key: saved[key] for key in keys if key in saved} | dict(shopping_list.preferences)
+    return replace(shopping_list, preferences=preferences)
 
 
 async def render_list_form(
@@ -130,12 +131,19 @@ def parse_list_form(form: MultiForm) -> ShoppingList:
     if not shopping_list.text.strip():
         raise InvalidInputError("Enter the items you need, one per line.")
     for index, line in enumerate(shopping_list.parse_lines()):
-        if shown := _get_product_numbers(form, f"shown{index}"):
-            selected = _get_product_numbers(form, f"selected{index}")
-            if selected != _get_product_numbers(form, f"preselected{index}"):
-                preference = LinePreference() if selected == shown else LinePreference(selected, shown - selected)
-                shopping_list = shopping_list.with_preference(line, preference)
+        if (preference := _read_choice(form, index)) is not None:
+            shopping_list = shopping_list.with_preference(line, preference)
     return shopping_list
+
+
+def _read_choice(form: MultiForm, index: int) -> LinePreference | None:
+    """Return what the buyer has chosen for a line, or None if they changed nothing."""
+    picked, shown, selected, preselected = (
+        _get_product_numbers(form, f"{name}{index}") for name in ("pick", "shown", "selected", "preselected")
+    )
+    if picked or not shown or selected == preselected:
+        return LinePreference(picked) if picked else None
+    return LinePreference() if preselected and selected == shown else LinePreference(selected, shown - selected)
 
 
 def _get_text(form: MultiForm, name: str) -> str:

@@ -6,7 +6,6 @@ downloads match the page.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Mapping
 from urllib.parse import urlencode
 
@@ -25,7 +24,7 @@ from coopnode.modules.shopping.models import ShoppingList
 from coopnode.modules.shopping.planner.problem import PlanningMode
 from coopnode.modules.shopping.problem_builder import TravelVehicle, TripOptions
 from coopnode.modules.shopping.service import ShoppingService
-from coopnode.modules.shopping.shop.lists import MultiForm, parse_list_form, read_multi_form, render_list_form
+from coopnode.modules.shopping.shop.lists import MultiForm, read_list, read_multi_form, render_list_form
 from coopnode.modules.shopping.trip_itinerary import ShoppingTrip
 from coopnode.protocol.governance import parameters
 from coopnode.storage import Transaction
@@ -160,7 +159,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
     async def compute_plans(request: web.Request, form: MultiForm) -> _PlannedTrips:
         trip_form, service = TripForm.from_form(form), node.services.get(ShoppingService)
-        shopping_list = await asyncio.to_thread(parse_list_form, form)
+        shopping_list = await read_list(services, request, form)
         start, end = [
             await look_up_location(node, trip_form[name], get_client_key(request)) for name in ("near", "end")
         ]

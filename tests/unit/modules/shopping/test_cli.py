@@ -51,7 +51,7 @@ def miller(tmp_path: Path) -> NodeCli:
 
 def test_matching_and_planning_exclude_own_products(miller: NodeCli) -> None:
     member = miller
-    file = member.write_file("2 kg wheat flour\n6 peeled tomatoes\nprinter toner\n", "list.txt")
+    file = member.write_file("2 kg wheat flour\n6 cans peeled tomatoes\nprinter toner\n", "list.txt")
     with member.run_node(COOPNODE_PORT="0", COOPNODE_DISCOVERY="false"):
         wait_until(
             lambda: member.run_json("shopping-list", "match", file)["found"] == 2
@@ -60,6 +60,13 @@ def test_matching_and_planning_exclude_own_products(miller: NodeCli) -> None:
         assert "2 of 3 items found." in output
         assert "3.40 EUR" in output, "expected the corner shop's price, not the mill's own 3.20"
         assert "The Mill" not in output
+        unclear = member.write_file("zorbled soap\n", "unclear.txt")
+        for command in ("match", "plan"):
+            assert "set-preference 'zorbled soap' --only" in member.invoke("shopping-list", command, unclear).stdout
+        (missing,) = member.run_json("shopping-list", "plan", unclear)["plans"][0]["missing"]
+        assert missing["reason"] == "needs_choice"
+        member.run_json("shopping-list", "set-preference", "zorbled soap", "--only", missing["choices"][0]["number"])
+        assert member.run_json("shopping-list", "match", unclear)["found"] == 1
         products = member.run_json("shopping-list", "match", file)["lines"][0]["products"]
         member.invoke("shopping-list", "set-preference", "wheat flour", "--only", products[0]["number"])
         member.invoke("shopping-list", "add", "saturday", file)

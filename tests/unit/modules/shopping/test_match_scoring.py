@@ -66,10 +66,10 @@ def score_title(text: str, title: str, /, **fields: Any) -> MatchScore:
         ("fresh salmon", "Salmon", "Smoked salmon", "en"),
     ],
 )
-def test_only_the_requested_product_is_plausible(text: str, right: str, wrong: str, language: str) -> None:
+def test_only_the_requested_product_is_bought(text: str, right: str, wrong: str, language: str) -> None:
     assert score_title(text, right, language=language).is_plausible
     score = score_title(text, wrong, language=language)
-    assert not score.is_plausible
+    assert not score.is_certain
     assert score.confidence < 40
 
 
@@ -81,6 +81,8 @@ def test_only_the_requested_product_is_plausible(text: str, right: str, wrong: s
         ("tomatos", "Tomatoes, 500 g", ()),
         ("popcorn", "Pop corn, salted", ()),
         ("Mehl", "Weizenmehl", ()),
+        ("bay leaf", "Bay leaves", ()),
+        ("bivalve", "Bivalves", ()),
         ("oat milk", "Milk", ("oat",)),
         ("lamp 9 W", "Lamp 4 W", ("9 w",)),
         ("chocolate without nuts", "Chocolate", ("-nuts",)),
@@ -129,11 +131,12 @@ def test_plain_product_and_common_category_rank_first() -> None:
         {"title": "Andean tamarillos", "category": ["Fruit"]},
         {"title": "Tamarillos", "category": ["Fruit"]},
     ]
-    assert [index for index, _ in rank_listings(["tamarillos"], listings)] == [3, 2, 1, 0]
+    scores = [score_listing(["tamarillos"], listing) for listing in listings]
+    assert [index for index, _ in rank_listings(listings, scores)] == [3, 2, 1, 0]
 
 
 @pytest.mark.parametrize(
-    ("text", "title", "seller", "is_plausible"),
+    ("text", "title", "seller", "is_certain"),
     [
         ("bike lock", "Folding lock, 90 cm", "Bicycle Workshop", True),
         ("bicycle bell", "Bell, brass", "Ann's Bikes", True),
@@ -143,5 +146,5 @@ def test_plain_product_and_common_category_rank_first() -> None:
         ("almond milk", "Milk", "Almond Tree Farm", False),
     ],
 )
-def test_sellers_trade_supplies_a_missing_noun(text: str, title: str, seller: str, is_plausible: bool) -> None:
-    assert score_title(text, title, member_name=seller).is_plausible is is_plausible
+def test_sellers_trade_supplies_a_missing_noun(text: str, title: str, seller: str, is_certain: bool) -> None:
+    assert score_title(text, title, member_name=seller).is_certain is is_certain

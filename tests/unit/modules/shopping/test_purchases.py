@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.modules.shopping.match_models import MatchReason
+from coopnode.modules.shopping.match_models import LinePreference, MatchReason
 from tests.unit.modules.shopping.builders import ShoppingScenario, open_scenario
 from tests.unit.web.harness import LocalCoop, listing_record
 
@@ -23,11 +23,17 @@ STOCK = {
         *("Tomatoes", "Chopped tomatoes 400 g", "Icing sugar 250 g", "Carrots 1 kg", "Rice 1 lb", "Honey 250 g"),
         *("Eggs, 10 pack", "Sugar-free cola 1 l", "Cola 1 l", "Red peppers", "Black pepper 50 g"),
         *("Velta laptop X12", "Velta laptop X13"),
+        *("Steel Lawn Roller", "3 in. Deck Screws (5 lb.-Pack)", "Hammer holster"),
     ),
     "es": ("Dulce de leche 400 g", "Leche entera 1 l"),
     "zh": ("巧克力牛奶", "牛奶 1升"),
-    "de": ("Spiralbohrer HSS 2,5 mm", "Spiralbohrer HSS 5,5 mm", "Spiralbohrer HSS 5 mm", "Mandeln 200 g"),
-    "fr": ("Oignons 1 kg", "Semoule 500 g", "Citrons x4"),
+    "de": (
+        *("Old Barrel Honey 35% 0,7l", "Bärwald Honig 35% 0,7l", "Waldhof Flüssiger Honig 500g"),
+        *("Quella Apfel 0,75l", "Apfel Elstar 1kg", "Quella Birne 1l", "Leiter Wandhaken"),
+        *("Zorba 1 l", "Zorba 200 g"),
+        *("Spiralbohrer HSS 2,5 mm", "Spiralbohrer HSS 5,5 mm", "Spiralbohrer HSS 5 mm", "Mandeln 200 g"),
+    ),
+    "fr": ("Sauce Worcestershire", "Oignons 1 kg", "Semoule 500 g", "Citrons x4"),
     "ar": ("حليب 1 لتر",),
     "ru": ("Молоко 1 л",),
 }
@@ -78,14 +84,11 @@ def store(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ShoppingScenario
         ('1 ball valve (2")', 1, 'Ball valve brass 2"'),
         ("1 English-German dictionary", 1, "English-German dictionary"),
         ("3 Spiralbohrer 5 mm", 3, "Spiralbohrer HSS 5 mm"),
-        ("chocolate without nuts", 1, "Chocolate, dark"),
         ("1.5kg/3lb 5oz flour", 2, "Wheat flour 1 kg"),
         ("225g/8oz butter", 1, "Butter 250 g"),
         ("3 sticks butter", 2, "Butter 250 g"),
         ("100 g finely chopped walnuts", 1, "Walnuts 200 g"),
-        ("100 g zorbled walnuts", 1, "Walnuts 200 g"),
         ("2 large cloves garlic", 1, "Garlic"),
-        ("2 tomatoes, seeds removed", 2, "Tomatoes"),
         ("800 g chopped tomatoes", 2, "Chopped tomatoes 400 g"),
         ("2 cups flour", 1, "Wheat flour 1 kg"),
         ("6 cups flour", 1, "Wheat flour 1 kg"),
@@ -103,7 +106,11 @@ def store(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ShoppingScenario
         ("12 eggs", 2, "Eggs, 10 pack"),
         ("cola", 1, "Cola 1 l"),
         ("1 tsp pepper", 1, "Black pepper 50 g"),
-        ("2 peppers", 2, "Red peppers"),
+        ("Honig", 1, "Waldhof Flüssiger Honig 500g"),
+        ("6 Äpfel", 1, "Apfel Elstar 1kg"),
+        ("2 butter", 2, "Butter 250 g"),
+        ("3 packs deck screws", 3, "3 in. Deck Screws (5 lb.-Pack)"),
+        ("20 x Red peppers", 20, "Red peppers"),
         ("6 citrons", 2, "Citrons x4"),
         ("حليب 2 لتر", 2, "حليب 1 لتر"),
         ("leche", 1, "Leche entera 1 l"),
@@ -125,6 +132,11 @@ def test_plan_buys_what_the_line_names(store: ShoppingScenario, text: str, quant
         "2 dumbbells 5 kg",
         "1 Norvik phone S25",
         "Velta laptop X14",
+        "paint roller",
+        "saucisses",
+        "hammer",
+        "Leiter",
+        "Birnen",
     ],
 )
 def test_similar_product_is_shown_but_not_bought(store: ShoppingScenario, text: str) -> None:
@@ -135,3 +147,24 @@ def test_similar_product_is_shown_but_not_bought(store: ShoppingScenario, text: 
 
 def test_converted_amount_is_marked_as_an_estimate(store: ShoppingScenario) -> None:
     assert MatchReason.SIZE_ESTIMATED in store.match_text("2 cups flour").products[0].reasons
+
+
+@pytest.mark.parametrize(
+    ("text", "title"),
+    [
+        ("chocolate without nuts", "Chocolate, dark"),
+        ("100 g zorbled walnuts", "Walnuts 200 g"),
+        ("2 tomatoes, seeds removed", "Tomatoes"),
+        ("2 peppers", "Red peppers"),
+        ("50 deck screws 3 in", "3 in. Deck Screws (5 lb.-Pack)"),
+        ("4 deck screws", "3 in. Deck Screws (5 lb.-Pack)"),
+        ("Zorba", "Zorba"),
+    ],
+)
+def test_doubtful_line_buys_one_pack_after_a_choice(store: ShoppingScenario, text: str, title: str) -> None:
+    match = store.match_text(text)
+    assert match.acceptable_products == ()
+    chosen = store.match_line(match.line, LinePreference(only=frozenset({match.choices[0].number})))
+    (product,) = chosen.acceptable_products
+    assert product.best_offer.listing["title"].startswith(title)
+    assert (product.best_offer.quantity, chosen.choices) == (1, ())

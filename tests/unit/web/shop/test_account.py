@@ -181,6 +181,16 @@ async def test_addresses_and_lists_belong_to_one_account(shop: RunningNode) -> N
     assert (await get_checkout_values(gil))["shipping_city"] == "Berlin"
 
 
+async def test_choice_for_a_list_line_is_remembered_for_one_account(shop: RunningNode) -> None:
+    gil, eve, form = BuyerBrowser(shop), BuyerBrowser(shop), {"text": "zorbled flour"}
+    await gil.sign_in(GIL)
+    await eve.sign_in(EVE)
+    number = (await gil.post("/list", form)).text.partition('name="pick0" value="')[2].partition('"')[0]
+    await gil.post("/list", form | {"pick0": number})
+    assert "1 of 1 item found" in (await gil.post("/list", form)).text
+    assert "Which one do you mean?" in (await eve.post("/list", form)).text
+
+
 async def test_forms_need_the_token_and_sensitive_ones_a_recent_sign_in(coop: LocalCoop, shop: RunningNode) -> None:
     gil, phone = BuyerBrowser(shop), BuyerBrowser(shop)
     await gil.sign_in(GIL)

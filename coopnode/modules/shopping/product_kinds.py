@@ -1,0 +1,77 @@
+"""Evidence for the kind of product that a listing is: where its seller shelves it, and the unit that it is sold in.
+
+A title cannot tell apples from an apple drink, but apples are neither among the drinks nor sold by the liter.
+"""
+
+from __future__ import annotations
+
+import re
+from functools import lru_cache
+
+from coopnode.catalog.categories.classifier import LIST_SEPARATOR, classify_listing, list_category_paths
+from coopnode.catalog.listing_views import ListingView
+from coopnode.catalog.search.synonyms import load_thesaurus
+from coopnode.common.units import BaseUnit
+from coopnode.modules.shopping.pack_counts import get_contents
+from coopnode.modules.shopping.product_text import analyze_text
+
+_NON_FOOD = "non-food"
+_MIXED_AISLES = frozenset({"frozen", "preserves"})
+"""Any food may be found here."""
+_SOLID_AISLES = frozenset({"produce", "meat", "bakery", "baking"})
+_ALCOHOL_STRENGTH = re.compile(r"(?<![\d.,])[1-7]\d(?:[.,]\d)? ?%")
+
+
+def weigh_kind(text: str, listing: ListingView) -> dict[str, float]:
+    """Return the features that say whether a listing is of the kind that the line *text* names."""
+    expected, aisles = _get_expected_aisles(text), get_aisles(listing)
+    is_solid = expected <= _SOLID_AISLES
+    is_spirit = expected.isdisjoint(("drinks", "dairy", _NON_FOOD)) and _ALCOHOL_STRENGTH.search(listing["title"])
+    is_liquid = (is_solid or is_spirit) and get_measure(listing) is BaseUnit.LITER
+    category = tuple(listing.get("category", ()))
+    is_right = not expected.isdisjoint(aisles - {"preserves"} if "frozen" in aisles else aisles)
+    is_simple = sum(word.is_noun for word in analyze_text(text).words) < 2  # Egg salad is no vegetable.
+    return {
+        "right_aisle": is_right and _get_understood_share(category),
+        "other_aisle": bool(expected and category) and not is_right and ("food",) not in list_category_paths(category),
+        "wrong_aisle": is_simple and bool(expected and aisles - _MIXED_AISLES) and expected.isdisjoint(aisles),
+        "wrong_unit": bool(expected and is_liquid),
+    }
+
+
+def are_different_kinds(listing: ListingView, other: ListingView) -> bool:
+    """Return whether two listings are in different aisles or, if that is unknown, only one of them is a liquid."""
+    aisles, other_aisles = get_aisles(listing), get_aisles(other)
+    if aisles and other_aisles:
+        return aisles.isdisjoint(other_aisles)
+    return {get_measure(listing), get_measure(other)} == {BaseUnit.LITER, BaseUnit.KILOGRAM}
+
+
+def get_aisles(listing: ListingView) -> set[str]:
+    """Return the aisles that the seller's category covers. All that is not food counts as one."""
+    return {aisle for path in list_category_paths(tuple(listing.get("category", ()))) for aisle in _to_aisles(path)}
+
+
+def get_measure(listing: ListingView) -> BaseUnit | None:
+    """Return the unit in which a listing's contents are stated."""
+    return contents[0] if (contents := get_contents(listing)) else None
+
+
+@lru_cache(maxsize=1_024)
+def _get_expected_aisles(text: str) -> frozenset[str]:
+    thesaurus, aisles = load_thesaurus(), set[str]()
+    for concept in analyze_text(text).head_concepts & thesaurus.aisles.keys():
+        path = classify_listing(("food",), next(thesaurus.iter_names([concept])).text)
+        aisles.update((*thesaurus.aisles[concept], *path[1:2]) if thesaurus.aisles[concept] else (_NON_FOOD,))
+    return frozenset(aisles or _to_aisles(classify_listing((), text)))
+
+
+@lru_cache(maxsize=1_024)
+def _get_understood_share(category: tuple[str, ...]) -> float:
+    """Return how much of a category's name places it: all of "Milk & eggs", but half of "Milks & body lotions"."""
+    names = (LIST_SEPARATOR.split(name) for name in category)
+    return max(sum(any(list_category_paths((part,))) for part in parts) / len(parts) for parts in names)
+
+
+def _to_aisles(path: tuple[str, ...]) -> tuple[str, ...]:
+    return (_NON_FOOD,) if path and path[0] != "food" else path[1:2]
