@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import csv
 import io
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import UTC, datetime
+from typing import Any
 
 from coopnode.common.i18n import format_month
 from coopnode.common.money import format_amount, format_minor
@@ -23,6 +24,8 @@ CONTRA_ACCOUNTS = {
     JournalEntryKind.PATRONAGE_REFUND: "Expenses:PatronageRefunds",
     JournalEntryKind.PAYMENT: "Liabilities:Members",
     JournalEntryKind.PAYOUT: "Liabilities:Members",
+    JournalEntryKind.SHARE_PAYMENT: "Equity:Shares",
+    JournalEntryKind.SHARE_REPAYMENT: "Equity:Shares",
 }
 
 
@@ -46,9 +49,19 @@ def export_journal(
                 output.write(
                     f"{date} * ({entry_id.hex()}) {_sanitize(payee) or 'unknown'} | {_sanitize(text)}\n"
                     f"    Assets:Treasury  {format_minor(amount_minor, entry.currency)}\n"
-                    f"    {CONTRA_ACCOUNTS[entry.kind]}\n\n"
+                    f"    {CONTRA_ACCOUNTS[JournalEntryKind.PAYMENT if entry.is_pass_through else entry.kind]}\n\n"
                 )
     return output.getvalue()
+
+
+def export_vat(invoices: Iterable[Mapping[str, Any]]) -> str:
+    """Return hledger transactions that take the VAT on fee invoices out of the income."""
+    return "".join(
+        f"{datetime.fromtimestamp(row['at_ms'] / 1_000, UTC):%Y-%m-%d} * VAT | {_sanitize(row['number'])}\n"
+        f"    Income:Fees  {format_minor(row['tax_minor'], row['currency'])}\n    Liabilities:VAT\n\n"
+        for row in invoices
+        if row["tax_minor"]
+    )
 
 
 def _iter_postings(entry: JournalEntry) -> Iterator[tuple[bytes, int, str]]:

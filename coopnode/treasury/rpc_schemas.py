@@ -70,6 +70,8 @@ class MemberTotalsView(Struct):
     sold: PriceSchema
     guest_sales: PriceSchema
     bought: PriceSchema
+    guest_purchases: PriceSchema
+    """What guests ordered from other members on this member's site. It is not part of `bought`."""
     fee: PriceSchema
     fee_paid: PriceSchema
     fee_outstanding: PriceSchema
@@ -93,6 +95,7 @@ class CurrencyReportView(Struct):
     balance: PriceSchema
     pass_through: PriceSchema
     """The part of the balance that is owed to members; negative if the co-op has advanced money."""
+    share_capital: PriceSchema
     income: PriceSchema
     expenses: PriceSchema
     totals_by_kind: dict[str, PriceSchema]
@@ -125,6 +128,8 @@ class DisputedTradeView(TradeDiscrepancyView):
     currency: str
     sold_fee: PriceSchema | None
     bought_fee: PriceSchema | None
+    is_awaiting_confirmation: bool = False
+    """Whether the difference may be only the delay between the two reports."""
     proof_deadline_ms: int | None = None
     """Set while this node awaits the members' signed orders."""
     proven: PriceSchema | None = None
@@ -181,6 +186,7 @@ class MemberStatementView(Struct):
     sales_credits: PriceSchema
     bought: PriceSchema
     purchase_credits: PriceSchema
+    rebates: PriceSchema
     fee: PriceSchema
     balance: PriceSchema
     outstanding: PriceSchema
@@ -217,23 +223,6 @@ class StatementReportView(Struct):
     statements: list[DetailedStatementView]
     currencies: list[CurrencyStatementsView]
     discrepancies: list[TradeDiscrepancyView]
-
-
-class MemberBill(Struct):
-    """A request for payment, as of `issued_ms`. Positive amounts are owed by the recipient."""
-
-    title: str
-    number: str
-    issuer: list[str]
-    recipient: list[str]
-    currency: str
-    items: list[tuple[str, str, int]]
-    """(description, order number, amount in minor units)"""
-    due_minor: int
-    account: TreasuryBankAccount | None
-    issued_ms: int
-    due_ms: int
-    has_ended: bool
 
 
 class TreasuryExport(Struct):
@@ -331,15 +320,6 @@ class GetStatement(RpcRequest[StatementReportView], tag="treasury.statement"):
     permission = Permission.TREASURY_READ
     period: str = ""
     member: str = ""
-
-
-class GetStatementBill(RpcRequest[MemberBill], tag="treasury.bill"):
-    """Return a member's billing statement in one currency as a document."""
-
-    permission = Permission.TREASURY_READ
-    period: str = ""
-    member: str = ""
-    currency: str = ""
 
 
 class ExportStatements(RpcRequest[TreasuryExport], tag="treasury.export_statements"):

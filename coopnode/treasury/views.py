@@ -10,16 +10,19 @@ from msgspec.structs import asdict
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.core.context import NodeContext
+from coopnode.protocol.catalog.head import StreamId, decode_head
 from coopnode.protocol.governance import parameters
+from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury.journal import (
     INCOME_KINDS,
-    PASS_THROUGH_KINDS,
     PER_MEMBER_KINDS,
     JournalEntry,
     JournalSummary,
     summarize_journal,
 )
+from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy, MemberTotals, TradeKey
+from coopnode.sales.orders.treasury_reporting import PUBLISH_INTERVAL_MS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.treasury_totals import AuditRow
 from coopnode.treasury import reports, rpc_schemas
@@ -55,15 +58,24 @@ class TreasuryReport:
             is_treasurer=reports.is_treasurer(self._tx, self._context),
             currencies=[self._build_currency_view(currency) for currency in sorted(currencies)],
             discrepancies=[
-                _build_dispute_view(row, audits, self._catalog) for row in self._reconciliation.discrepancies
+                _build_dispute_view(row, audits, self._catalog, is_recent=self._is_recent(row))
+                for row in self._reconciliation.discrepancies
             ],
+        )
+
+    def _is_recent(self, trade: AccountDiscrepancy) -> bool:
+        """Return whether one side may not have had its turn to report. Nobody can prolong that beyond the month."""
+        now_ms = self._context.env.now_ms()
+        since_ms = now_ms - 2 * PUBLISH_INTERVAL_MS
+        states = (self._tx.catalogs.get_stream(StreamId(side, STREAM_MEMBERS)) for side in (trade.seller, trade.buyer))
+        return to_month(since_ms) <= trade.month <= to_month(now_ms) and any(
+            decode_head(state.head).signed_at_ms > since_ms for state in states if state and state.head
         )
 
     def _build_currency_view(self, currency: str) -> rpc_schemas.CurrencyReportView:
         price, period = partial(PriceSchema.from_minor, currency=currency), self._period
         summary = summarize_journal(self._journal.valid_entries, currency, period.first, period.last)
-        # Pass-through payments between members are neither income nor expenses.
-        by_kind = {kind: minor for kind, minor in summary.totals_by_kind.items() if kind not in PASS_THROUGH_KINDS}
+        by_kind = summary.totals_by_kind
         income_minor = sum(minor for kind, minor in by_kind.items() if kind in INCOME_KINDS)
         costs = {member_id: price(minor) for member_id, minor, code in self._costs if code == currency}
         entries = [
@@ -74,6 +86,7 @@ class TreasuryReport:
             currency=currency,
             balance=price(summary.balance_minor),
             pass_through=price(summary.pass_through_minor),
+            share_capital=price(summary.capital.total()),
             income=price(income_minor),
             expenses=price(sum(by_kind.values()) - income_minor),
             totals_by_kind={kind.value: price(minor) for kind, minor in by_kind.items()},
@@ -97,7 +110,7 @@ class TreasuryReport:
         """Yield fees due, income and expenses for each month with activity."""
         rows = {month: [minor, 0, 0] for (month, code), minor in self._reconciliation.fees.items() if code == currency}
         for entry in entries:
-            if entry.reversal is None and entry.kind not in PASS_THROUGH_KINDS:
+            if entry.reversal is None and entry.affects_surplus:
                 column = 1 if entry.kind in INCOME_KINDS else 2
                 rows.setdefault(entry.payment_month, [0, 0, 0])[column] += entry.amount_minor
         for month, amounts in sorted(rows.items()):
@@ -119,7 +132,8 @@ class TreasuryReport:
                     member_name=self._catalog.get_member_name(member_id),
                     sold=price(totals.sold_minor),
                     guest_sales=price(totals.guest_sales_minor),
-                    bought=price(totals.bought_minor),
+                    bought=price(totals.bought_minor - totals.guest_purchases_minor),
+                    guest_purchases=price(totals.guest_purchases_minor),
                     fee=price(fee_minor),
                     fee_paid=price(paid_minor),
                     fee_outstanding=price(fee_minor - paid_minor),
@@ -129,7 +143,7 @@ class TreasuryReport:
 
 
 def _build_dispute_view(
-    trade: AccountDiscrepancy, audits: Mapping[TradeKey, AuditRow], catalog: CatalogReader
+    trade: AccountDiscrepancy, audits: Mapping[TradeKey, AuditRow], catalog: CatalogReader, *, is_recent: bool
 ) -> DisputedTradeView:
     price = partial(PriceSchema.from_minor, currency=trade.currency)
     amounts = [None if total is None else total.net_minor for total in (trade.sold, trade.bought)]
@@ -140,6 +154,7 @@ def _build_dispute_view(
         bought_fee=None if trade.bought is None else price(trade.bought.fee_minor),
     )
     audit = audits.get((trade.month, trade.currency, trade.seller, trade.buyer))
+    view.is_awaiting_confirmation = is_recent and audit is None
     if audit is not None and audit.proven is None:
         view.proof_deadline_ms = audit.deadline_ms
     elif audit is not None and audit.proven is not None:

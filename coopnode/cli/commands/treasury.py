@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import click
 
 from coopnode.catalog.schemas import PriceSchema
@@ -30,7 +28,10 @@ def _format_report(amount: PriceSchema | None) -> str:
 @click.argument(
     "kind",
     type=click.Choice(
-        ["fee", "fee_refund", "contribution", "rebate", "expense", "patronage_refund", "payment", "payout"]
+        [
+            *("fee", "fee_refund", "contribution", "rebate", "expense", "patronage_refund", "payment", "payout"),
+            *("share_payment", "share_repayment"),
+        ]
     ),
 )
 @click.argument("amount")
@@ -104,20 +105,6 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
         )
 
 
-@add_command(treasury, "bill", "2026-12 --file bill.pdf")
-@click.argument("period", required=False, default="")
-@click.option("--member", default="", help="Member ID. Default: your own.")
-@click.option("--currency", default="", type=CURRENCY, help="Needed if the month has several currencies.")
-@click.option("--file", required=True, type=click.Path(dir_okay=False, path_type=Path), help="The PDF to write.")
-def save_bill(state: CliContext, /, *, file: Path, **fields: str) -> None:
-    """Save a monthly statement as a PDF."""
-    from coopnode.treasury import bills
-
-    file.write_bytes(bills.render_pdf(bill := state.execute(rpc_schemas.GetStatementBill(**fields))))
-    output.exit_if_json(bill)
-    output.print_line(f"Saved {bill.number} as {file}.")
-
-
 @add_command(treasury, "set-cost", "6.50 --description 'small server and its domain'", "0")
 @click.argument("amount")
 @click.option("--currency", default="", type=CURRENCY, help="Currency. Default: the configured currency.")
@@ -162,7 +149,8 @@ def _print_treasury(response: rpc_schemas.TreasuryReportView) -> None:
 
 def _print_dispute(trade: rpc_schemas.DisputedTradeView) -> None:
     month = format_month(trade.month)
-    output.print_line(f"Disputed: sales by {trade.seller_name} to {trade.buyer_name} in {month}")
+    label = "Awaiting confirmation" if trade.is_awaiting_confirmation else "Disputed"
+    output.print_line(f"{label}: sales by {trade.seller_name} to {trade.buyer_name} in {month}")
     for name, amount, fee in (
         (trade.seller_name, trade.sold, trade.sold_fee),
         (trade.buyer_name, trade.bought, trade.bought_fee),
@@ -174,7 +162,7 @@ def _print_dispute(trade: rpc_schemas.DisputedTradeView) -> None:
         )
     elif trade.proof_deadline_ms is not None:
         output.print_line("  Unproven. Proof has been requested; both members have a week to respond.")
-    else:
+    elif not trade.is_awaiting_confirmation:
         output.print_line("  Unproven: each report binds only its author. The treasurer can ask for the signed orders:")
         output.print_line(
             f"  coopnode treasury request-proof {trade.seller} {trade.buyer} {month} --currency {trade.currency}"
@@ -190,12 +178,13 @@ def _print_currency(totals: rpc_schemas.CurrencyReportView, member_count: int) -
         output.print_line(
             f"{reporting} of {member_count} members report node costs of {totals.node_costs.total.text} per month."
         )
-    columns = ("member", ">sold", ">bought", ">fee", ">paid", ">outstanding", ">patronage refund")
+    columns = ("member", ">sold", ">bought", ">guests bought", ">fee", ">paid", ">outstanding", ">patronage refund")
     rows = []
     for member in totals.members:
         amounts = (
             member.sold,
             member.bought,
+            member.guest_purchases,
             member.fee,
             member.fee_paid,
             member.fee_outstanding,

@@ -6,45 +6,53 @@ sign or a date is never guessed: `CsvLayoutError` asks for it instead.
 
 from __future__ import annotations
 
-import csv
-import io
 import re
-from collections import Counter
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Mapping
 from dataclasses import dataclass, field
-from datetime import date
-from itertools import islice, zip_longest
+from functools import cached_property
+from itertools import zip_longest
+
+from msgspec.structs import replace
 
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
 from coopnode.common.i18n import Message
+from coopnode.modules.bank import csv_inference
 from coopnode.modules.bank.csv_columns import (
+    CURRENCIES_BY_SYMBOL,
     FIELD_LABELS,
+    MAX_AMOUNT_CHARS,
     find_currency,
     get_header_currency,
     guess_columns,
-    infer_amount_columns,
+    guess_loosely,
     normalize_name,
+    split_amount,
+)
+from coopnode.modules.bank.csv_table import (
+    MAX_SAMPLE_COLUMNS,
+    MAX_SAMPLE_ROWS,
+    CsvRow,
+    CsvTable,
+    detect_date_order,
+    is_date,
+    is_entry,
+    parse_date,
+    split_table,
 )
 from coopnode.modules.bank.models import BankStatement, StatementEntry, join_texts, to_minor
 from coopnode.sales.payments.references import find_payment_references
 
-DATE_ORDERS = ("dmy", "mdy", "ymd")
-_DELIMITERS = ";,\t|"
-_MAX_PREAMBLE_ROWS = 60
-_MAX_SAMPLE_ROWS, _MAX_SAMPLE_COLUMNS = 200, 100
-_MAX_AMOUNT_CHARS = 64
-"""Stripping the signs from a longer text could take quadratic time."""
 _SIGNS = {
     **dict.fromkeys(("+", "c", "cr", "crdt", "credit", "h", "haben", "bij", "in", "inflow"), 1),
     **dict.fromkeys(("-", "d", "dr", "db", "dbit", "debit", "debet", "s", "soll", "af", "out", "outflow"), -1),
 }
 _UNBOOKED = re.compile("pending|vorgemerkt|offen|en attente|declined|reverted|failed|rejected", re.IGNORECASE)
-_NEGATIVE_MARKS = frozenset({"-", "−", "–", "(", "DR", "D", "S"})
-_SIGN_MARK = re.compile(r"[-−–+()]|(?<![A-Za-z])(?:CR|DR|[SHCD])$")
-_DATE = re.compile(r"([0-9]{1,4})([-./ ]) ?([0-9]{1,2}|[A-Za-z]{3})\2 ?([0-9]{1,4})(?![0-9])")
-_MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
+_BALANCE_LABEL = re.compile(
+    r"\W*(?:(opening|closing|beginning|ending) balance|(anfangs|end|schluss)saldo|(alter |neuer )?kontostand"
+    r"|solde? (au|initial|final)|saldo$|saldo (\w+ )?(anterior|ini[zc]ial|final))",
+    re.IGNORECASE,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,98 +82,36 @@ class CsvLayoutError(InvalidInputError):
 
 def read_csv(text: str, layout: CsvLayout) -> BankStatement:
     """Return a CSV file as one statement. Raises ParseError if it is not a table, and otherwise CsvLayoutError."""
-    table = _StatementTable(*_split_table(text), layout)
+    table = _StatementTable(split_table(text), layout)
     try:
         return table.read()
     except ParseError as error:
         raise CsvLayoutError(
-            error, table.list_examples(), {name: indexes[0] + 1 for name, indexes in table.columns.items()}
+            error,
+            table.list_examples(),
+            {name: indexes[0] + 1 for name, indexes in table.columns.items() if name in FIELD_LABELS},
         ) from error
 
 
-def _split_table(text: str) -> tuple[list[str], list[tuple[int, list[str]]]]:
-    """Return the header, which is blank if the file has none, and the rows below it with their line numbers."""
-    reader = csv.reader(io.StringIO(text, newline=""), delimiter=max(_DELIMITERS, key=lambda d: _score(text, d)))
-    try:
-        rows = [(reader.line_num, [cell.strip() for cell in cells]) for cells in reader if "".join(cells).strip()]
-    except csv.Error as error:
-        raise ParseError("it is not a camt.053, MT940 or CSV file") from error
-    head = [cells for _, cells in rows[:_MAX_PREAMBLE_ROWS]]
-    for index, cells in enumerate(head):
-        if _is_header(cells):
-            return cells, rows[index + 1 :]
-    # The header is unknown or missing, so look for the first transaction. Dated rows above a header are a preamble.
-    dated = [index for index, cells in enumerate(head) if len(cells) > 2 and any(map(_is_date, cells))]
-    width = max((len(head[index]) for index in dated), default=0)
-    for index in dated:
-        above = head[index - 1] if index else []
-        if (
-            len(above) >= width - 1
-            and sum(map(bool, above)) > max(2, width // 2)
-            and not re.search("[0-9]{2}", " ".join(above))
-        ):
-            if any(
-                len(head[other]) == len(head[index]) and head[other].count("") <= width // 2
-                for other in dated
-                if other < index
-            ):
-                break
-            return above, rows[index:]
-    if dated:
-        has_header = dated[0] > 0 and len(head[dated[0] - 1]) >= len(head[dated[0]]) - 1
-        return head[dated[0] - 1] if has_header else [""] * len(head[dated[0]]), rows[dated[0] :]
-    raise ParseError("it is not a camt.053, MT940 or CSV file")
-
-
-def _score(text: str, delimiter: str) -> tuple[bool, int, int]:
-    """Rate a delimiter by whether it yields a known header, and then by how many rows have the same width."""
-    try:
-        rows = list(islice(csv.reader(io.StringIO(text[:65_536], newline=""), delimiter=delimiter), _MAX_PREAMBLE_ROWS))
-    except csv.Error:
-        return False, 0, 0
-    widths = Counter(len(cells) for cells in rows if len(cells) > 2 and any(map(_is_date, map(str.strip, cells))))
-    width, count = widths.most_common(1)[0] if widths else (0, 0)
-    return any(map(_is_header, rows)), count, width
-
-
-def _is_header(cells: Sequence[str]) -> bool:
-    columns = guess_columns(cells)
-    return "date" in columns and not columns.keys().isdisjoint({"amount", "credit"})
-
-
-def _is_date(text: str) -> bool:
-    return any(_parse_date(text, order) for order in DATE_ORDERS)
+def _is_balance(cells: list[str]) -> bool:
+    """Return whether a row has a balance's label and no other words. A payer may use the same label."""
+    texts = [cell for cell in cells if re.search(r"[^\W\d]{4}", cell)]
+    return len(texts) == 1 and bool(_BALANCE_LABEL.match(texts[0])) and not find_payment_references(texts[0])
 
 
 def _has_number(text: str) -> bool:
-    return re.search(r"\w[- ]\d{3}", text) is not None and not _is_date(text)
-
-
-def _parse_date(text: str, order: str) -> date | None:
-    """Return a date if it can be read in this order. Two-digit years come last, and points never follow the month."""
-    with suppress(ValueError):
-        if re.fullmatch(r"20[0-9]{6}(?:[0-9]{6}\[.*)?", text):
-            return date.fromisoformat(text[:8])
-        if match := _DATE.match(text):
-            first, separator, middle, last = match.groups()
-            if len(first) == 4:
-                order = "ymd"
-            elif separator == "." or middle.isalpha():
-                order = "dmy"
-            number = _MONTHS.index(middle.lower()) + 1 if middle.isalpha() else int(middle)
-            parts = dict(zip(order, (int(first), number, int(last)), strict=True))
-            return date(parts["y"] + (2_000 if parts["y"] < 100 else 0), parts["m"], parts["d"])
-    return None
+    return re.search(r"\w[- ]\d{3}", text) is not None and not is_date(text)
 
 
 class _StatementTable:
     """Turns the rows of a CSV file into entries."""
 
-    def __init__(self, header: list[str], rows: list[tuple[int, list[str]]], layout: CsvLayout) -> None:
-        self.columns = guess_columns(header)
-        self._header = header
-        self._rows = rows
+    def __init__(self, table: CsvTable, layout: CsvLayout) -> None:
+        self.columns = guess_columns(table.header)
+        self._notes, self._header, self._rows = table
+        self._details: dict[int, list[str]] = {}
         self._layout = layout
+        self._proof: csv_inference.AmountReading | None = None
 
     def list_examples(self) -> list[str]:
         """Return each column's header and first value."""
@@ -177,52 +123,167 @@ class _StatementTable:
 
     def read(self) -> BankStatement:
         """Return the statement. Raises ParseError."""
+        self._trim_rows()
         self._infer_columns()
         self._resolve_columns()
-        rows = [(line, cells) for line, cells in self._rows if any(self._get_amounts(cells))]
+        rows = self._group_rows()
+        if not rows and any(len(cells) >= len(self._header) - 1 or is_entry(cells) for _, cells in self._rows):
+            raise ParseError("choose the columns for the date and the amount")
         booked = [
             (line, cells)
             for line, cells in rows
             if not _UNBOOKED.search(f"{self._get(cells, 'status')} {self._get(cells, 'date')}")
+            and (self._get(cells, "date") or not any(map(is_date, cells)))  # only a value date so far
         ]
         cell_rows = [cells for _, cells in booked]
         self._check_signs(cell_rows)
         numbers = (text for cells in cell_rows for text in (*self._get_amounts(cells), self._get(cells, "balance")))
-        decimal = self._layout.decimal or money.detect_decimal_separator(numbers)
-        order = self._layout.date_order or _detect_date_order({self._get(cells, "date") for cells in cell_rows})
-        entries, balances = [], []
+        decimal = self._layout.decimal or money.detect_decimal_separator(split_amount(text)[1] for text in numbers)
+        others = [*self._notes, *(cell for cells in cell_rows[:MAX_SAMPLE_ROWS] for cell in cells if len(cell) <= 10)]
+        order = self._layout.date_order or detect_date_order(
+            [self._get(cells, "date") for cells in cell_rows], others, decimal
+        )
+        entries, balances, fees, changes = [], [], [], []
         for line, cells in booked:
             try:
-                entries.append(entry := self._read_entry(cells, decimal, order))
+                entries.append(entry := self._read_entry(cells, self._details.get(line, []), decimal, order))
                 balance = self._get(cells, "balance")
                 balances.append(_parse_amount(balance, entry.currency, decimal) if balance else None)
+                if fee := self._get(cells, "fee").strip("0.,") and self._get(cells, "fee"):
+                    fees.append(
+                        StatementEntry(
+                            entry.booked_on, -abs(_parse_amount(fee, entry.currency, decimal)), entry.currency
+                        )
+                    )
+                changes.append(
+                    replace(entry, amount_minor=entry.amount_minor + fees[-1].amount_minor) if fee else entry
+                )
             except ParseError as error:
                 raise ParseError("in line {line}, {reason}", line=line, reason=error) from error
         currency = entries[0].currency if entries else "XXX"
         is_whole = entries and all(re.fullmatch("-?[0-9]{3,}", self._get(cells, "amount")) for cells in cell_rows)
-        if is_whole and money.currency_exponent(currency) and not self._layout.decimal:
+        if is_whole and not decimal and money.currency_exponent(currency):
             raise ParseError("the amounts could be in cents; if they are not, choose the decimal separator")
         return BankStatement(
-            "CSV", "", currency, tuple(entries), *_get_balances(entries, balances), len(rows) - len(booked)
+            "CSV", "", currency, (*entries, *fees), *_get_balances(changes, balances), len(rows) - len(booked)
         )
+
+    def _trim_rows(self) -> None:
+        """Move the balances before and after the transactions to the notes."""
+        dated = [index for index, (_, cells) in enumerate(self._rows) if any(map(is_date, cells))]
+        edges, rows = {*dated[:2], *dated[-2:]} | (set(range(len(self._rows))) - set(dated)), []
+        for index, (line, cells) in enumerate(self._rows):
+            if index in edges and _is_balance(cells):
+                self._notes += cells
+            else:
+                rows.append((line, cells))
+        self._rows = rows
+
+    def _group_rows(self) -> list[CsvRow]:
+        """Return the rows with an amount, without totals and the parts of a batch. Keep the text below each."""
+        groups: list[tuple[CsvRow, list[CsvRow]]] = []
+        for line, cells in self._rows:
+            day, has_amount = self._get(cells, "date"), bool(re.search("[0-9]", "".join(self._get_amounts(cells))))
+            if line in (self._rows[0][0], self._rows[-1][0]) and self._is_total(cells, groups):
+                continue
+            if has_amount and (day or not groups or any(map(is_date, cells))):
+                groups.append(((line, cells), []))
+            elif groups and not day:
+                groups[-1][1].append((line, cells))
+            elif is_date(day) and any(text.strip("-") for text in self._get_amounts(cells)):
+                groups.append(((line, cells), []))  # reported as unreadable
+        rows = []
+        for row, below in groups:
+            rows.append(row)
+            parts = [part for part in below if self._estimate(part[1])]
+            if parts and row is groups[-1][0]:
+                amounts = [self._estimate(cells) for _, cells in rows]
+                credit = sum(amount for amount in amounts if amount > 0)
+                totals = abs(sum(amounts)), credit, credit - sum(amounts)
+                parts = [part for part in parts if abs(self._estimate(part[1])) not in totals]
+            if parts and sum(self._estimate(cells) for _, cells in parts) != self._estimate(row[1]):
+                rows += parts
+            self._details[row[0]] = [cell for _, cells in below for cell in cells]
+        return rows
+
+    def _is_total(self, cells: list[str], groups: list[tuple[CsvRow, list[CsvRow]]]) -> bool:
+        if any(map(is_date, cells)):
+            return False
+        amounts = list(map(csv_inference.parse_hundredths, self._get_amounts(cells)))
+        is_sum = len(groups) > 1 and self._estimate(cells) == sum(self._estimate(row[1]) for row, _ in groups)
+        return all(amounts) and (len(amounts) > 1 or is_sum)
+
+    def _estimate(self, cells: list[str]) -> int:
+        first, *debit = (csv_inference.parse_hundredths(text) or 0 for text in self._get_amounts(cells))
+        return first - abs(sum(debit))
+
+    @cached_property
+    def _account_currency(self) -> str:
+        """The currency in the balance's header or in the notes, or else the layout's."""
+        codes = [get_header_currency(self._header[index]) for index in self.columns.get("balance", ())]
+        notes = (cell for cell in self._notes if re.search("[0-9:]", cell) or len(cell) == 3)
+        words = (word for cell in notes for word in re.findall(r"\b[A-Z]{3}\b|[€£]", cell))
+        stated = set(filter(None, codes)) or set(filter(None, map(find_currency, words)))
+        if len(stated) > 1 and self._layout.currency not in stated:
+            raise ParseError("several columns could be the currency; choose one")
+        return stated.pop() if len(stated) == 1 else self._layout.currency
+
+    def _get_currency(self, cells: list[str]) -> str:
+        """Return the currency that is stated nearest to the amount."""
+        names = ("amount",) if "amount" in self.columns else ("credit", "debit")
+        index = next(self.columns[name][0] for name in names if self._get(cells, name))
+        stated = self._get(cells, "currency")
+        beside = "".join(cells[index + 1 : index + 2]) if len(names) > 1 else ""
+        return (
+            get_header_currency(self._header[index])
+            or find_currency(stated)
+            or stated
+            or (find_currency(cells[index]) if len(names) > 1 else "")
+            or (find_currency(beside) if len(beside) == 3 else "")
+            or self._account_currency
+        ).upper()
+
+    def _infer_amounts(self, values: csv_inference.ColumnValues) -> None:
+        """Take the amounts that a balance proves, or else those that the header names, or else the only ones."""
+        numbers, fields = csv_inference.list_numbers(values), ("amount", "credit", "debit", "balance")
+        exact = {name: self.columns.pop(name) for name in fields if name in self.columns}
+        named = guess_loosely(self._header, [i for i in numbers if all(i not in old for old in exact.values())]) | exact
+        has_amount = len(exact.get("amount", ())) == 1 and any(values.get(exact["amount"][0], ()))
+        if "credit" in named and "debit" in named and not has_amount:
+            named.pop("amount", None)
+        if len({tuple(values.get(index, ())) for index in named.get("amount", ())}) == 1:
+            del named["amount"][1:]
+        proof = csv_inference.prove_by_balance(values, numbers)
+        # A card's balance is a debt, and would prove the opposite signs.
+        if proof and proof.columns.get("credit", proof.columns.get("amount")) not in named.get("debit", ()):
+            self._proof, inferred = proof, proof.columns
+        elif "amount" in named or "credit" in named:
+            self.columns = {name: old for name, old in self.columns.items() if old not in named.values()} | named
+            return
+        else:
+            taken = {index for indexes in named.values() for index in indexes}
+            inferred = csv_inference.infer_by_shape(values, {i: numbers[i] for i in numbers if i not in taken})
+            self.columns |= named
+        self.columns = {name: old for name, old in self.columns.items() if set(old).isdisjoint(inferred.values())}
+        self.columns |= {name: [index] for name, index in inferred.items()}
 
     def _infer_columns(self) -> None:
         """Find by their values the columns that no header names."""
-        width = min(len(self._header), _MAX_SAMPLE_COLUMNS)
-        sample = [cells[:width] for _, cells in self._rows[:_MAX_SAMPLE_ROWS] if any(map(_is_date, cells[:width]))]
+        width = min(len(self._header), MAX_SAMPLE_COLUMNS)
+        sample = [cells[:width] for _, cells in self._rows[:MAX_SAMPLE_ROWS] if is_entry(cells[:width])]
         values = dict(enumerate(zip_longest(*sample, fillvalue="")))
-        dates = [index for index, texts in values.items() if all(map(_is_date, texts))]
-        values = {index: texts for index, texts in values.items() if index not in dates and any(texts)}
-        if self.columns.keys().isdisjoint({"amount", "credit"}):
-            amounts = infer_amount_columns(values)
-            if all(amounts.get("amount") != self.columns.get(name, []) for name in ("balance", "debit")):
-                self.columns = {
-                    name: old for name, old in self.columns.items() if old not in amounts.values()
-                } | amounts
+        dates = [index for index, texts in values.items() if 2 * sum(map(is_date, texts)) > len(texts)]
+        # A date that never changes, beside one that does, is when the file was made or its period began.
+        constant = [index for index in dates if len({text[:10] for text in values[index]}) == 1]
+        dates.sort(key=lambda index: index in constant and len(sample) > 2)
+        values = {index: texts for index, texts in values.items() if index not in dates}
+        self._infer_amounts(values)
         known = {index for indexes in self.columns.values() for index in indexes}
         currencies = {
             tuple(map(find_currency, texts)): index for index, texts in values.items() if all(map(find_currency, texts))
         }
+        if len(currencies) > 1:  # an account has one currency; what varies is that of a purchase
+            currencies = {codes: index for codes, index in currencies.items() if len(set(codes)) == 1} or currencies
         words = [
             index
             for index, texts in values.items()
@@ -268,8 +329,8 @@ class _StatementTable:
         """Make sure that credits can be told from debits."""
         if not rows or "amount" not in self.columns or "direction" in self.columns:
             return
-        marks = [_SIGN_MARK.findall(self._get(cells, "amount")) for cells in rows]
-        signs = [1 if _NEGATIVE_MARKS.isdisjoint(row_marks) else -1 for row_marks in marks]
+        marks = [split_amount(self._get(cells, "amount"))[0] for cells in rows]
+        signs = [mark or 1 for mark in marks]
         is_signed = -1 in signs or all(marks)
         for index in range(len(self._header)):
             stated = (_parse_sign("".join(cells[index : index + 1])) for cells in rows)
@@ -277,37 +338,42 @@ class _StatementTable:
             if all(mark and (not is_signed or mark != sign) for mark, sign in zip(stated, signs, strict=True)):
                 self.columns["direction"] = [index]
                 return
-        if not is_signed and "amount" not in self._layout.columns:
+        if "amount" in self._layout.columns:
+            return
+        if sum(signs) > 0 and re.search(r"\bcard\b", " ".join(self._header), re.IGNORECASE):
+            raise ParseError("card statements may invert the signs; confirm the amount column if money in is positive")
+        if not is_signed and not self._is_proven():
             raise ParseError(
                 "no amount has a sign; choose the column that marks credits and debits, or confirm the amount column "
                 "if all are credits"
             )
+
+    def _is_proven(self) -> bool:
+        return self._proof is not None and self.columns["amount"] == [self._proof.columns.get("amount")]
 
     def _get(self, cells: list[str], name: str) -> str:
         indexes = self.columns.get(name)
         return cells[indexes[0]] if indexes and indexes[0] < len(cells) else ""
 
     def _get_amounts(self, cells: list[str]) -> list[str]:
-        return [self._get(cells, name) for name in (("amount",) if "amount" in self.columns else ("credit", "debit"))]
+        if "amount" in self.columns:
+            return [self._get(cells, "amount")]
+        return [self._get(cells, "credit"), self._get(cells, "debit")]
 
-    def _read_entry(self, cells: list[str], decimal: str | None, order: str) -> StatementEntry:
+    def _read_entry(self, cells: list[str], details: list[str], decimal: str | None, order: str) -> StatementEntry:
         if any(cells[len(self._header) :]):  # an unquoted decimal comma would shift the columns
             raise ParseError("there are more values than columns")
-        booked_on = _parse_date(self._get(cells, "date"), order)
+        booked_on = parse_date(self._get(cells, "date"), order)
         if booked_on is None:
             raise ParseError("'{text}' is not a date", text=truncate_input(self._get(cells, "date")))
-        amount_header = self._header[(self.columns.get("amount") or self.columns["credit"])[0]]
-        stated = self._get(cells, "currency")
-        currency = (
-            get_header_currency(amount_header) or find_currency(stated) or stated or self._layout.currency
-        ).upper()
+        currency = self._get_currency(cells)
         texts = [cells[index] for index in self.columns.get("text", ()) if index < len(cells)]
         references = [cell for cell in cells if "rf" in cell.lower() and find_payment_references(cell)]
         return StatementEntry(
             booked_on,
             self._read_amount(cells, currency, decimal),
             currency,
-            join_texts(*texts, *references),
+            join_texts(*texts, *details, *references),
             join_texts(self._get(cells, "name")),
             join_texts(self._get(cells, "iban")).replace(" ", ""),
             join_texts(self._get(cells, "id")),
@@ -322,7 +388,7 @@ class _StatementTable:
         if "direction" not in self.columns:
             return amounts[0]
         sign = _parse_sign(mark := self._get(cells, "direction"))
-        if not sign:
+        if not (sign := sign or (self._proof.signs.get(mark, 0) if self._proof else 0)):
             raise ParseError("'{text}' means neither credit nor debit", text=truncate_input(mark))
         if sign > 0 > amounts[0]:
             raise ParseError("a credit has a negative amount")
@@ -335,15 +401,14 @@ def _parse_sign(mark: str) -> int:
 
 def _parse_amount(text: str, currency: str, decimal: str | None) -> int:
     """Parse "-1.234,50", "1,234.50-", "(12.00)", "12,00 S" or "€12.00" into minor units."""
-    if len(text) > _MAX_AMOUNT_CHARS:
+    if len(text) > MAX_AMOUNT_CHARS:
         raise ParseError("'{text}' is not a valid amount in {currency}", text=truncate_input(text), currency=currency)
-    is_negative = not set(_SIGN_MARK.findall(text)).isdisjoint(_NEGATIVE_MARKS)
-    symbols = {"EUR": "€", "GBP": "£"}.get(currency, "$" if currency.endswith("D") else "")
-    digits = re.sub(
-        r"^[-−–+( ]+|[-−–+) ]+$| ?(?<![A-Za-z])(?:CR|DR|[SHCD])$",
-        "",
-        text.replace(currency, "").replace(symbols, "").strip(),
-    )
+    sign, digits, unit = split_amount(text)
+    if unit and currency not in CURRENCIES_BY_SYMBOL.get(unit, unit):
+        digits += f" {unit}"
+    if not money.currency_exponent(currency) and re.fullmatch("[0-9]{1,3}(?:,[0-9]{3})+", digits) and not decimal:
+        decimal = "."
+    digits = "0" + digits if digits[:1] in ".," else digits
     try:
         number = money.parse_number(digits, decimal=decimal)
     except ParseError:
@@ -352,14 +417,7 @@ def _parse_amount(text: str, currency: str, decimal: str | None) -> int:
         raise
     if decimal and re.search(rf"{re.escape('.' if decimal == ',' else ',')}[0-9]{{1,2}}$", digits):
         raise ParseError("'{text}' is ambiguous; choose the decimal separator", text=digits)
-    return to_minor(-number if is_negative else number, currency)
-
-
-def _detect_date_order(texts: set[str]) -> str:
-    day_first, month_first = ([_parse_date(text, order) for text in texts] for order in ("dmy", "mdy"))
-    if day_first != month_first and day_first.count(None) == month_first.count(None):
-        raise ParseError("the dates could have the day or the month first; choose the date format")
-    return "mdy" if month_first.count(None) < day_first.count(None) else "dmy"
+    return to_minor(-number if sign < 0 else number, currency)
 
 
 def _get_balances(entries: list[StatementEntry], balances: list[int | None]) -> tuple[int | None, int | None]:
@@ -368,8 +426,6 @@ def _get_balances(entries: list[StatementEntry], balances: list[int | None]) -> 
         return None, None
     ascending = balances[0] - entries[0].amount_minor, balances[-1]
     descending = balances[-1] - entries[-1].amount_minor, balances[0]
-    if entries[0].booked_on == entries[-1].booked_on:
-        is_ascending = ascending[1] - ascending[0] == sum(entry.amount_minor for entry in entries)
-    else:
-        is_ascending = entries[0].booked_on < entries[-1].booked_on
-    return ascending if is_ascending else descending
+    pairs = (ascending, descending) if entries[0].booked_on <= entries[-1].booked_on else (descending, ascending)
+    total_minor = sum(entry.amount_minor for entry in entries)
+    return next((pair for pair in pairs if pair[1] - pair[0] == total_minor), pairs[0])

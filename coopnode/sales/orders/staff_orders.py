@@ -27,8 +27,9 @@ from coopnode.sales.cart import checkout
 from coopnode.sales.cart.models import validate_item_quantity
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.discounts import codes
-from coopnode.sales.guests import email_consent
+from coopnode.sales.guests import email_consent, expiry
 from coopnode.sales.orders import (
+    automatic_texts,
     buyer_automation,
     customers,
     descriptions,
@@ -40,6 +41,7 @@ from coopnode.sales.orders import (
 )
 from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.sales.orders.rpc_schemas import (
+    CloseOrder,
     CorrectCustomer,
     CreateOrder,
     CustomerDetails,
@@ -144,7 +146,8 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
     if request.customer.vat_id or request.customer.peppol:
         raise InvalidInputError("Enter a VAT ID or Peppol ID with the billing details of the invoice.")
     before = loading.load_customer_details(mailbox, order)
-    after = customers.correct_details(before, request.customer)
+    kept = msgspec.structs.replace(before, **{name: getattr(CustomerDetails(), name) for name in request.remove})
+    after = customers.correct_details(kept, request.customer)
     _check_destination(SellerTerms(tx, context, context.member_id), order, before, after)
     if (
         after.shipping_address != before.shipping_address
@@ -153,6 +156,8 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
         raise InvalidInputError("This address is outside the delivery radius.")
     if changed := [name for name in loading.CORRECTABLE_FIELDS if getattr(before, name) != getattr(after, name)]:
         private = select_fields(msgspec.to_builtins(after), *changed)
+        if removed := [name for name in changed if name not in private]:
+            private["removed"] = removed
         with sending.checking_event():
             events.validate_private_fields(private)
             get_next_status(OrderSide.SELLER, OrderEventKind.CORRECT_CUSTOMER, order.status)
@@ -162,6 +167,23 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
     if "email" in changed and (checkout_id := loading.find_own_checkout(mailbox, order)):
         tx.email_subscriptions.delete(checkout_id)  # The consent was that of the old address.
         email_consent.request_consent(tx, context, checkout_id, after.email, thread_id, GUEST_SIDE)
+    return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
+
+
+def close_order(tx: Transaction, context: NodeContext, request: CloseOrder) -> OrderView:
+    """End a sale as if it had expired, whatever the buyer has reported. Raises InvalidInputError."""
+    mailbox, thread_id = MessageBox(tx, context), operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
+    order = operations.load_order(mailbox, thread_id)
+    if not order.number or order.paid_minor > order.refunded_minor or not order.total.total_minor:
+        raise InvalidInputError("Only an open order on which nothing has been paid can be closed this way.")
+    if not request.not_collected and any(row.status is events.ShipmentStatus.READY for row in order.shipments):
+        raise InvalidInputError(
+            "These goods are ready for pickup. Close the order as not collected, or record the handover first."
+        )
+    text = automatic_texts.NOT_COLLECTED if request.not_collected else automatic_texts.NOT_PAID
+    for body in expiry.build_expiry_events(order, text):
+        fields = {name: value for name, value in body.items() if name != "event"}
+        operations.send_order_event(mailbox, thread_id, OrderSide.SELLER, OrderEventKind(body["event"]), fields)
     return operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 
@@ -197,5 +219,6 @@ def list_customers(tx: Transaction, context: NodeContext, request: ListCustomers
 OPERATIONS = (
     mutation(CreateOrder, create_order),
     mutation(CorrectCustomer, correct_customer),
+    mutation(CloseOrder, close_order),
     query(ListCustomers, list_customers),
 )

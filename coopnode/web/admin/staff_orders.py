@@ -15,7 +15,15 @@ from coopnode.common.schemas import Json
 from coopnode.inventory.operations import list_inventory
 from coopnode.inventory.rpc_schemas import ListInventory
 from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.orders.rpc_schemas import CorrectCustomer, CreateOrder, CustomerDetails, GetOrder, ListCustomers
+from coopnode.sales.orders.rpc_schemas import (
+    REMOVABLE_DETAILS,
+    CloseOrder,
+    CorrectCustomer,
+    CreateOrder,
+    CustomerDetails,
+    GetOrder,
+    ListCustomers,
+)
 from coopnode.sales.payments.methods import list_staff_methods
 from coopnode.sales.schemas import OrderItemInput, PostalAddress
 from coopnode.sales.shipping.delivery_days import load_schedules
@@ -23,7 +31,7 @@ from coopnode.storage import Transaction
 from coopnode.web.admin import lists
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors, InvalidFormError, parse_form
-from coopnode.web.admin.pages import AdminPage, PageValues
+from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import ORDER_UPDATED, flash
 from coopnode.web.shop.checkout_form import parse_address
@@ -96,6 +104,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield new_page.form("", create_order, CreateOrder)
     yield AdminPage(admin, f"{PATH}/customers", "admin/customer_list.html", load_customers).route(ListCustomers)
     page = AdminPage(admin, PATH + "/{order}/customer", "admin/order_customer.html", load_customer)
+    yield operation_route(admin, PATH + "/{order}/close", CloseOrder, PATH + "/{order}?side=seller", ORDER_UPDATED)
     yield page.route(CorrectCustomer)
     yield page.action("", CorrectCustomer, ORDER_UPDATED, _parse_correction, to=PATH + "/{order}?side=seller")
 
@@ -105,7 +114,9 @@ def _list_rows(form: Form) -> list[int]:
 
 
 def _parse_correction(form: Form) -> CorrectCustomer:
-    return CorrectCustomer(form["order"], _parse_customer(form, FormErrors()))
+    customer = _parse_customer(form, FormErrors())
+    shown = (name for name in REMOVABLE_DETAILS if name.replace("_address", "_street") in form)
+    return CorrectCustomer(form["order"], customer, tuple(name for name in shown if not getattr(customer, name)))
 
 
 def _parse_customer(form: Form, errors: FormErrors) -> CustomerDetails:

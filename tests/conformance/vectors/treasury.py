@@ -178,6 +178,20 @@ def build_treasury_vectors() -> list[Vector]:
     add_journal("reversal of a reversal", "it has no effect", ("a", 2), ("r0", 3))
     add_journal("reversal after the term", "it has no effect", ("a", 10))
 
+    def add_rebate(name: str, description: str, *rows: tuple[bytes, int, int], kind: str = "rebate") -> None:
+        values = {"a": {"kind": kind, "at_ms": 1, "amount_minor": 101, "currency": "EUR"}}
+        for index, (member, minor, at_ms) in enumerate(rows):
+            basis = {"rebate": derive_entry_id(A, b"a"), "member": member, "purchases_minor": minor}
+            values[f"b{index}"] = {"kind": "rebate_basis", "at_ms": at_ms, **basis}
+        encoded = {key: encode(value).hex() for key, value in values.items()}
+        vectors.append(make_vector(name, description, "journal", treasurer=A.hex(), until_ms=9, records=encoded))
+
+    add_rebate("divided rebate", "the larger remainder gets the last cent", (A, 1, 2), (B, 2, 2))
+    add_rebate("equal purchases", "the lower member ID gets the last cent", (A, 5, 2), (B, 5, 2))
+    add_rebate("second division", "only the first counts", (A, 1, 3), (B, 2, 2))
+    add_rebate("member named twice", "the first record counts", (A, 1, 2), (B, 2, 2), (A, 9, 2))
+    add_rebate("division of a contribution", "it has no effect", (A, 1, 2), kind="contribution")
+
     def add_witnesses(
         name: str, description: str, lists: Mapping[str, tuple[int, ...]], at_ms: int = 600, office: str = ""
     ) -> None:
@@ -216,7 +230,32 @@ def build_treasury_vectors() -> list[Vector]:
     add_witnesses(
         "long list", "it is split into two records", {"bert": tuple(range(501)), "cleo": (500,), "dora": (499, 500)}
     )
-    return vectors + build_mandate_vectors()
+    return vectors + build_mandate_vectors() + build_bill_vectors()
+
+
+def build_bill_vectors() -> list[Vector]:
+    body = {
+        "event": "document",
+        "charge": "commission",
+        "month": 202612,
+        "currency": "EUR",
+        "number": "1",
+        "at_ms": 1,
+    } | {"amount_minor": 119, "net_minor": 100, "tax_minor": 19, "tax_category": "S", "tax_bp": 1900, "credits": ""}
+
+    def make(name: str, description: str, expect: str = "ok", position: int = 0, **changes: Any) -> Vector:
+        message = make_message(
+            "anna key 0", kind="bill", author=ANNA, number=position, to=[BERT], read=[0], body=body | changes
+        )
+        return make_vector(name, description, "bill", expect, message=message.hex())
+
+    return [
+        make("commission invoice", "it is valid"),
+        make("commission paid back", "amounts can be negative", event="received", amount_minor=-119),
+        make("second bill in a thread", "each has its own", "not_a_party", 1),
+        make("bill for rent", "an unknown charge", "out_of_range", charge="rent"),
+        make("bill with an account", "an unknown field", "wrong_shape", iban="X"),
+    ]
 
 
 def build_mandate_vectors() -> list[Vector]:

@@ -26,7 +26,6 @@ from coopnode.treasury.rpc_schemas import (
     ExportJournal,
     ExportStatements,
     GetStatement,
-    GetStatementBill,
     GetTreasuryReport,
     MarkStatementPaid,
     RecordJournalEntry,
@@ -96,7 +95,7 @@ def test_all_nodes_compute_the_same_balanced_statements(transport: FakeTransport
     }
     assert sum(get_balances(transport).values()) + responses[0]["currencies"][0]["coop_fees"]["minor"] == 0
     table = transport.net.run_operation("bert", rpc(ExportStatements), period=MONTH)["text"].splitlines()
-    assert table[1].endswith(",anna,EUR,21.40,0.00,10.70,0.00,0.40,10.30,10.30")
+    assert table[1].endswith(",anna,EUR,21.40,0.00,10.70,0.00,0.40,10.30,10.30,0.00")
 
 
 def test_centrally_billed_order_cannot_be_paid_separately(transport: FakeTransport) -> None:
@@ -221,6 +220,8 @@ def test_storefront_commission_appears_on_both_statements(transport: FakeTranspo
     order = transport.execute("bert" if by_guest else "cara", place_order)
     transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="shipment")
     transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="complete")
+    if by_guest:
+        transport.execute("anna", rpc(SubmitOrderAction), order=order, side="seller", action="confirm_payment")
     publish_all_accounts(transport)
     bought = 0 if by_guest else 2_140
     balances_by_member = get_balances(transport)
@@ -254,10 +255,11 @@ def test_fee_is_billed_at_once_without_central_billing(transport: FakeTransport)
     appoint_treasurer(net, "anna")
     net.run_operation("anna", rpc(SetTreasuryAccount), account=account)
     complete_order(transport, "anna", "bert", 2)
-    bill = net.run_operation("anna", rpc(GetStatementBill))
-    assert (bill["due_minor"], bill["account"], bill["number"][:7]) == (20, account, "202701-")  # 1 % of 20.00 net
-    assert [item[2] for item in bill["items"]] == [20]
+    report = net.run_operation("anna", rpc(GetStatement))
+    (bill,) = report["statements"]
+    assert (bill["outstanding"]["minor"], report["account"], bill["number"][:7]) == (-20, account, "202701-")
+    assert [item["amount"]["minor"] for part in bill["sections"] for item in part["items"]] == [-20]  # 1 % of 20.00
     publish_all_accounts(transport)
-    assert net.run_operation("anna", rpc(GetStatementBill))["due_minor"] == 20
+    assert get_balances(transport, "anna", "outstanding")["anna"] == -20
     net.run_operation("anna", rpc(MarkStatementPaid), member=net["anna"].member_id.hex(), period=MONTH)
-    assert net.run_operation("anna", rpc(GetStatementBill), period=MONTH)["due_minor"] == 0
+    assert get_balances(transport, "anna", "outstanding")["anna"] == 0
