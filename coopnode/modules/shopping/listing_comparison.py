@@ -174,7 +174,7 @@ class _WordAlignment:
         folded, nouns = tokenizer.fold_text(title), tokenizer.fold_text(" ".join(filter(str.istitle, title.split())))
         is_food = any(word.is_food or (word.number and word.text.endswith(("g", "ml"))) for word in self._title.words)
         is_modifier = (not is_food and any(word.text in nouns for word in after)) or any(
-            re.search(rf"{re.escape(word.text)}-?[a-z]{{3}}", folded)
+            re.search(rf"{re.escape(word.text)}(?:-[a-z]|[a-z]{{3}})", folded)
             or {name.language for name in word.phrase.names} == {"en"}
             for word in heads
         )
