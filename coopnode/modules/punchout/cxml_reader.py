@@ -23,6 +23,7 @@ from coopnode.modules.punchout.models import (
 from coopnode.protocol.limits import MAX_ORDER_LINES
 from coopnode.sales.schemas import PostalAddress
 
+FILES_REFUSED = "Attached files cannot be passed on. Remove them, or send web links."
 MAX_DOCUMENT_BYTES = 4 * 1024 * 1024
 MAX_NODES, MAX_TEXT_CHARS = 150_000, 2_000
 MAX_ITEMS = 2 * MAX_ORDER_LINES
@@ -172,7 +173,7 @@ def _read_note(parent: Element) -> str:
                 lines.append(f"{child.tag}: {' '.join(words)}")
     urls = [_get_text(attachment, "URL").lower() for attachment in parent.iter("Attachment")]
     if any(url.startswith("cid:") for url in urls):
-        raise PunchOutError(450, "Attached files cannot be passed on. Remove them, or send web links.")
+        raise PunchOutError(450, FILES_REFUSED)
     if not all(url.startswith(("https://", "http://")) for url in urls):
         lines.append("Attached files are not passed on. Ask the buyer for them.")
     return "\n".join(lines)

@@ -75,7 +75,7 @@ class _PunchOutPages:
 
     async def _dispatch(self, request: web.Request) -> tuple[str, str]:
         node, site = self._node, get_site_url(self._node, request)
-        data = await _read_document(request)
+        data, has_files = await _read_document(request)
         async with self._parser_slot:
             envelope, secret, element = await asyncio.to_thread(
                 lambda: cxml_reader.read_request(cxml_reader.parse_document(data))
@@ -91,6 +91,8 @@ class _PunchOutPages:
                 token = await node.write(service.create_start_token, node.context, connection, session)
                 return "", cxml_writer.write_start_page(f"{site}{START_PATH}/{token}")
             case "OrderRequest":
+                if has_files:
+                    raise PunchOutError(450, cxml_reader.FILES_REFUSED)
                 order = await asyncio.to_thread(cxml_reader.read_order, element, envelope)
                 return await self._order(request, connection.account_id, order), ""
         raise PunchOutError(450, "Only ProfileRequest, PunchOutSetupRequest and OrderRequest are supported.")
@@ -214,21 +216,17 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     yield web.get(TRANSFER_PATH, pages.show_transfer)
 
 
-async def _read_document(request: web.Request) -> bytes:
-    """Return the cXML document in a request. It is the first MIME part, if any; attachments are not read."""
+async def _read_document(request: web.Request) -> tuple[bytes, bool]:
+    """Return the cXML document in a request, which is the first MIME part if any, and whether more parts follow."""
     try:
         if request.content_type != "multipart/related":
-            return await read_body(request, cxml_reader.MAX_DOCUMENT_BYTES)
+            return await read_body(request, cxml_reader.MAX_DOCUMENT_BYTES), False
         body = MultipartBody(request, cxml_reader.MAX_DOCUMENT_BYTES)
         part, data = await body.next_part(), await body.read_part(cxml_reader.MAX_DOCUMENT_BYTES)
         encoding = "" if part is None else part.headers.get(hdrs.CONTENT_TRANSFER_ENCODING, "").lower()
-        return (
-            binascii.a2b_base64(data)
-            if encoding == "base64"
-            else binascii.a2b_qp(data)
-            if encoding == "quoted-printable"
-            else data
-        )
+        if encoding in ("base64", "quoted-printable"):
+            data = binascii.a2b_base64(data) if encoding == "base64" else binascii.a2b_qp(data)
+        return data, await body.next_part() is not None
     except (NodeError, binascii.Error) as error:
         raise PunchOutError(406, str(error)) from error
 

@@ -199,6 +199,8 @@ async def test_third_party_samples_are_accepted(admin: BuyerBrowser) -> None:
     multipart = b"--x\r\nContent-Type: text/xml\r\n\r\n%b\r\n--x\r\n\r\nPDF\r\n--x--" % sample.replace(
         b'Mode="test"', b'Mode="production"'
     )
+    assert get_status(await post(shop, multipart, "multipart/related; boundary=x")).startswith("450 Attached")
+    multipart = multipart.replace(b"--x\r\n\r\nPDF\r\n", b"")
     assert "Sent to 1" in get_status(await post(shop, multipart, "multipart/related; boundary=x"))
     assert (await shop.node.execute(ListOrders(side="seller"))).orders[0].total.minor == 8_500  # type: ignore[union-attr]
 
