@@ -9,6 +9,7 @@ from contextlib import suppress
 from datetime import date, datetime, timedelta
 from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message, to_date
 from coopnode.core.context import NodeContext
@@ -37,7 +38,8 @@ def get_report(tx: Transaction, context: NodeContext, request: schemas.GetBookRe
     first, last = _parse_period(context, request.period)
     books, ordinal = service.load_books(MessageBox(tx, context), last), tx.meta.get_int(service.CLOSED_DAY_KEY)
     ordinal = max([ordinal, *(closing.ordinal for closing in closings.list_closings(MessageBox(tx, context)))])
-    closed, tables = str(date.fromordinal(ordinal)) if ordinal else "", reports.build_tables(books.entries, first)
+    closed = str(date.fromordinal(ordinal)) if ordinal else ""
+    tables = reports.build_tables(books.entries, first, lambda entry: _get_customer(tx, context, entry))
     return schemas.BookReport(str(first), str(last), closed, books.undocumented, _list_warnings(tx, books), tables)
 
 
@@ -92,6 +94,13 @@ def close_books(tx: Transaction, context: NodeContext, request: schemas.CloseBoo
     tx.meta.set_int(service.CLOSED_DAY_KEY, max(last.toordinal(), tx.meta.get_int(service.CLOSED_DAY_KEY)))
     tx.meta.set_int(_CLOSED_AT_KEY, context.env.now_ms())
     return get_report(tx, context, schemas.GetBookReport(request.period))
+
+
+def _get_customer(tx: Transaction, context: NodeContext, entry: schemas.BookEntry) -> str:
+    """Return the name on an entry's order. Unlike one on an invoice, it stays out of the books and can be erased."""
+    if not entry.order or (row := tx.orders.get(bytes.fromhex(entry.order_id), OrderSide.SELLER)) is None:
+        return ""
+    return row.customer or ("" if row.for_guest else CatalogReader(tx, context).get_member_name(row.member_id))
 
 
 def _parse_period(context: NodeContext, text: str) -> tuple[date, date]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from datetime import date
 
 from msgspec.structs import replace
@@ -35,8 +35,10 @@ _COLUMNS = {
 }
 
 
-def build_tables(entries: Sequence[BookEntry], first_day: date) -> dict[str, ReportTable]:
-    """Return a period's report, given all entries up to its end."""
+def build_tables(
+    entries: Sequence[BookEntry], first_day: date, get_customer: Callable[[BookEntry], str]
+) -> dict[str, ReportTable]:
+    """Return a period's report, given all entries up to its end. *get_customer* names those that no invoice does."""
     sales = [entry for entry in entries if entry.day >= first_day and entry.number]
     payments = [entry for entry in entries if entry.day >= first_day and not entry.number]
     in_eu = [entry for entry in sales if entry.is_foreign and entry.country in {*EU_COUNTRIES, "XI"}]
@@ -47,7 +49,10 @@ def build_tables(entries: Sequence[BookEntry], first_day: date) -> dict[str, Rep
         latest = entry if before is None or entry.type in ("invoice", "receipt") else before
         open_minor = entry.open_minor + (before.open_minor if before else 0)
         balances[key] = replace(latest, paid_minor=latest.gross_minor - open_minor)
-    owed, advances = ([entry for entry in balances.values() if sign * entry.open_minor > 0] for sign in (1, -1))
+    unsettled = [
+        replace(entry, party=entry.party or get_customer(entry)) for entry in balances.values() if entry.open_minor
+    ]
+    owed, advances = ([entry for entry in unsettled if sign * entry.open_minor > 0] for sign in (1, -1))
     return {
         "sales": _sum(Message("Sales"), sales, "currency", "net tax rounding gross"),
         "tax": _sum(Message("Tax by rate and country"), sales, "country tax_category tax_percent", "net tax"),

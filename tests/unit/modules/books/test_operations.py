@@ -217,3 +217,10 @@ def test_closing_survives_a_restore(env: OrderEnvironment, loses_a_sale: bool) -
     assert (result["closed_until"], "Not all entries" in str(result["warnings"])) == ("2027-03-31", loses_a_sale)
     assert (export(env, "journal") != journal) == loses_a_sale
     assert (report(env, "payments"), report(env, "payments", "2027-04")) == ([], [("transfer", 1_785)])
+
+
+def test_receivable_with_only_a_receipt_names_the_customer(env: OrderEnvironment) -> None:
+    sell_for_cash(env, is_paid=False, customer={"name": "Bo Other"})
+    complete(env)
+    assert [(row[2], row[-1]) for row in report(env, "receivables")] == [("Bo Other", 3_450)]
+    assert b"Bo Other" not in export(env, "journal")
