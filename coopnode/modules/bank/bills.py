@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from functools import cache, cached_property, partial
+from itertools import accumulate
 
 from coopnode.modules.bank.duplicates import normalize_text
 from coopnode.modules.bank.tables import BankTransactionRow
@@ -47,6 +48,11 @@ class BillIndex:
     def get_due(self, keys: list[BillKey], row: BankTransactionRow) -> dict[BillKey, int]:
         """Return what is open of the charges in a transaction's currency."""
         balances = {key: service.load_balances(self._tx, self._context, key.month).get(key) for key in keys}
+        if len(keys) == 1 and (item := balances[keys[0]]) and keys[0].currency == row.currency:
+            # An invoice is paid as it was issued, even if the charge has grown or a rebate was divided since.
+            invoiced = accumulate(record.amount_minor for record in self._documents if record.key == keys[0])
+            if item.paid_minor < (paid := item.paid_minor + row.amount_minor) <= item.total_minor and paid in invoiced:
+                return {keys[0]: row.amount_minor}
         return {key: max(0, item.due_minor) for key, item in balances.items() if item and key.currency == row.currency}
 
     def may_be_meant(self, row: BankTransactionRow) -> bool:

@@ -79,7 +79,7 @@ def issue_bill(tx: Transaction, context: NodeContext, request: schemas.IssueBill
         if left_minor > 0:
             fields = issuing.get_defaults(mailbox, key, documents) | entered
             numbers.append(issuing.issue_document(mailbox, key, left_minor, balance, fields))
-        for invoice in (earlier + own)[::-1]:
+        for invoice in (own if request.void else earlier + own)[::-1]:
             credited = (row for row in documents if (row.credits, row.key.debtor) == (invoice.number, key.debtor))
             if (minor := min(-left_minor, invoice.amount_minor + sum(row.amount_minor for row in credited))) > 0:
                 fields = issuing.get_defaults(mailbox, key, [invoice]) | ({} if invoice.thread_id else entered)

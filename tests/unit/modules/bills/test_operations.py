@@ -29,6 +29,7 @@ from coopnode.modules.bills.rpc_schemas import ExportBill, IssueBill, ListBills,
 from coopnode.modules.bills.tables import BillKey, BillRecord, BillTable
 from coopnode.modules.books.operations import export_books
 from coopnode.modules.books.rpc_schemas import ExportBooks, GetBookReport
+from coopnode.modules.ownership.rpc_schemas import DivideRebate
 from coopnode.modules.storefronts.rpc_schemas import GrantLicense, MarkCommissionsPaid
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.guests.emails import decode_email
@@ -36,7 +37,7 @@ from coopnode.sales.invoices.emails import iter_attachments
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.orders import buyer_automation
 from coopnode.storage import Transaction
-from coopnode.treasury.rpc_schemas import ExportJournal, GetStatement, SetTreasuryAccount
+from coopnode.treasury.rpc_schemas import ExportJournal, GetStatement, RecordJournalEntry, SetTreasuryAccount
 from tests.support.bank_files import camt, camt_entry
 from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.test_recovery import back_up, restore
@@ -221,3 +222,43 @@ def test_claims_change_no_debt(env: OrderEnvironment) -> None:
 
     env.post.execute("bert", forge)
     assert env.net["cara"].context.database.read(lambda tx: tx.table(BillTable).list_all()) == []
+
+
+def test_invoice_is_paid_as_issued_after_the_commission_has_grown(env: OrderEnvironment) -> None:
+    env.send_event("anna", order := sell(env, is_direct=False), "confirm_payment", amount_minor=5_350)
+    number = issue(env, "bert", tax="19", **PARTY)
+    env.send_event("anna", order, "confirm_payment", amount_minor=16_050)
+    for text in (number, f"{number} again"):
+        pay(env, "bert", 595, text)
+        assert get_bill(env, "bert")["outstanding"]["minor"] == 1_785
+    assert read_totals(env, issue(env, "bert")) == ["15.00", "2.85", "17.85"]
+
+
+@pytest.mark.parametrize("euros", [5, 30])
+def test_fee_invoice_is_paid_as_issued_after_a_rebate(env: OrderEnvironment, euros: int) -> None:
+    sell(env)
+    number = issue(env, "cara", tax="19", **PARTY)
+    entry = env.post.execute(
+        "cara", rpc(RecordJournalEntry), kind="rebate", amount=str(euros), currency="EUR", name="Works"
+    )
+    env.post.execute("cara", rpc(DivideRebate), rebate=entry["id"], report="anna,10", total="10")
+    pay(env, "cara", 1_190, number)
+    (statement,) = env.post.execute("anna", rpc(GetStatement), period=MONTH)["statements"]
+    assert statement["outstanding"]["minor"] == 100 * euros
+
+
+def test_voiding_leaves_earlier_months_alone(env: OrderEnvironment) -> None:
+    def bill(month: str, **fields: Any) -> list[str]:
+        reference = get_bill(env, "cara")["reference"].replace("202701", month, 1)
+        return list(
+            env.post.execute("cara", rpc(IssueBill), reference=reference, tax="19", **PARTY, **fields)["numbers"]
+        )
+
+    for month in ("202701", "202702"):
+        order = sell(env)
+        bill(month)
+        env.net.clock.tick(25 * 24 * 60)
+    env.send_event("anna", order, "refund", amount_minor=10_700)
+    publish_all_accounts(env.post)
+    bill("202703")
+    assert [read_totals(env, number)[2] for number in bill("202702", void=True)] == ["5.95"]
