@@ -33,7 +33,7 @@ class VatOptions(Struct, frozen=True, omit_defaults=True):
 
     vat_country: str = ""
     eu_businesses: str = ""
-    """Empty to charge them tax. Otherwise "goods" or "services": what a listing is if it names no `fulfillment`."""
+    """Empty to charge them tax. With "services", only those are tax-free; with "goods", goods are too."""
     exports: bool = False
     tag: str = ""
     """Marks the listings under a domestic reverse charge."""
@@ -89,8 +89,6 @@ def _decide_for_goods(situation: TaxSituation, listing: ListingDetails) -> Quote
     territory = get_vat_territory(country := destination.get("country", ""), destination.get("postcode", ""))
     if seller.exports and country and not territory and situation.is_shipped and destination.get("requires_shipping"):
         return {"tax_category": "G"}  # Article 146(1)(a)
-    if seller.eu_businesses == "services" and _is_foreign_business(situation):
-        return {"tax_category": "AE"}  # Articles 44 and 196
     is_business = _is_foreign_business(situation) or situation.vat_id.startswith(NORTHERN_IRELAND)
     if seller.eu_businesses == "goods" and is_business and (not country or territory not in ("", seller.vat_country)):
         return {"tax_category": "K"}  # Article 138, also if the buyer takes them abroad

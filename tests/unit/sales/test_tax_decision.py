@@ -115,3 +115,12 @@ def test_approved_total_equals_the_order_and_its_invoices(env: OrderEnvironment,
         env.send_event("anna", thread, "invoice", lines=[[0, 1]])
     invoices = env.send_event("anna", thread, "invoice")["invoices"]
     assert sum(invoice["total"]["minor"] for invoice in invoices) == order.total.total_minor
+
+
+def test_goods_are_taxed_if_only_services_are_tax_free(env: OrderEnvironment) -> None:
+    env.net.run_operation("anna", rpc(SetInvoiceSettings), tax_free_eu_sales="services")
+    try:
+        order = order_cart(env, {"pan": 1, "fitting": 1, "ebook": 1}, "DE", "10115", FRENCH_ID)
+    finally:
+        env.net.run_operation("anna", rpc(SetInvoiceSettings), tax_free_eu_sales="goods")
+    assert [line.get("tax_category", line.get("tax_bp")) for line in order.quote["lines"]] == [1_900, "AE", "AE"]

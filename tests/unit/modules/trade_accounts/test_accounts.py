@@ -14,6 +14,7 @@ from nacl.signing import SigningKey
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
+from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.trade_accounts import accounts, handlers
 from coopnode.modules.trade_accounts.rpc_schemas import (
     AddPrepaidCredit,
@@ -39,7 +40,7 @@ from tests.support.module_hooks import list_obligations, without_hooks
 from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
 from tests.unit.modules.trade_accounts.trade_environment import export_accounting, get_balances, open_account, set_terms
-from tests.unit.sales.order_environment import CUSTOMER, INVOICE_SETTINGS, OrderEnvironment, create_environment
+from tests.unit.sales.order_environment import CUSTOMER, FLOUR, INVOICE_SETTINGS, OrderEnvironment, create_environment
 from tests.unit.sales.payments.test_methods import add_method
 
 DAY_MINUTES = 24 * 60
@@ -139,13 +140,14 @@ def test_unanswered_application_is_erased_after_90_days(env: OrderEnvironment) -
 
 def test_verified_vat_id_needs_no_manual_check(env: OrderEnvironment) -> None:
     env.net.run_operation("anna", rpc(SetInvoiceSettings), vat_id="DE136695976", tax_free_eu_sales="services")
+    env.net.run_operation("anna", rpc(AddListing), sku="fit", listing=FLOUR | {"fulfillment": "service"})
     env.net.run_operation("bert", rpc(SetInvoiceSettings), vat_id="ATU13585627")
     env.post.execute("bert", rpc(ApplyToSuppliers), sellers=["anna"])
     set_terms(env, credit_limit="100")
-    assert get_statuses(env, env.buy()) == ["ordered"]
+    assert get_statuses(env, env.buy(("fit", 1))) == ["ordered"]
     set_terms(env, vat_id_verified=True)
     other_id = CUSTOMER | {"vat_id": "FR40303265045"}
-    assert get_statuses(env, env.buy(), env.buy(customer=other_id)) == ["accepted", "ordered"]
+    assert get_statuses(env, env.buy(("fit", 1)), env.buy(("fit", 1), customer=other_id)) == ["accepted", "ordered"]
 
 
 def test_invoice_is_due_under_the_terms_and_becomes_overdue(env: OrderEnvironment) -> None:

@@ -237,7 +237,11 @@ def test_eu_business_order_is_tax_exempt_and_needs_manual_acceptance(
 ) -> None:
     update_settings(order_env, **INVOICE_SETTINGS, tax_free_eu_sales=tax_free_eu_sales, peppol="9930:DE136695976")
     order_env.net.run_operation("bert", rpc(SetInvoiceSettings), vat_id="ATU13585627", peppol="9914:ATU13585627")
-    order = order_env.buy(customer={"shipping_address": order_environment.ADDRESS | {"country": "AT"}})
+    kind = {"fulfillment": "service"} if tax_free_eu_sales == "services" else {}
+    for sku, listing in (("a", order_environment.FLOUR), ("b", SALT)):
+        order_env.net.run_operation("anna", rpc(AddListing), sku=sku, listing=listing | kind)
+    address = order_environment.ADDRESS | {"country": "AT"}
+    order = order_env.buy(("a", 3), ("b", 2), customer={"shipping_address": address, "billing_address": address})
     details = order_env.view_order("anna", order)
     assert (details["status"], details["tax_exemption"], details["vat_id"]) == ("ordered", code, "ATU13585627")
     assert details["total"]["minor"] == 701 + 168, "7.50 and 2.00 without 7 and 19 %"
