@@ -38,7 +38,15 @@ def get_report(tx: Transaction, context: NodeContext, request: schemas.GetBookRe
     books, ordinal = service.load_books(MessageBox(tx, context), last), tx.meta.get_int(service.CLOSED_DAY_KEY)
     ordinal = max([ordinal, *(closing.ordinal for closing in closings.list_closings(MessageBox(tx, context)))])
     closed, tables = str(date.fromordinal(ordinal)) if ordinal else "", reports.build_tables(books.entries, first)
-    return schemas.BookReport(str(first), str(last), closed, books.undocumented, _list_warnings(tx, books), tables)
+    warnings = _list_warnings(tx, books)
+    if tables["advances"].rows:  # Directive 2006/112/EC, Article 65
+        warnings.append(
+            Message(
+                "The tax figures include an advance payment only once you invoice it, but VAT is usually due on "
+                "receipt."
+            )
+        )
+    return schemas.BookReport(str(first), str(last), closed, books.undocumented, warnings, tables)
 
 
 def export_books(tx: Transaction, context: NodeContext, request: schemas.ExportBooks) -> schemas.BookFile:
