@@ -85,6 +85,13 @@ def complete(env: OrderEnvironment, period: str = "2027-03") -> None:
         run(env, IssueMissingDocuments, order=order, period=period)
 
 
+def test_report_warns_of_an_advance_payment_until_it_is_invoiced(env: OrderEnvironment) -> None:
+    order = sell_for_cash(env, is_handed_over=False)
+    assert "due on receipt" in str(run(env, GetBookReport, period="2027-03")["warnings"])
+    run(env, IssueInvoice, order=order)
+    assert run(env, GetBookReport, period="2027-03")["warnings"] == []
+
+
 @pytest.mark.parametrize("automatic", [False, True])
 def test_cash_sale_counts_once_when_an_invoice_replaces_its_receipt(env: OrderEnvironment, automatic: bool) -> None:
     run(env, SetInvoiceSettings, automatic=automatic)
