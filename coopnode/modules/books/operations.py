@@ -40,7 +40,15 @@ def get_report(tx: Transaction, context: NodeContext, request: schemas.GetBookRe
     ordinal = max([ordinal, *(closing.ordinal for closing in closings.list_closings(MessageBox(tx, context)))])
     closed = str(date.fromordinal(ordinal)) if ordinal else ""
     tables = reports.build_tables(books.entries, first, lambda entry: _get_customer(tx, context, entry))
-    return schemas.BookReport(str(first), str(last), closed, books.undocumented, _list_warnings(tx, books), tables)
+    warnings = _list_warnings(tx, books)
+    if tables["advances"].rows:  # Directive 2006/112/EC, Article 65
+        warnings.append(
+            Message(
+                "The tax figures include an advance payment only once you invoice it, but VAT is usually due on "
+                "receipt."
+            )
+        )
+    return schemas.BookReport(str(first), str(last), closed, books.undocumented, warnings, tables)
 
 
 def export_books(tx: Transaction, context: NodeContext, request: schemas.ExportBooks) -> schemas.BookFile:
