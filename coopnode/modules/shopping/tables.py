@@ -40,7 +40,9 @@ class ShoppingTable(ModuleTable):
         """Save the product preference for a shopping list line. An empty *preference* deletes it."""
         self._execute("DELETE FROM shopping_preferences WHERE account_id = ? AND line_key = ?", (account_id, key))
         if preference:
-            self._execute("INSERT INTO shopping_preferences VALUES (?, ?, ?)", (account_id, key, preference))
+            seq = "SELECT COALESCE(MAX(seq), 0) + 1 FROM shopping_preferences WHERE account_id = ?"
+            row = account_id, key, preference, account_id
+            self._execute(f"INSERT INTO shopping_preferences VALUES (?, ?, ?, ({seq}))", row)
 
     def get_preferences(self, account_id: int) -> dict[str, str]:
         """Return the saved product preferences, keyed by the shopping list line that they apply to."""
@@ -49,8 +51,11 @@ class ShoppingTable(ModuleTable):
 
     def prune_preferences(self, account_id: int, keep: int) -> None:
         """Delete all but an account's latest preferences."""
-        older = "SELECT rowid FROM shopping_preferences WHERE account_id = ? ORDER BY rowid DESC LIMIT -1 OFFSET ?"
-        self._execute(f"DELETE FROM shopping_preferences WHERE rowid IN ({older})", (account_id, keep))
+        first = "SELECT seq FROM shopping_preferences WHERE account_id = ? ORDER BY seq DESC LIMIT 1 OFFSET ?"
+        self._execute(
+            f"DELETE FROM shopping_preferences WHERE account_id = ? AND seq <= ({first})",
+            (account_id, account_id, keep),
+        )
 
 
 class AccountListTable(ModuleTable):

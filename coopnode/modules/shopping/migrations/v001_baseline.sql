@@ -10,6 +10,7 @@ CREATE TABLE shopping_preferences (
     account_id INTEGER NOT NULL,
     line_key TEXT NOT NULL,
     preference TEXT NOT NULL,
+    seq INTEGER NOT NULL,
     PRIMARY KEY (account_id, line_key)
 ) STRICT;
 
