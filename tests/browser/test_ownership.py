@@ -28,6 +28,7 @@ async def test_treasurer_divides_a_rebate(page: Page, tmp_path: Path) -> None:
         await check_page(page, "rebate-form")
         await page.get_by_role("button", name="Divide rebate").click()
         await expect(page.get_by_role("row", name="bert")).to_contain_text("2,571.43")
+        await expect(page.get_by_text("Saved.", exact=True)).to_be_visible()
         for name in ("rebates", "shares", "report"):
             await page.goto(f"{shop.url}/admin/ownership/{name}")
             await check_page(page, f"ownership-{name}")

@@ -22,6 +22,7 @@ def get_flash_message(key: str, *, for_buyers: bool = False) -> str:
 
 
 SAVED = flash("saved", "Saved. The change is now visible to buyers.")
+SAVED_PRIVATELY = flash("saved_privately", "Saved.")
 ACCOUNT_SAVED = flash("saved", "Saved.", for_buyers=True)
 REMOVED = flash("gone", "Removed.")
 ORDER_UPDATED = flash("order_updated", "The order has been updated.")
