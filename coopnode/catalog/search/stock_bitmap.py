@@ -20,7 +20,7 @@ from coopnode.catalog.search.documents import SELLER_BITS, hash_listing
 _MIN_PENDING_CHANGES, _COMPACTION_DIVISOR = 32, 64
 """Pending changes are merged once they exceed both this minimum and 1/N of the member's array."""
 _SELLER_MASK = (1 << SELLER_BITS) - 1
-_MAX_BUCKETS = 512
+_MAX_BUCKETS = 2_048
 _STATES = {0: True, 1: False}
 
 
@@ -35,7 +35,7 @@ class MemberStockSet:
 
     def _replace(self, hashes: array[int]) -> None:
         # Where each value of the highest bits starts. A lookup then searches only one such bucket.
-        shift = 64 - min(len(hashes) // 128, _MAX_BUCKETS - 1).bit_length()
+        shift = 64 - min(len(hashes) // 32, _MAX_BUCKETS - 1).bit_length()
         starts = array("I", [bisect_left(hashes, first) for first in range(0, 2**64 + 1, 2**shift)])
         # A single assignment, so readers see either the old state or the new one.
         self._state = hashes, dict[int, bool | None](), starts, shift

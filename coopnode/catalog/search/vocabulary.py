@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum
 from functools import cached_property
+from operator import itemgetter
 from string import ascii_lowercase
 from typing import NamedTuple
 
@@ -49,6 +50,7 @@ _MAX_TYPO_COUNT = 10
 _MAX_CORRECTIONS = 3
 _SECOND_EDIT_ODDS = 30
 _MAX_TERMS_PER_INITIAL = 5_000
+_MAX_INLINE_TERMS = 5_000
 _MIN_COMPONENT_LENGTH = 3
 _CACHE_SIZE = 4_096
 _MAX_CURRENCY_TERMS = 32
@@ -110,7 +112,7 @@ class Vocabulary:
         self.has_many_currencies = False
         """Set by `get_default_currency`."""
         self._cache: dict[object, WordExpansion] = {}
-        self._has_few_terms: dict[tuple[str, str], bool] = {}
+        self._small_groups: dict[tuple[str, str], bool] = {}
         self._is_used_inline = False
         self._terms_by_initial: dict[str, dict[str, int]] = {}
 
@@ -172,17 +174,23 @@ class Vocabulary:
 
     def _scan_terms(self, field: str, prefix: str, limit: int, within: Query | None = None) -> list[tuple[str, int]]:
         """Visit all terms with a prefix. A seller could invent millions, so a thread counts them first."""
-        group = field, prefix[: 3 if field == TERMS else 1]
         self._is_used_inline |= is_inline()
-        if not (has_few := self._has_few_terms.get(group)):
+        # A derived term starts with a mark. The broadest group comes first, so that few searches must start again.
+        for length in (2, 3) if field == TERMS else (1,):
+            if self._is_small_group(field, prefix[:length]):
+                break
+        else:
             require_thread()
-        if has_few is None and self._is_used_inline and len(self._has_few_terms) < _CACHE_SIZE:
-            terms = self.searcher.terms_with_prefix(*group, limit=_MAX_TERMS_PER_INITIAL)
-            self._has_few_terms[group] = (
-                len(terms) < _MAX_TERMS_PER_INITIAL and sum(dict(terms).values()) < MAX_INLINE_POSTINGS
-            )
         check_deadline()
         return self.searcher.terms_with_prefix(field, prefix, within, limit)
+
+    def _is_small_group(self, field: str, prefix: str) -> bool:
+        if (field, prefix) not in self._small_groups and self._is_used_inline and len(self._small_groups) < _CACHE_SIZE:
+            require_thread()
+            terms = self.searcher.terms_with_prefix(field, prefix, limit=_MAX_INLINE_TERMS)
+            is_small = len(terms) < _MAX_INLINE_TERMS and sum(map(itemgetter(1), terms)) < MAX_INLINE_POSTINGS
+            self._small_groups[field, prefix] = is_small
+        return self._small_groups.get((field, prefix), False)
 
     def _complete_fairly(self, field: str, prefix: str, limit: int = MAX_EXPANSIONS) -> list[str]:
         """Like `complete`, but if one seller's words take the last places, also return those of the other sellers."""
