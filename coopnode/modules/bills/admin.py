@@ -13,7 +13,7 @@ from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import SAVED_PRIVATELY
+from coopnode.web.rendering.flash import SAVED
 from coopnode.web.rendering.headers import download_response
 
 PATH = "/admin/bills"
@@ -35,14 +35,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         fields = {name: form.get(name, "") for name in IssueBill.__struct_fields__}
         tax = form.get("untaxed") or fields["tax"]
         await admin.execute(request, parse_request(IssueBill, {**fields, "tax": tax, "void": "void" in form}))
-        return see_other(PATH, period=form.get("period", ""), done=SAVED_PRIVATELY)
+        return see_other(PATH, period=form.get("period", ""), done=SAVED)
 
     async def set_coop(request: web.Request, form: Form) -> web.StreamResponse:
         """Save the co-op's details."""
         await admin.execute(
             request, SetCoopDetails(**{name: form.get(name) for name in SetCoopDetails.__struct_fields__})
         )
-        return see_other(PATH, period=form.get("period", ""), done=SAVED_PRIVATELY)
+        return see_other(PATH, period=form.get("period", ""), done=SAVED)
 
     page = AdminPage(admin, PATH, "admin/bills.html", load)
     yield page.route(ListBills)

@@ -12,7 +12,7 @@ from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import SAVED_PRIVATELY
+from coopnode.web.rendering.flash import SAVED
 from coopnode.web.rendering.headers import download_response
 
 PATH = "/admin/books"
@@ -41,12 +41,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 problems.append(InvalidInputError("Order {number}: {reason}", number=order, reason=error.message))
         if problems:
             raise problems[0]
-        return see_other(PATH, first=report.first_day, last=report.last_day, done=SAVED_PRIVATELY)
+        return see_other(PATH, first=report.first_day, last=report.last_day, done=SAVED)
 
     page = AdminPage(admin, PATH, "admin/books.html", load)
     yield page.route(GetBookReport)
     yield page.form("/export", download, ExportBooks)
     yield page.form("/complete", complete, IssueMissingDocuments)
-    yield page.action(
-        "/close", CloseBooks, SAVED_PRIVATELY, to=PATH + "?first={result.first_day}&last={result.last_day}"
-    )
+    yield page.action("/close", CloseBooks, SAVED, to=PATH + "?first={result.first_day}&last={result.last_day}")

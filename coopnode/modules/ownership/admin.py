@@ -9,7 +9,7 @@ from aiohttp import web
 from coopnode.modules.ownership.rpc_schemas import DivideRebate, GetAnnualReport, GetShareRegister, ListRebates
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.pages import AdminPage, PageValues
-from coopnode.web.rendering.flash import SAVED_PRIVATELY
+from coopnode.web.rendering.flash import SAVED
 
 PATH = "/admin/ownership"
 
@@ -25,4 +25,4 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield AdminPage(admin, f"{PATH}/report", "admin/annual_report.html", load_report).route(GetAnnualReport)
     rebates = AdminPage(admin, f"{PATH}/rebates", "admin/rebates.html", ListRebates)
     yield rebates.route(ListRebates)
-    yield rebates.action("", DivideRebate, SAVED_PRIVATELY)
+    yield rebates.action("", DivideRebate, SAVED)

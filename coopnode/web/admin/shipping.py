@@ -20,7 +20,7 @@ from coopnode.web.admin.forms import format_form, parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.admin.profile import parse_place, update_profile
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import REMOVED, SAVED, flash
+from coopnode.web.rendering.flash import REMOVED, SAVED
 from coopnode.web.services.locations import has_geographic_data
 
 PATH = "/admin/shipping"
@@ -28,9 +28,6 @@ MAX_DISTANCE_KM = 21_000
 
 
 MAX_RATE_ROWS = 64
-
-
-_RADIUS_SAVED = flash("radius_saved", "Saved.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -66,7 +63,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         if place := parse_place(form):
             await update_profile(admin, request, place=place)
         await admin.execute(request, method)
-        return see_other(PATH, done=_RADIUS_SAVED if method.within_m else SAVED)
+        return see_other(PATH, done=SAVED)
 
     page = AdminPage(admin, PATH, "admin/shipping.html", load, inputs=rpc_schemas.SetShippingMethod)
     yield page.route(rpc_schemas.ListShippingMethods)

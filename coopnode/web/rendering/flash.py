@@ -21,8 +21,7 @@ def get_flash_message(key: str, *, for_buyers: bool = False) -> str:
     return translate_message(_TEXTS.get((key, for_buyers), ""))
 
 
-SAVED = flash("saved", "Saved. The change is now visible to buyers.")
-SAVED_PRIVATELY = flash("saved_privately", "Saved.")
+SAVED = flash("saved", "Saved.")
 ACCOUNT_SAVED = flash("saved", "Saved.", for_buyers=True)
 REMOVED = flash("gone", "Removed.")
 ORDER_UPDATED = flash("order_updated", "The order has been updated.")
