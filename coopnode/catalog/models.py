@@ -94,6 +94,8 @@ class SearchQuery(Struct, frozen=True):
     """The cursor from the previous page. All other fields must be unchanged."""
     facets: bool = True
     """Whether to compute facet counts."""
+    attribute_facet: bool = True
+    """Whether the facets include attributes, which take one more pass over the index."""
     explain: bool = False
     """Whether to explain each product's score."""
     is_lookup: bool = False

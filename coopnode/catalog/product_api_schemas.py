@@ -83,6 +83,7 @@ class ProductSearchRequest(OfferFilterRequest, frozen=True, kw_only=True):
         ),
     ] = "similar"
     facets: Annotated[Flag, describe_field("0: skip facet counts.")] = 1
+    attribute_facet: Annotated[Flag, describe_field("1: count options such as size too. Implied by `attributes`.")] = 0
     explain: Annotated[Flag, describe_field("1: explain each product's rank.")] = 0
     limit: Annotated[int, Meta(ge=1, le=MAX_LIMIT, description="Maximum number of products.")] = 20
     cursor: Annotated[

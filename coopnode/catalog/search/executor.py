@@ -224,18 +224,19 @@ class SearchExecutor:
             wider = ResultCounter(others, search, self._context, self._find_stocked)
             return wider.count_facets(self._searcher, partial(self._filter, query, skipped), [name])
 
-        counts = counter.count_facets(
-            self._searcher, lambda: self._filter(match_text()), (CATEGORY, BRAND, SELLER, PRICE, ATTRIBUTES)
-        )
+        names = (CATEGORY, BRAND, SELLER, PRICE, *[ATTRIBUTES] * search.attribute_facet)
+        counts = counter.count_facets(self._searcher, lambda: self._filter(match_text()), names)
         for name in self._filters.keys() & {SELLER, BRAND}:
             counts[name] = count_without(name, name)[name]
         if (search.price_from, search.price_to) != (None, None) or self._has_many_currencies:
             counts |= count_without(PRICE, PRICE, filters.match_currency(self._currency, None))
-        selected = {
-            name: count_without(documents.attribute_term(name, value), ATTRIBUTES)[ATTRIBUTES]
-            for name, value in search.attributes[: facets.MAX_FACET_ATTRIBUTES]
-        }
-        counts[ATTRIBUTES], in_stock = select_attributes(counts[ATTRIBUTES], selected), counter.count_total(True)
+        if search.attribute_facet:
+            selected = {
+                name: count_without(documents.attribute_term(name, value), ATTRIBUTES)[ATTRIBUTES]
+                for name, value in search.attributes[: facets.MAX_FACET_ATTRIBUTES]
+            }
+            counts[ATTRIBUTES] = select_attributes(counts[ATTRIBUTES], selected)
+        in_stock = counter.count_total(True)
         stock = SearchFacet("stock", (FacetCount("yes", in_stock),) if in_stock else (), counter.is_complete)
         return total, counter.is_exact, (*counts.values(), stock)
 

@@ -143,6 +143,7 @@ def to_search_query(params: ProductSearchRequest) -> SearchQuery:
         limit=params.limit,
         cursor=params.cursor,
         facets=bool(params.facets),
+        attribute_facet=bool(params.attribute_facet or params.attributes),
         explain=bool(params.explain),
         **_get_offer_filters(params),
     )

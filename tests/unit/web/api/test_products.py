@@ -96,6 +96,15 @@ async def test_filters_and_facets(node: RunningNode) -> None:
     assert (await node.json("/api/v1/products?facets=0"))["facets"] == []
 
 
+async def test_options_are_counted_on_request(node: RunningNode) -> None:
+    for size in ("M", "L"):
+        await node.publish(listing_record(size, title=f"Apron {size}", attributes={"Size": size}))
+    both = [{"value": "Size:L", "count": 1}, {"value": "Size:M", "count": 1}]
+    for query, expected in {"": None, "attribute_facet=1": both, "attributes=Size:M": both}.items():
+        facets = (await node.json(f"/api/v1/products?q=apron&{query}"))["facets"]
+        assert {facet["name"]: facet["counts"] for facet in facets}.get("attributes") == expected
+
+
 async def test_pagination_follows_link_headers(node: RunningNode) -> None:
     seen: list[str] = []
     path = "/api/v1/products?q=nail&limit=12"
