@@ -45,6 +45,12 @@ class ConceptName(Struct, frozen=True):
     is_language_specific: bool
     """Whether the name means something else in other languages."""
 
+    is_variety: bool
+    """Whether it names only a variety or a relative of the concept, so that the other names do not replace it."""
+
+    is_relative: bool
+    """Whether it does not replace the other names either."""
+
 
 class ConceptPhrase(Struct, frozen=True):
     """A sequence of words and the thesaurus concepts, such as kinds of product, that it may refer to."""
@@ -140,6 +146,10 @@ class ProductThesaurus:
     def get_narrower_concepts(self, concepts: Iterable[int]) -> frozenset[int]:
         """Return the given thesaurus concepts and all of their more specific kinds of product."""
         return frozenset().union(*(self._narrower.get(concept, frozenset((concept,))) for concept in concepts))
+
+    def get_broader_concepts(self, concepts: frozenset[int]) -> frozenset[int]:
+        """Return the more general kinds of product that include one of the given concepts."""
+        return frozenset(key for key, narrower in self._narrower.items() if concepts & narrower) - concepts
 
     def __contains__(self, concept: object) -> bool:
         """Return whether the thesaurus has a concept with this ID."""
@@ -281,8 +291,8 @@ def _iter_aisles(text: str) -> Iterator[tuple[str, ...]]:
 
 
 def _parse_name(concept: int, text: str, language: str) -> ConceptName:
-    plain = text.removeprefix("~")
+    plain = text.strip("~*?")
     tokens = tuple(word for word in tokenizer.split_words(tokenizer.fold_text(plain)) if word not in STOP_WORDS)
     if not 0 < len(tokens) <= _MAX_NAME_WORDS:
         raise ValueError(f"a name must have 1 to {_MAX_NAME_WORDS} words: {text!r}")
-    return ConceptName(concept, plain, tokens, language, plain != text)
+    return ConceptName(concept, plain, tokens, language, text[0] == "~", text[-1] in "*?", text[-1] == "?")
