@@ -9,24 +9,27 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Iterable, Iterator
-from functools import cached_property, lru_cache
+from functools import cache, cached_property, lru_cache
 from itertools import groupby, pairwise
 
 from msgspec import Struct
-from rapidfuzz import fuzz
+from rapidfuzz.distance import OSA
 
+from coopnode.catalog.categories.classifier import LIST_SEPARATOR
 from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.search import tokenizer
 from coopnode.catalog.search.measures import parse_measure
 from coopnode.catalog.search.stemming import LANGUAGES, STEMMERS, generate_inflections, stem_word
 from coopnode.catalog.search.synonyms import load_thesaurus
+from coopnode.catalog.search.title_terms import COMPOUNDING_LANGUAGES
 from coopnode.common.units import find_unit
 from coopnode.modules.shopping.match_models import EXCLUSION_SIGN
 from coopnode.modules.shopping.product_text import MAX_ENDING_CHARS, ProductText, ProductWord, WordRole, analyze_text
 
-_MIN_TYPO_SIMILARITY = 80
-"""In percent."""
 _MIN_TYPO_CHARS, _MIN_COMPOUND_PART_CHARS = 5, 4
+MIN_COMPOUND_CHARS = 2 * _MIN_COMPOUND_PART_CHARS + 1
+_MIN_LIKENESS = 0.4
+"""A title with this share of the head noun is worth asking about."""
 _MAX_DESCRIPTION_CHARS = 2_000
 _ADJECTIVE_ENDINGS = ("e", "er", "es")
 """In German. After any other word, a noun is likely to be a flavor: "Haferfleks Honig"."""
@@ -69,12 +72,13 @@ class _WordAlignment:
     def __init__(self, text: str, listing: ListingView) -> None:
         self._text, self._listing = text, listing
         self._language = language = listing.get("language", "")[:2].lower()
-        self._line = analyze_text(text, None, "" if language in LANGUAGES else language)
+        self._line = analyze_text(text, None, language)
         self._title = analyze_text(_remove_brand(listing, text), language)
+        self._category = tokenizer.tokenize("".join(listing.get("category", ())[-1:]))
         self._links: list[set[int]] = [set() for _ in self._line.words]
         """For each word of the line, the indexes of its counterparts in the title."""
         self._synonyms: list[str] = []
-        self._has_typo = self._has_part = False
+        self._has_typo = self._has_part = self._has_variety = False
         self._link_words()
         self._link_sizes()
         self._link_synonyms()
@@ -103,11 +107,14 @@ class _WordAlignment:
             synonyms=tuple(dict.fromkeys(self._synonyms)),
             doubts={
                 "missing_words": sum(
-                    1 + (word is line.words[-1]) / 2 for word in missing if not self._is_neutral(word)
+                    (1 + (word is line.words[-1]) / 2) * (1 - self._measure_likeness(word) / 2)
+                    for word in missing
+                    if not self._is_neutral(word)
                 ),
                 "neutral_words": any(map(self._is_neutral, missing)),
                 "typo": self._has_typo,
-                # A word with several meanings is easily mistranslated: "raisins".
+                "variety": self._has_variety or (self._language in LANGUAGES and self._is_false_friend(head_links)),
+                # A word with several meanings is easily mistranslated: "pepper".
                 "synonym": bool(self._synonyms) * (3 if len(line.head_concepts) > 1 else 1),
                 "outside_name": not any(title.words[at].role is WordRole.MAIN for at in head_links) and not is_category,
                 "complement": any(
@@ -126,7 +133,7 @@ class _WordAlignment:
             for index, word in enumerate(title.words)
             if index not in self._linked
             and not (word.is_identifier or word.text in _NEUTRAL_WORDS or _is_packaging(title, index))
-            and word.phrase.concepts.isdisjoint(line.head_concepts)
+            and word.phrase.concepts.isdisjoint(_with_supertypes(line.head_concepts))
         }
         main = {index: word for index, word in extras.items() if word.role is WordRole.MAIN}
         subtypes = _with_subtypes(line.head_concepts)
@@ -151,13 +158,29 @@ class _WordAlignment:
             0.5 if word.phrase.is_qualifier else word.role is not WordRole.DETAIL or word.is_noun
             for word in extras.values()
         )
+        is_shelved = any(self._names_category(title.words[at]) for at in head_links)
         return {
             "uncertain_head": bool(rivals),
+            "other_category": not is_shelved and any(map(self._names_category, extras.values())),
+            "mixed": any(
+                word.is_food
+                and word.role in (WordRole.WITH, WordRole.DETAIL)
+                and word.phrase.concepts.isdisjoint(subtypes)
+                for word in extras.values()
+            ),
+            "vague": len(line.words) == 1
+            and not line.head_concepts
+            and any(not word.phrase.is_qualifier for word in foreign),
+            "purpose": any(word.role is WordRole.FOR for word in extras.values()),
+            "processed": any(word.phrase.concepts & _get_processes() for word in extras.values()),
+            "singular": self._language == "en"
+            and bool(foreign)
+            and any(f"{title.words[at].text}s" == line.words[-1].text for at in head_links if title.words[at].is_food),
             "swapped_nouns": is_swapped and title.head_concepts.isdisjoint(subtypes),
             "subtype": not title.head_concepts.isdisjoint(subtypes - line.head_concepts),
             "compound": self._has_part,
             "extra_nouns": max(
-                (word.is_noun + (word.is_food and self._language == "en") for word in foreign), default=0
+                (word.is_noun + (word.is_food and self._language in ("en", "fr")) for word in foreign), default=0
             ),
             "extra_words": math.log2(1 + extra_count),
             "reordered": not self._synonyms and order != sorted(order),
@@ -167,6 +190,12 @@ class _WordAlignment:
                 else {}
             ),
         }
+
+    def _names_category(self, word: ProductWord) -> bool:
+        """Return whether the seller's category is named after a word of the title."""
+        return not word.phrase.is_qualifier and any(
+            is_same_word(word.text, other, self._language) for other in self._category if other[0] == word.text[0]
+        )
 
     def _weigh_german(self, links: set[int], before: ProductWord | None, after: list[ProductWord]) -> dict[str, float]:
         """German joins a noun to its modifiers. After a space, a food has its variety or flavor: "Apfel Elstar"."""
@@ -179,7 +208,9 @@ class _WordAlignment:
             for word in heads
         )
         is_joined = before is not None and f"{before.text} " not in folded
-        is_flavor = before is not None and not (is_joined or before.text.endswith(_ADJECTIVE_ENDINGS))
+        is_flavor = before is not None and not (
+            is_joined or (before.text.endswith(_ADJECTIVE_ENDINGS) and not before.is_noun)
+        )
         return {
             "uncertain_head": bool(after) and is_modifier,
             "compound": is_joined or self._has_part,
@@ -191,7 +222,8 @@ class _WordAlignment:
     def _link_words(self) -> None:
         spellings = list(_iter_spellings(self._title))
         for spelling, indexes in _iter_spellings(self._line):
-            positions = {at for other, ats in spellings if is_same_word(spelling, other, self._language) for at in ats}
+            alike = [entry for entry in spellings if entry[0][0].lower() == spelling[0].lower()]
+            positions = {at for other, ats in alike if is_same_word(spelling, other, self._language) for at in ats}
             for index in indexes:
                 if len(indexes) == 1:
                     word, others = self._line.words[index], self._title.words
@@ -243,9 +275,27 @@ class _WordAlignment:
         }
         if names:
             self._synonyms.append(next(iter(names.values())).text)
+            own_names = [name for name in self._line.words[indexes[0]].phrase.names if name.concept in concepts]
+            self._has_variety |= any(name.is_variety for name in own_names) or all(
+                name.is_relative for name in names.values()
+            )
             for index in indexes:
                 self._links[index].update(names)
         return bool(names)
+
+    def _is_false_friend(self, links: set[int]) -> bool:
+        """Return whether the match rests on what an ambiguous word means in another language, as with "raisins"."""
+        names = self._line.words[self._line.head or 0].phrase.names if len(self._line.words) == 1 else ()
+        meanings = {
+            name.language: {other.concept for other in names if other.language == name.language} for name in names
+        }
+        found = {concept for at in links for concept in self._title.words[at].phrase.concepts}
+        is_ambiguous = len(meanings) > 1 and not set.intersection(*meanings.values())
+        return (
+            is_ambiguous
+            and bool(found)
+            and found.isdisjoint(_with_subtypes(frozenset(meanings.get(self._language, ()))))
+        )
 
     def _link_inexact_words(self) -> None:
         """Link parts of compounds, and misspellings of words that the thesaurus does not know."""
@@ -259,8 +309,9 @@ class _WordAlignment:
                 if is_part and self._language != "en" and not _are_different_products(word, other):
                     links.add(position)
                     self._has_part |= word is head
-                elif may_be_typo and _is_misspelling(word.text, other.text):
-                    links.add(position)
+            for spelling, positions in _iter_spellings(self._title) if may_be_typo and not links else ():
+                if _is_misspelling(word.text, spelling):
+                    links.update(positions)
                     self._has_typo = True
 
     # Fields other than the title
@@ -270,7 +321,8 @@ class _WordAlignment:
         listing = self._listing
         labels = (
             listing.get("brand", ""),
-            *listing.get("category", ()),
+            # Not everything in "Pasta & rice" is rice.
+            *(name for name in listing.get("category", ()) if not LIST_SEPARATOR.search(name)),
             *listing.get("tags", ()),
             *(f"{name} {value}" for name, value in listing.get("attributes", {}).items()),
         )
@@ -322,6 +374,7 @@ class _WordAlignment:
                 and word.phrase.concepts.isdisjoint(_with_subtypes(line.head_concepts))
                 and any(other.phrase is word.phrase and at not in self._linked for at, other in enumerate(title.words))
                 and bool(line.head_concepts)
+                and (len(line.words[line.head or 0].phrase.words) == 1 or bool(self._synonyms))
             )
             for word in (title.words[at] for at in links)
         )
@@ -335,6 +388,10 @@ class _WordAlignment:
             return True
         for word, links in zip(self._line.words, self._links, strict=True):
             roles = {self._title.words[position].role for position in links}
+            if links and all(
+                self._title.words[at].phrase.concepts & _get_opposites(word) - word.phrase.concepts for at in links
+            ):
+                return True  # "semi skimmed" for "skimmed"
             if word.role in _NEGATIONS:
                 others = roles or {other.role for other in self._find_outside_title(word)}
                 if others and others.isdisjoint(_NEGATIONS):
@@ -353,6 +410,16 @@ class _WordAlignment:
             return f"({word.label})" in self._text.lower()
         return word.text in _NEUTRAL_WORDS or (word.phrase.is_qualifier and not _get_opposites(word))
 
+    def _measure_likeness(self, word: ProductWord) -> float:
+        """Return the share of a missing word that the title spells out, as "Hafercookie" does of "Haferkekse"."""
+        if len(word.text) < MIN_COMPOUND_CHARS or word.is_identifier or self._language not in COMPOUNDING_LANGUAGES:
+            return 0
+        title = tokenizer.fold_text(self._listing["title"])
+        sizes = range(_MIN_COMPOUND_PART_CHARS, len(word.text))
+        start = max((size for size in sizes if word.text[:size] in title), default=0)
+        end = max((size for size in sizes if word.text[-size:] in title), default=0)
+        return min((start + end / 2) / len(word.text), 1)  # The last part is often general: "Pulver", "Mittel".
+
     def _is_required(self, word: ProductWord) -> bool:
         """Return whether the listing is ruled out because it lacks this word of the line."""
         if word.role in (WordRole.FREE, WordRole.WITH):
@@ -360,7 +427,7 @@ class _WordAlignment:
         if word.is_identifier:
             return not self._is_neutral(word) or any(_is_same_kind(word, other) for other in self._title.words)
         if self._line.head is not None and word is self._line.words[self._line.head]:
-            return True
+            return self._measure_likeness(word) < _MIN_LIKENESS
         opposites = _get_opposites(word)  # "Smoked salmon" is one concept but still smoked.
         return any(opposites & (other.phrase.concepts | _get_word_concepts(other.text)) for other in self._title.words)
 
@@ -392,6 +459,12 @@ def _iter_spellings(text: ProductText) -> Iterator[tuple[str, tuple[int, ...]]]:
             yield first.text + second.text, (index, index + 1)
 
 
+@cache
+def _get_processes() -> frozenset[int]:
+    """Return the qualifiers for how a food has been preserved or cut."""
+    return load_thesaurus().get_exclusive_qualifiers(_get_word_concepts("fresh") | _get_word_concepts("ground"))
+
+
 def _get_opposites(word: ProductWord) -> frozenset[int]:
     return load_thesaurus().get_exclusive_qualifiers(word.phrase.concepts | _get_word_concepts(word.text))
 
@@ -411,10 +484,18 @@ def _spell_main_part(text: ProductText) -> str:
 def _is_packaging(title: ProductText, index: int) -> bool:
     """Return whether a word is like "bag" in "Onions 2 kg bag" and "Onions, bag", but not in "Tool bag"."""
     word = title.words[index]
-    return (word.role is WordRole.DETAIL or bool(title.words[index - 1].number)) and find_unit(word.text) is not None
+    return (word.role is WordRole.DETAIL or bool(index and title.words[index - 1].number)) and find_unit(
+        word.text
+    ) is not None
 
 
-def _with_subtypes(concepts: Iterable[int]) -> frozenset[int]:
+@lru_cache(maxsize=256)
+def _with_supertypes(concepts: frozenset[int]) -> frozenset[int]:
+    return concepts | load_thesaurus().get_broader_concepts(concepts)
+
+
+@lru_cache(maxsize=256)
+def _with_subtypes(concepts: frozenset[int]) -> frozenset[int]:
     return load_thesaurus().get_narrower_concepts(concepts)
 
 
@@ -426,7 +507,8 @@ def _get_word_concepts(word: str) -> frozenset[int]:
 
 def _is_misspelling(word: str, other: str) -> bool:
     """A prefix such as "un" is no typo, and neither is a longer word: "unsweetened", "screwdriver"."""
-    return word[0] == other[0] and abs(len(word) - len(other)) <= 1 and fuzz.ratio(word, other) >= _MIN_TYPO_SIMILARITY
+    max_edits = 1 + (len(word) >= 2 * _MIN_COMPOUND_PART_CHARS)
+    return word[0] == other[0] and abs(len(word) - len(other)) <= 1 and OSA.distance(word, other) <= max_edits
 
 
 def _is_same_size(word: ProductWord, other: ProductWord) -> bool:

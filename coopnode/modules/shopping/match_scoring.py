@@ -23,13 +23,20 @@ CONFIDENCE_WEIGHTS = {
     "extra_nouns": -0.8,  # "garlic butter" for "butter"; a food counts twice
     "extra_words": -0.4,
     "uncertain_head": -2.8,  # "drill holster" for "drill"
-    "outside_name": -2.2,  # only a remark, the brand or the category has the noun
+    "outside_name": -3.0,  # only a remark, the brand or the category has the noun
     "swapped_nouns": -3.5,  # "chocolate milk" for "milk chocolate"
     "complement": -1.0,  # "adapter with plug" for "plug adapter"
     "flavor": -0.9,  # "Haferfleks Honig" for "Honig"
     "compound": -0.5,  # "Ostereier" for "Eier"
+    "other_category": -1.5,  # "Cashew bar" in the category "Bars" for "cashews"
+    "mixed": -0.8,  # "dates in bacon" for "dates"
+    "vague": -0.6,  # "moringa powder" for "powder", which is no known product
+    "purpose": -1.0,  # "ladder for pools" for "ladder"
+    "processed": -0.6,  # "shredded lettuce" for "lettuce"
+    "singular": -1.0,  # "milk hazelnut" for "hazelnuts"
     "reordered": -1.0,
     "subtype": -0.25,
+    "variety": -3.0,  # "Roquefort" for "Gorgonzola"
     "typo": -0.9,
     "synonym": -0.6,
     "later_reading": -0.8,
@@ -78,6 +85,8 @@ def score_listing(readings: Sequence[str], listing: ListingView) -> MatchScore:
         comparison = compare_listing(text, listing)
         features = comparison.doubts | weigh_kind(text, listing)
         features |= {"intercept": 1, "conflict": comparison.has_conflict, "later_reading": index > 0}
+        if " " in text and not any(comparison.doubts.values()):
+            features["wrong_aisle"] = False  # A whole name of several words is no flavor: "cheese puffs".
         log_odds = sum(CONFIDENCE_WEIGHTS[name] * value for name, value in features.items())
         scores.append(MatchScore(comparison, math.inf if by_code else log_odds, by_code))
     return max(scores, key=lambda score: score.log_odds)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from msgspec import Struct, structs
@@ -20,19 +20,19 @@ from coopnode.catalog.search_service import SearchService
 from coopnode.catalog.seller_share import share_first_page
 from coopnode.common.units import BaseUnit
 from coopnode.modules.shopping import food_measures, pack_counts, recipe_lines
+from coopnode.modules.shopping.listing_comparison import MIN_COMPOUND_CHARS
 from coopnode.modules.shopping.match_models import LineMatch, LinePreference, MatchedProduct, MatchReason, SellerOffer
 from coopnode.modules.shopping.match_scoring import EQUIVALENCE_MARGIN, MatchScore, rank_listings, score_listing
 from coopnode.modules.shopping.pack_counts import PackSizeSource, RequiredAmount
 from coopnode.modules.shopping.parser.models import ShoppingListLine
 from coopnode.modules.shopping.parser.parse import parse_line
-from coopnode.modules.shopping.product_kinds import are_different_kinds, get_aisles, get_measure
-from coopnode.modules.shopping.product_text import WordRole, analyze_text
+from coopnode.modules.shopping.product_kinds import are_different_kinds, get_aisles, get_expected_aisles, get_measure
+from coopnode.modules.shopping.product_text import analyze_text
 from coopnode.storage import Transaction
 
 MAX_CANDIDATES = 20
 """Products retrieved per search."""
-MAX_SEARCHES = 4
-"""Per line."""
+MAX_SEARCHED_READINGS = 3
 MAX_RECHECKED_PRODUCTS = 3
 """Products whose other offers are examined if no search result matches a line in full."""
 MAX_PRODUCTS = 8
@@ -106,8 +106,8 @@ class ShoppingListMatcher:
     ) -> list[ScoredCandidate]:
         """Search for the readings of a line until one is matched in full, and return the results, best first."""
         hits: dict[int, ScoredCandidate] = {}
-        for text in _list_queries(readings):
-            for product in self._search(tx, text, filters):
+        for query in _iter_queries(readings, filters):
+            for product in self._search(tx, query):
                 if product.product_id not in hits and (hit := _score_offer(catalog, readings, product, product.offer)):
                     hits[product.product_id] = hit
             if any(hit.score.is_certain for hit in hits.values()):
@@ -122,13 +122,9 @@ class ShoppingListMatcher:
 
     # Helpers
 
-    def _search(self, tx: Transaction, text: str, filters: SearchQuery) -> Sequence[ProductHit]:
-        # The trailing space disables prefix matching of the last word.
-        query = structs.replace(
-            filters, text=f"{text} ", facets=False, group_variants=False, limit=MAX_CANDIDATES, is_lookup=True
-        )
+    def _search(self, tx: Transaction, query: SearchQuery) -> Sequence[ProductHit]:
         result = self._search_service.search(tx, query)
-        if result.is_partial_match:
+        if result.is_partial_match or result.total <= len(result.products):
             return result.products
         return (*result.products, *self._search_service.search(tx, structs.replace(query, synonyms_only=True)).products)
 
@@ -220,19 +216,23 @@ def _read_count_as_model(line: ShoppingListLine, candidates: Sequence[ScoredCand
     return replace(line, words=f"{rest.words} {token[0]}", quantity=rest.quantity, pack_size=rest.pack_size)
 
 
-def _list_queries(readings: Sequence[str]) -> list[str]:
-    """Return the texts to search for: the readings of a line, and then only its head noun.
-
-    The last one finds the product even if search knows none of the line's other words.
-    """
-    queries = [reading.translate(_QUERY_SYNTAX) for reading in readings[: MAX_SEARCHES - 1]]
-    if (
-        readings
-        and (text := analyze_text(readings[0])).head is not None
-        and text.words[text.head].role is WordRole.MAIN
-    ):
-        queries.append(" ".join(text.words[text.head].phrase.words))
-    return list(dict.fromkeys(queries))
+def _iter_queries(readings: Sequence[str], filters: SearchQuery) -> Iterator[SearchQuery]:
+    """Yield ever looser searches: the readings of a line, its head noun, its aisle, and the halves of a compound."""
+    query = structs.replace(filters, facets=False, group_variants=False, limit=MAX_CANDIDATES, is_lookup=True)
+    texts = [reading.translate(_QUERY_SYNTAX) for reading in readings[:MAX_SEARCHED_READINGS]]
+    line = analyze_text(readings[0] if readings else "")
+    heads = [] if line.head is None else [" ".join(line.words[line.head].phrase.words)]
+    # An unknown last word may be the true head noun: "car canopy".
+    texts += [*heads, *(word.text for word in line.words[-1:] if not (word.phrase.names or word.is_identifier))]
+    # A trailing space disables prefix matching of the last word.
+    yield from (structs.replace(query, text=f"{text} ") for text in dict.fromkeys(map(str.lower, texts)))
+    for head in heads:
+        if line.words[line.head or 0].is_food:  # Mango yogurts and teas may have crowded out the mango.
+            for aisle in sorted(get_expected_aisles(readings[0]))[:2]:
+                yield structs.replace(query, text=f"{head} ", category=("food", aisle))
+        if len(head) >= MIN_COMPOUND_CHARS and head.isalpha():
+            middle = len(head) // 2
+            yield from (structs.replace(query, text=part) for part in (head[: middle - 1], head[middle:]))
 
 
 def _filter_offers(

@@ -24,7 +24,7 @@ _ALCOHOL_STRENGTH = re.compile(r"(?<![\d.,])[1-7]\d(?:[.,]\d)? ?%")
 
 def weigh_kind(text: str, listing: ListingView) -> dict[str, float]:
     """Return the features that say whether a listing is of the kind that the line *text* names."""
-    expected, aisles = _get_expected_aisles(text), get_aisles(listing)
+    expected, aisles = get_expected_aisles(text, listing.get("language", "")), get_aisles(listing)
     is_solid = expected <= _SOLID_AISLES
     is_spirit = expected.isdisjoint(("drinks", "dairy", _NON_FOOD)) and _ALCOHOL_STRENGTH.search(listing["title"])
     is_liquid = (is_solid or is_spirit) and get_measure(listing) is BaseUnit.LITER
@@ -49,7 +49,13 @@ def are_different_kinds(listing: ListingView, other: ListingView) -> bool:
 
 def get_aisles(listing: ListingView) -> set[str]:
     """Return the aisles that the seller's category covers. All that is not food counts as one."""
-    return {aisle for path in list_category_paths(tuple(listing.get("category", ()))) for aisle in _to_aisles(path)}
+    category = tuple(listing.get("category", ()))
+    aisles = {aisle for path in list_category_paths(category) for aisle in _to_aisles(path)}
+    if aisles or not category:
+        return aisles
+    # A category may be named after products that the thesaurus knows: "Roqueforts et bleus".
+    parts = LIST_SEPARATOR.split(category[-1])
+    return {aisle for part in parts for aisle in get_expected_aisles(part, listing.get("language", ""))}
 
 
 def get_measure(listing: ListingView) -> BaseUnit | None:
@@ -58,9 +64,10 @@ def get_measure(listing: ListingView) -> BaseUnit | None:
 
 
 @lru_cache(maxsize=1_024)
-def _get_expected_aisles(text: str) -> frozenset[str]:
+def get_expected_aisles(text: str, language: str = "") -> frozenset[str]:
+    """Return the aisles for the product that a line names, read with the grammar of *language*."""
     thesaurus, aisles = load_thesaurus(), set[str]()
-    for concept in analyze_text(text).head_concepts & thesaurus.aisles.keys():
+    for concept in analyze_text(text, None, language).head_concepts & thesaurus.aisles.keys():
         path = classify_listing(("food",), next(thesaurus.iter_names([concept])).text)
         aisles.update((*thesaurus.aisles[concept], *path[1:2]) if thesaurus.aisles[concept] else (_NON_FOOD,))
     return frozenset(aisles or _to_aisles(classify_listing((), text)))

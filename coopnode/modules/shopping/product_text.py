@@ -53,7 +53,7 @@ _TRANSLATED_PREPOSITIONS = {
     "ar": {"مع": "with", "بدون": "without", "بلا": "without"},
 }
 """These count only for a listing in that language, because elsewhere they are ordinary words: "chili con carne"."""
-HEAD_FIRST_LANGUAGES = frozenset({"fr", *_TRANSLATED_PREPOSITIONS})
+_FRENCH_LINK = re.compile(r" (?:de|du|a|au|aux|en|pour) ")
 _DIRECTION_WORDS = frozenset({"to", "auf", "zu", "nach", "vers"})
 _IGNORED_WORDS = STOP_WORDS | _DIRECTION_WORDS | {"x"}
 _REWRITES = tuple(
@@ -130,7 +130,7 @@ class ProductText(Struct, frozen=True):
 def analyze_text(text: str, language: str | None = None, grammar: str = "") -> ProductText:
     """Analyze a title in its *language* ("" if unknown), or a shopping list line in any language (None).
 
-    A line in a language that the thesaurus lacks cannot be recognized, so *grammar* names the language to assume.
+    For a line, *grammar* names the language to assume if the thesaurus cannot tell.
     """
     folded = tokenizer.fold_text(text if language is None else _TRAILING_COUNT.sub(r" \1", text))
     if translations := _TRANSLATED_PREPOSITIONS.get(language or grammar):
@@ -150,7 +150,10 @@ def analyze_text(text: str, language: str | None = None, grammar: str = "") -> P
     )
     main = [index for index, word in enumerate(words) if word.role is WordRole.MAIN and not word.is_identifier]
     nouns = [index for index in main if words[index].is_noun]
-    is_head_first = (language or grammar) in HEAD_FIRST_LANGUAGES or (not language and _is_french(words, nouns))
+    is_french = not language and (_is_french(words, nouns) or (grammar == "fr" and bool(_FRENCH_LINK.search(folded))))
+    is_head_first = is_french or language == "fr" or (language or grammar) in _TRANSLATED_PREPOSITIONS
+    if is_french and nouns and _FRENCH_LINK.search(folded.partition(words[nouns[0]].text)[0]):
+        nouns = []  # "Pouding à la vanille" is no vanilla.
     candidates = nouns or [index for index in main if not words[index].phrase.is_qualifier] or main
     head = candidates[0 if is_head_first else -1] if candidates else None
     return ProductText(tuple(words), head, directions, is_head_first)
@@ -184,6 +187,7 @@ def _iter_tokens(folded: str) -> Iterator[ProductWord]:
                     role = WordRole.MAIN
 
 
+@lru_cache(maxsize=1_024)
 def _is_adjective(text: str) -> bool:
     return text.endswith("less") or all(phrase.is_qualifier for phrase in load_thesaurus().segment((text,)))
 

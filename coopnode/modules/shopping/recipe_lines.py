@@ -17,6 +17,7 @@ from coopnode.catalog.search.synonyms import load_thesaurus
 from coopnode.modules.shopping.parser.lexicon import CONJUNCTIONS, PREPARATION_ADVERBS, PREPARATION_PARTICIPLES
 from coopnode.modules.shopping.parser.models import LineQuantity, ShoppingListLine
 from coopnode.modules.shopping.parser.parse import parse_line
+from coopnode.modules.shopping.product_kinds import get_expected_aisles
 
 MAX_READINGS = 6
 _PIECES = "C62"
@@ -93,6 +94,9 @@ def to_product_line(line: ShoppingListLine) -> ShoppingListLine:
     if line.code:
         return line
     line = replace(line, words=_OPTIONAL_ENDING.sub("", line.words).replace("m.-gro", "mittelgro"))
+    if line.quantity and line.quantity.unit == "XNT" and "meat" in get_expected_aisles(line.words):
+        # A French "filet" is a net of oranges, but a fillet of chicken.
+        line = replace(line, words=f"filet de {line.words}", quantity=LineQuantity(line.quantity.milli, _PIECES))
     is_counted = line.pack_size is None and (line.quantity is None or line.quantity.unit == _PIECES)
     without_count = replace(line, quantity=None) if is_counted else line
     if match := _PORTION_PREFIX.match(line.words):
@@ -123,6 +127,14 @@ def list_readings(line: ShoppingListLine) -> list[str]:
     is_counted = line.quantity is not None and line.quantity.unit == _PIECES
     readings = []
     for text in _iter_alternatives(line.words):
+        if (
+            "-" in text
+            and " " not in text
+            and _is_product_name(joined := text.replace("-", ""))
+            and not _is_product_name(text)
+        ):
+            readings.append(joined)  # "Dosen-Tomaten"
+            continue
         plain = _remove_preparation(text, keep_participles=False)
         if meanings := _AMBIGUOUS_NOUNS.get(plain.lower()):
             readings.append(meanings[is_counted])
@@ -148,13 +160,16 @@ def _iter_alternatives(text: str) -> Iterator[str]:
         phrases = load_thesaurus().segment(tokenizer.tokenize(other))
         is_noun = bool(phrases) and bool(phrases[-1].names) and not phrases[-1].is_qualifier
         is_complete = is_noun and (len(phrases[-1].words) > 1 or not _is_product_name(f"{other} {shared_noun}"))
+        if " or other " in text and get_expected_aisles(other).isdisjoint(get_expected_aisles(last)):
+            is_complete = not get_expected_aisles(last)  # "raspberry or other fruit vinegar"
         yield other if is_complete or other.endswith(shared_noun) else f"{other} {shared_noun}"
     yield last
 
 
 def _is_product_name(text: str) -> bool:
     """Return whether the last two words of *text* are one entry of the thesaurus."""
-    return len(load_thesaurus().segment(tokenizer.tokenize(text)[-2:])) == 1
+    phrases = load_thesaurus().segment(tokenizer.tokenize(text)[-2:])
+    return len(phrases) == 1 and bool(phrases[0].names)
 
 
 def _remove_preparation(text: str, *, keep_participles: bool) -> str:
