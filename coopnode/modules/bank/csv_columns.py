@@ -37,9 +37,9 @@ _HEADERS = {
     "debit": "debit, debit amount, debet, soll, lastschrift, belastung, ausgang, paid out, money out, withdrawal, "
     "withdrawals, uscite, addebito, addebiti, dare, belastungsbetrag, debito, cargo, ut, outflow, дебет, расход, "
     "支出, 出金金額",
-    "direction": "d c, c d, debit credit, credit debit, soll haben, soll haben kennzeichen, s h, af bij, sens",
+    "direction": "d c, c d, d k, debit credit, credit debit, soll haben, soll haben kennzeichen, s h, af bij, sens",
     "currency": "currency, wahrung, waehrung, buchungswahrung, devise, munt, muntsoort, moneda, divisa, waluta, "
-    "币别, 币种, 货币",
+    "valiuta, valuuta, 币别, 币种, 货币",
     "text": "verwendungszweck, payment reference, reference, zahlungsreferenz, betalingskenmerk, description, details, "
     "gestructureerde mededeling, vrije mededeling, mededelingen, omschrijving, libelle, libelle operation, label, "
     "communication, memo, narrative, transaction description, message for payee, concepto, causale, descrizione, "
@@ -111,7 +111,7 @@ def guess_loosely(header: Sequence[str], indexes: Iterable[int]) -> dict[str, li
             for field in ("balance", "credit", "debit", "amount")
             if any(f" {known} " in name or f" {known}s " in name for known in _KNOWN_HEADERS[field])
         ]
-        if fields:
+        if fields and not re.search(r"\bfees?\b|gebuhr|\bfrais\b|commission", name):
             columns.setdefault("amount" if fields[:2] == ["credit", "debit"] else fields[0], []).append(index)
     return columns
 

@@ -46,7 +46,7 @@ from coopnode.sales.payments.references import find_payment_references
 _SIGNS = {
     **dict.fromkeys(("+", "c", "cr", "crdt", "credit", "h", "haben", "bij", "in", "inflow"), 1),
     **dict.fromkeys(("-", "d", "dr", "db", "dbit", "debit", "debet", "s", "soll", "af", "out", "outflow"), -1),
-    **dict.fromkeys(("kredit", "credito", "gutschrift", "кредит", "贷", "收入"), 1),
+    **dict.fromkeys(("k", "kredit", "credito", "gutschrift", "кредит", "贷", "收入"), 1),
     **dict.fromkeys(("debito", "belastung", "дебет", "借", "支出"), -1),
 }
 _UNBOOKED = re.compile("pending|vorgemerkt|offen|en attente|declined|reverted|failed|rejected", re.IGNORECASE)
@@ -56,6 +56,13 @@ _BALANCE_LABEL = re.compile(
     r"|solde? (au|initial|final)|saldo$|saldo (\w+ )?(anterior|ini[zc]ial|final))",
     re.IGNORECASE,
 )
+_SUMMARY_LABEL = re.compile(
+    r"turnover|(opening|closing) balance|apyvarta|likutis \w+|käive|(alg|lõpp)saldo|apgrozījums|\w+ atlikums",
+    re.IGNORECASE,
+)
+"""Rows that look like transactions, and are repeated for each currency."""
+_WHOLE_CURRENCIES = ("HUF", "TWD")
+"""ISO 4217 gives them hundredths, in which banks do not transfer."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,10 +112,10 @@ def read_csv(text: str, layout: CsvLayout) -> BankStatement:
         ) from error
 
 
-def _is_balance(cells: list[str]) -> bool:
+def _is_balance(cells: list[str], label: re.Pattern[str] = _BALANCE_LABEL) -> bool:
     """Return whether a row has a balance's label and no other words. A payer may use the same label."""
-    texts = [cell for cell in cells if re.search(r"[^\W\d]{4}", cell)]
-    return len(texts) == 1 and bool(_BALANCE_LABEL.match(texts[0])) and not find_payment_references(texts[0])
+    texts = [cell for cell in cells if re.search(r"[^\W\d]{4}", cell) and not re.fullmatch(r"[A-Z]{2}\d\d\w+", cell)]
+    return len(texts) == 1 and bool(label.match(texts[0])) and not find_payment_references(texts[0])
 
 
 def _has_number(text: str) -> bool:
@@ -169,6 +176,8 @@ class _StatementTable:
                 raise ParseError("in line {line}, {reason}", line=line, reason=error) from error
         currency = entries[0].currency if entries else "XXX"
         is_whole = entries and all(re.fullmatch("-?[0-9]{3,}", self._get(cells, "amount")) for cells in cell_rows)
+        if currency in _WHOLE_CURRENCIES and not all(self._get(cells, "amount").endswith("00") for cells in cell_rows):
+            is_whole = False
         if is_whole and not decimal and money.currency_exponent(currency):
             raise ParseError("the amounts could be in cents; if they are not, choose the decimal separator")
         return BankStatement(
@@ -190,11 +199,20 @@ class _StatementTable:
 
     def _trim_rows(self) -> None:
         """Move the balances before and after the transactions to the notes."""
+        if self._rows and any(map(_SUMMARY_LABEL.fullmatch, self._rows[-1][1])):
+            summaries = {
+                line
+                for line, cells in self._rows
+                if any(map(_SUMMARY_LABEL.fullmatch, cells)) and _is_balance(cells, _SUMMARY_LABEL)
+            }
+        else:
+            summaries = set()
         dated = [index for index, (_, cells) in enumerate(self._rows) if any(map(is_date, cells))]
         edges, rows = {*dated[:2], *dated[-2:]} | (set(range(len(self._rows))) - set(dated)), []
         for index, (line, cells) in enumerate(self._rows):
             is_footer = len(dated) > 1 and index > dated[-1] and _TOTAL_LABEL.search(next(filter(None, cells), ""))
-            if (is_footer and not find_payment_references(" ".join(cells))) or (index in edges and _is_balance(cells)):
+            is_summary = line in summaries or (index in edges and _is_balance(cells))
+            if is_summary or (is_footer and not find_payment_references(" ".join(cells))):
                 self._notes += cells
             else:
                 rows.append((line, cells))
@@ -299,6 +317,10 @@ class _StatementTable:
             named.pop("amount", None)
         if len({tuple(values.get(index, ())) for index in named.get("amount", ())}) == 1:
             del named["amount"][1:]
+        for name in named.keys() - {"balance"}:
+            narrowed = self._narrow_amounts(named[name], numbers)
+            if name != "amount" or all(numbers.get(narrowed[0], ())):  # one with gaps may be a fee
+                named[name] = narrowed
         proof = csv_inference.prove_by_balance(values, numbers)
         # A card's balance is a debt, and would prove the opposite signs.
         if proof and proof.columns.get("credit", proof.columns.get("amount")) not in named.get("debit", ()):
@@ -312,6 +334,19 @@ class _StatementTable:
             self.columns |= named
         self.columns = {name: old for name, old in self.columns.items() if set(old).isdisjoint(inferred.values())}
         self.columns |= {name: [index] for name, index in inferred.items()}
+
+    def _narrow_amounts(self, indexes: list[int], numbers: Mapping[int, tuple[int, ...]]) -> list[int]:
+        """Drop blank columns. Prefer the one in the shop's currency if the others differ only in what was spent."""
+        indexes = [index for index in indexes if any(numbers.get(index, (1,)))] or indexes[:1]
+        if len(indexes) < 2 or not numbers.keys() >= set(indexes):
+            return indexes
+        full = [index for index in indexes if 2 * sum(map(bool, numbers[index])) > len(numbers[index])]
+        own = [
+            index for index in full if get_header_currency(self._header[index]) == self._layout.default_currency != ""
+        ]
+        rows = [set(row) for row in zip(*(numbers[index] for index in full), strict=True)]
+        is_same = any(len(row) == 1 for row in rows) and all(len(row) == 1 or max(row) < 0 for row in rows)
+        return own if len(own) == 1 and all(numbers[own[0]]) and is_same else indexes
 
     def _infer_columns(self) -> None:
         """Find by their values the columns that no header names."""
@@ -378,12 +413,17 @@ class _StatementTable:
         marks = [split_amount(self._get(cells, "amount"))[0] for cells in rows]
         signs = [mark or 1 for mark in marks]
         is_signed = -1 in signs or all(marks)
+        found = {}
         for index in range(len(self._header)):
             stated = (_parse_sign("".join(cells[index : index + 1])) for cells in rows)
             # Card statements invert the signs, which their marks then contradict.
-            if all(mark and (not is_signed or mark != sign) for mark, sign in zip(stated, signs, strict=True)):
-                self.columns["direction"] = [index]
-                return
+            fits = all(mark and (not is_signed or mark != sign) for mark, sign in zip(stated, signs, strict=True))
+            if fits and any(cells[index].upper() != "K" for cells in rows):  # alone, it may stand for "card"
+                found[tuple(_parse_sign(cells[index]) for cells in rows)] = index
+        # A column that never changes may be a type or status. Two that contradict each other decide nothing.
+        if len(indexes := [i for stated, i in found.items() if len(set(stated)) > 1] or list(found.values())) == 1:
+            self.columns["direction"] = indexes
+            return
         if "amount" in self._layout.columns:
             return
         if sum(signs) > 0 and re.search(r"\bcard\b", " ".join(self._header), re.IGNORECASE):

@@ -63,3 +63,33 @@ def test_local_formats(shop: str, file: str | bytes, expected: str) -> None:
 def test_foreign_account_does_not_follow_local_formats() -> None:
     with pytest.raises(CsvLayoutError, match="choose the date format"):
         read_first("Date;Amount;Currency\n03/04/2027;+9.50;USD", "GBP")
+
+
+@pytest.mark.parametrize(
+    ("header", "rows", "amounts"),
+    [
+        ("Amount;Currency", ["1248;HUF", "-500;HUF"], [124_800, -50_000]),
+        ("Amount;Currency", ["124800;HUF", "-50000;HUF"], None),
+        ("Amount;Currency", ["1248;SEK", "-500;SEK"], None),
+        ("Amount;Code;Mark", ["9.50;K;K", "1.00;K;D"], [950, -100]),
+        ("Amount;Code;Mark", ["9.50;C;C", "1.00;C;D"], [950, -100]),
+        ("Amount;Code;Mark", ["9.50;D;C", "1.00;C;D"], None),
+        ("Amount;Code", ["9.50;K", "1.00;K"], None),
+        (
+            "Memo;Amount;D/K",
+            ["Algsaldo;5.00;K", "Flour;9.50;K", "Käive;9.50;K", "Käive;0.00;D", "Lõppsaldo;14.50;K"],
+            [950],
+        ),
+        ("Original amount;Booked amount (EUR)", ["9.50;9.50", "-1.20;-1.00"], [950, -100]),
+        ("Original amount;Booked amount (EUR)", ["11.40;9.50", "-1.00;-1.00"], None),
+        ("Source fee amount;Target fee amount;Total;Net", ["-0.10;;-9.50;-9.40", "-0.20;;-1.00;-0.80"], None),
+        ("Foreign amount;Booked amount", [";9.50", ";-1.00"], [950, -100]),
+    ],
+)
+def test_amounts_are_read_only_if_certain(header: str, rows: list[str], amounts: list[int] | None) -> None:
+    data, layout = "\n2027-01-14;".join([f"Date;{header}", *rows]).encode(), CsvLayout(default_currency="EUR")
+    if amounts is None:
+        with pytest.raises(CsvLayoutError):
+            read_statements(data, layout)
+    else:
+        assert [entry.amount_minor for entry in read_statements(data, layout)[0].entries] == amounts
