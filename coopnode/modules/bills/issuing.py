@@ -56,11 +56,17 @@ def issue_document(
     fields: dict[str, str],
     credited: BillRecord | None = None,
 ) -> str:
-    """Issue an invoice or credit note for a positive amount and return its number. Roll back after a NodeError."""
+    """Issue an invoice or credit note for a positive amount and return its number. Roll back after a NodeError.
+
+    The amount of *credited* is what earlier credit notes have left of that invoice.
+    """
     tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
     category, rate_bp = (credited.tax_category, credited.tax_bp) if credited else _parse_tax(fields["tax"])
     rate, sign = TaxRate(TaxCategory(category or "O"), rate_bp), -1 if credited else 1
-    tax_minor = rate.compute_tax(net_minor := round(rate.to_net(amount_minor)))
+    # What a credit note leaves is taxed like an invoice for that amount, so the parts add up to the whole.
+    open_minor = credited.amount_minor if credited else amount_minor
+    before, after = round(rate.to_net(open_minor)), round(rate.to_net(open_minor - amount_minor))
+    net_minor, tax_minor = before - after, rate.compute_tax(before) - rate.compute_tax(after)
     prefix = f"FEE-{context.member_id.hex()[:6].upper()}" if key.charge == FEE else "COM"
     number = f"{prefix}-{allocate_number(tx, prefix, now_ms, context.config.zone)}"
     record = BillRecord(key, DOCUMENT, number, now_ms, amount_minor, net_minor, tax_minor, rate.category.value, rate_bp)

@@ -74,16 +74,18 @@ def issue_bill(tx: Transaction, context: NodeContext, request: schemas.IssueBill
     own = [row for row in documents if row.key == key]
     left_minor = (0 if request.void else balance.total_minor) - sum(row.amount_minor for row in own)
     # A return reduces the fee of its own month, which then corrects an earlier month's invoice.
-    earlier = [row for row in documents if row.key._replace(month=month) == key and row.key.month < month]
+    related = [row for row in documents if row.key._replace(month=month) == key]
+    earlier = [row for row in related if row.key.month < month]
     with use_locale(context.config.language):
         if left_minor > 0:
             fields = issuing.get_defaults(mailbox, key, documents) | entered
             numbers.append(issuing.issue_document(mailbox, key, left_minor, balance, fields))
         for invoice in (own if request.void else earlier + own)[::-1]:
-            credited = (row for row in documents if (row.credits, row.key.debtor) == (invoice.number, key.debtor))
-            if (minor := min(-left_minor, invoice.amount_minor + sum(row.amount_minor for row in credited))) > 0:
+            credited_minor = sum(row.amount_minor for row in related if row.credits == invoice.number)
+            rest = replace(invoice, amount_minor=invoice.amount_minor + credited_minor)
+            if (minor := min(-left_minor, rest.amount_minor)) > 0:
                 fields = issuing.get_defaults(mailbox, key, [invoice]) | ({} if invoice.thread_id else entered)
-                numbers.append(issuing.issue_document(mailbox, key, minor, balance, fields, invoice))
+                numbers.append(issuing.issue_document(mailbox, key, minor, balance, fields, rest))
                 left_minor += minor
     if not numbers:
         raise InvalidInputError("There is nothing to invoice or credit.")
