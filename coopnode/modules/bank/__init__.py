@@ -26,5 +26,6 @@ MODULE = Module(
     admin_routes={"admin": ["/admin/bank"], "direct_debits.admin": ["/admin/treasury/direct-debit"]},
     menu=[MenuEntry("finance", Message("Bank"), "/admin/bank", "payments:read")],
     hooks={"hooks": ["list_obligations", "list_tasks"]},
+    providers={"restore_checks": {"bank": "recovery:iter_double_counts"}},
     entry_panels=["statement_links"],
 )

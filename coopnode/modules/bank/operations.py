@@ -90,7 +90,12 @@ def record_transactions(tx: Transaction, context: NodeContext, _: RecordBankTran
     mailbox, table = MessageBox(tx, context), tx.table(BankTransactionTable)
     queued = table.list_by_review_reason(TransactionStatus.REVIEW.value, ReviewReason.QUEUED.value, BATCH_SIZE + 1)
     batch, builder = queued[:BATCH_SIZE], views.TransactionViewBuilder(mailbox)
-    matched = [row for row in batch if service.record_transaction(mailbox, row, builder.invoices)]
+    doubtful = recovery.find_possibly_spent(mailbox, batch) if batch else set()
+    matched = [
+        row
+        for row in batch
+        if service.record_transaction(mailbox, row, builder.invoices, may_be_spent=row.id in doubtful)
+    ]
     unusual = [
         (row, item) for row in matched for item in table.list_allocations(row.id) if item.outcome != PaymentOutcome.PAID
     ]

@@ -14,7 +14,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message, to_date
 from coopnode.core.publisher import RESTORED_AT_KEY
-from coopnode.modules.bank import service
+from coopnode.modules.bank import MODULE, service
 from coopnode.modules.bank.duplicates import MAX_DATE_SHIFT_DAYS
 from coopnode.modules.bank.rpc_schemas import TransactionStatus
 from coopnode.modules.bank.service import PAYMENT_ID_PREFIX, ReviewReason
@@ -58,6 +58,22 @@ def get_restore_warning(tx: Transaction, row: BankTransactionRow) -> Message | N
     )
 
 
+def find_possibly_spent(mailbox: MessageBox, rows: list[BankTransactionRow]) -> set[str]:
+    """Return the IDs of transactions that a person may have assigned elsewhere before a restore."""
+    if not (restored_ms := mailbox.tx.meta.get_int(RESTORED_AT_KEY)):
+        return set()
+
+    def is_new(thread_id: bytes) -> bool:  # by all of its messages, because the buyer chooses the time of the first
+        authors = mailbox.load_thread(thread_id).by_author.values()
+        return min((item.sent_at_ms for messages in authors for item in messages), default=0) > restored_ms
+
+    return {
+        row.id
+        for row in rows
+        if get_restore_warning(mailbox.tx, row) and not any(map(is_new, service.find_sales(mailbox.tx, row.remittance)))
+    }
+
+
 def recall_allocations(mailbox: MessageBox, rows: list[BankTransactionRow], *, with_recent: bool = False) -> set[str]:
     """Update the transactions that predate a restore, and return the IDs of those that changed. Raises NodeError."""
     table, changed = mailbox.tx.table(BankTransactionTable), set[str]()
@@ -70,18 +86,38 @@ def recall_allocations(mailbox: MessageBox, rows: list[BankTransactionRow], *, w
         rows = rows + table.list_between(str(last - timedelta(days=WATCH_DAYS)), str(last))
     if not (rows := [row for row in dict.fromkeys(rows) if row.booked_on <= str(last)]):
         return changed
-    recorded = defaultdict(list)
-    for payment in _iter_payments(mailbox, min(row.booked_on for row in rows)):
-        if payment.payment_id.startswith(PAYMENT_ID_PREFIX):
-            recorded[payment.payment_id.removeprefix(PAYMENT_ID_PREFIX).split("/")[0]].append(payment)
+    recorded = _group_payments(mailbox, min(row.booked_on for row in rows))
     orphans = [payments for key, payments in recorded.items() if table.get(key) is None]
-    for row in rows:
+    for row in dict.fromkeys([*rows, *filter(None, map(table.get, recorded if with_recent else ()))]):
         if _add_missing(table, row, recorded[row.id]):
             changed.add(row.id)
         elif _may_repeat(row, orphans, is_recorded=bool(recorded[row.id])):
             table.set_status(row.id, TransactionStatus.REVIEW.value, ReviewReason.POSSIBLE_DUPLICATE.value)
             changed.add(row.id)
     return changed
+
+
+def iter_double_counts(mailbox: MessageBox) -> Iterator[Message]:
+    """Name the transactions of which more is recorded than the bank has booked. Changes nothing."""
+    restored_ms, watch_ms = mailbox.tx.meta.get_int(RESTORED_AT_KEY), WATCH_DAYS * DAY_MS
+    if mailbox.context.env.now_ms() > restored_ms + watch_ms or not mailbox.tx.modules.was_used(MODULE):
+        return
+    for key, payments in _group_payments(mailbox, str(date.min)).items():
+        row = mailbox.tx.table(BankTransactionTable).get(key)
+        if row and abs(sum(payment.amount_minor for payment in payments)) > abs(row.amount_minor):
+            yield Message(
+                "The bank transaction {id} of {day} counts twice since a restore. Undo it and assign it once.",
+                id=key,
+                day=row.booked_on,
+            )
+
+
+def _group_payments(mailbox: MessageBox, first_day: str) -> defaultdict[str, list[_Payment]]:
+    recorded = defaultdict(list)
+    for payment in _iter_payments(mailbox, first_day):
+        if payment.payment_id.startswith(PAYMENT_ID_PREFIX):
+            recorded[payment.payment_id.removeprefix(PAYMENT_ID_PREFIX).split("/")[0]].append(payment)
+    return recorded
 
 
 def _add_missing(table: BankTransactionTable, row: BankTransactionRow, payments: list[_Payment]) -> bool:

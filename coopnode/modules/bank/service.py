@@ -57,6 +57,7 @@ class ReviewReason(StrEnum):
     OVERASSIGNED = "overassigned"
     OTHER_ACCOUNT = "other_account"
     REOPENED = "reopened"
+    BEFORE_RESTORE = "before_restore"
 
 
 def store_new_entries(
@@ -125,11 +126,13 @@ def _store_series(
     return rows, len(certain)
 
 
-def record_transaction(mailbox: MessageBox, row: BankTransactionRow, invoices: InvoiceIndex) -> bool:
+def record_transaction(
+    mailbox: MessageBox, row: BankTransactionRow, invoices: InvoiceIndex, *, may_be_spent: bool
+) -> bool:
     """Record a queued transaction on the orders that it names and return True, or store why it needs review."""
     try:
         if keys := invoices.bills.search(row.remittance):
-            return _record_bills(mailbox, row, keys, invoices)
+            return _record_bills(mailbox, row, keys, invoices, may_be_spent=may_be_spent)
         orders = {
             thread_id: recording.load_sale(mailbox, thread_id) for thread_id in find_sales(mailbox.tx, row.remittance)
         }
@@ -140,6 +143,8 @@ def record_transaction(mailbox: MessageBox, row: BankTransactionRow, invoices: I
             shares = _recall_allocations(row, orders) or _plan_by_invoice(row, orders, due | owed, invoices)
         else:
             shares = _recall_allocations(row, orders) or _plan_allocations(row, orders)
+        if may_be_spent and not isinstance(shares, ReviewReason) and not _recall_allocations(row, orders):
+            shares = ReviewReason.BEFORE_RESTORE
         if not isinstance(shares, ReviewReason):
             for thread_id, amount_minor in shares.items():
                 allocate(mailbox, row, thread_id, orders[thread_id], amount_minor)
@@ -150,7 +155,9 @@ def record_transaction(mailbox: MessageBox, row: BankTransactionRow, invoices: I
     return False
 
 
-def _record_bills(mailbox: MessageBox, row: BankTransactionRow, keys: list[BillKey], invoices: InvoiceIndex) -> bool:
+def _record_bills(
+    mailbox: MessageBox, row: BankTransactionRow, keys: list[BillKey], invoices: InvoiceIndex, *, may_be_spent: bool
+) -> bool:
     due = invoices.bills.get_due(keys, row)
     if row.amount_minor < 0:
         reason = ReviewReason.UNEXPECTED_DEBIT
@@ -160,6 +167,8 @@ def _record_bills(mailbox: MessageBox, row: BankTransactionRow, keys: list[BillK
         reason = ReviewReason.OTHER_AMOUNT
     elif invoices.bills.is_other_account(keys, row):
         reason = ReviewReason.OTHER_ACCOUNT
+    elif may_be_spent:
+        reason = ReviewReason.BEFORE_RESTORE
     else:
         for key, due_minor in due.items():
             allocate_bill(mailbox, row, key, due_minor)

@@ -49,6 +49,7 @@ _EXPLANATIONS: dict[str, Message] = {
     ReviewReason.REMAINDER: Message("Part of it is not assigned yet."),
     ReviewReason.OVERASSIGNED: Message("It was assigned both before and after a restore. Undo it and assign it once."),
     ReviewReason.OTHER_ACCOUNT: Message("It names a fee or commission that is payable to another account."),
+    ReviewReason.BEFORE_RESTORE: Message("It would have been recorded, but it may be older than the last restore."),
     ReviewReason.REOPENED: Message("You returned it to review."),
 }
 _EVIDENCE = {

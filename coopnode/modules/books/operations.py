@@ -5,12 +5,14 @@ from __future__ import annotations
 import io
 import re
 from calendar import monthrange
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from datetime import date, datetime, timedelta
 from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.features import Providers
 from coopnode.common.i18n import Message, to_date
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import RESTORED_AT_KEY
@@ -31,6 +33,7 @@ from coopnode.sales.orders import seller_automation, sending
 from coopnode.storage import Transaction
 
 _CLOSED_AT_KEY = "books_closed_at_ms"
+_RESTORE_CHECKS = Providers[Callable[[MessageBox], Iterator[Message]]]("restore_checks")
 
 
 def get_report(tx: Transaction, context: NodeContext, request: schemas.GetBookReport) -> schemas.BookReport:
@@ -40,7 +43,7 @@ def get_report(tx: Transaction, context: NodeContext, request: schemas.GetBookRe
     ordinal = max([ordinal, *(closing.ordinal for closing in closings.list_closings(MessageBox(tx, context)))])
     closed = str(date.fromordinal(ordinal)) if ordinal else ""
     tables = reports.build_tables(books.entries, first, lambda entry: _get_customer(tx, context, entry))
-    warnings = _list_warnings(tx, books)
+    warnings = _list_warnings(tx, context, books)
     if tables["advances"].rows:  # Directive 2006/112/EC, Article 65
         warnings.append(
             Message(
@@ -59,7 +62,7 @@ def export_books(tx: Transaction, context: NodeContext, request: schemas.ExportB
     mailbox, (first, last) = MessageBox(tx, context), _parse_period(context, request.period)
     books = service.load_books(mailbox, last, OrderSide.BUYER if request.format == "purchases" else OrderSide.SELLER)
     entries = [entry for entry in books.entries if entry.day >= first and request.currency in ("", entry.currency)]
-    warnings, stem = _list_warnings(tx, books), f"{first}_{last}"
+    warnings, stem = _list_warnings(tx, context, books), f"{first}_{last}"
     if request.format == "zip":
         return schemas.BookFile(f"documents_{stem}.zip", _write_zip(mailbox, entries, warnings), warnings)
     if request.format == "datev":
@@ -95,7 +98,9 @@ def close_books(tx: Transaction, context: NodeContext, request: schemas.CloseBoo
         raise InvalidInputError("A period can be closed only after its last day.")
     seller_automation.require_current_stock(mailbox)
     if (books := service.load_books(mailbox, last)).undocumented:
-        raise InvalidInputError("{reason}", reason=_list_warnings(tx, books)[0])
+        raise InvalidInputError("{reason}", reason=_list_warnings(tx, context, books)[0])
+    if faults := _list_restore_faults(mailbox):
+        raise InvalidInputError(faults[0])
     closings.publish_closing(mailbox, last, books.entries)
     tx.table(BookTable).add(books.entries, books.event_counts)
     tx.table(BookTable).erase_names(f"{today.year - load_invoice_settings(tx).retention_years}-01-01")
@@ -124,17 +129,22 @@ def _parse_period(context: NodeContext, text: str) -> tuple[date, date]:
     raise InvalidInputError("Enter a period such as 2027-01, 2027-Q1, 2027 or 2027-01-01..2027-01-15.")
 
 
-def _list_warnings(tx: Transaction, books: service.Books) -> list[Message]:
+def _list_restore_faults(mailbox: MessageBox) -> list[Message]:
+    checks = _RESTORE_CHECKS.load_all() if mailbox.tx.meta.get_int(RESTORED_AT_KEY) else []
+    return [fault for check in checks for fault in check(mailbox)]
+
+
+def _list_warnings(tx: Transaction, context: NodeContext, books: service.Books) -> list[Message]:
     warnings = []
     if count := len(books.undocumented):
         warnings.append(
             Message("Orders that are not fully in the books: {count}. Issue their missing documents.", count=count)
         )
-    if tx.meta.get_int(RESTORED_AT_KEY) > tx.meta.get_int(_CLOSED_AT_KEY):
+    if (restored_ms := tx.meta.get_int(RESTORED_AT_KEY)) > tx.meta.get_int(_CLOSED_AT_KEY):
         warnings.append(Message("A backup was restored. Later sales may be lost: compare with your last export."))
         if books.differs_from_closing:
             warnings.append(Message("Not all entries of a closed period are back. Its original export stays valid."))
-    return warnings
+    return warnings + (_list_restore_faults(MessageBox(tx, context)) if restored_ms else [])
 
 
 def _write_zip(mailbox: MessageBox, entries: list[schemas.BookEntry], warnings: list[Message]) -> bytes:

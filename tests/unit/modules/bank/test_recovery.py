@@ -6,9 +6,11 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.modules.bank.rpc_schemas import CreditBankTransaction, IgnoreBankTransaction, ReopenBankTransaction
+from coopnode.modules.books.rpc_schemas import CloseBooks, GetBookReport
 from tests.support.bank_files import bank_csv
+from tests.support.rpc import rpc
 from tests.unit.modules.bank.test_invoice_numbers import decide
-from tests.unit.modules.bank.test_service import assign, import_files, list_transactions, to_camt
+from tests.unit.modules.bank.test_service import assign, buy, import_files, list_transactions, to_camt
 from tests.unit.modules.trade_accounts.trade_environment import get_balances, set_terms
 from tests.unit.p2p.messaging.test_recovery import back_up, catch_up, restore
 from tests.unit.sales.order_environment import OrderEnvironment
@@ -52,6 +54,9 @@ def test_second_assignment(
         spend(shop, orders[1], second, not_assigned_before=is_late)
     catch_up(shop, "anna")
     if is_late and "order" in (first, second):
+        assert "counts twice" in str(shop.post.execute("anna", rpc(GetBookReport))["warnings"])
+        with pytest.raises(InvalidInputError, match="counts twice"):
+            shop.post.execute("anna", rpc(CloseBooks), period="2026-12")
         import_files(shop, to_camt((-1, "Bank fee")))
         (transaction,) = list_transactions(shop)
         with pytest.raises(InvalidInputError, match="before and after a restore"):
@@ -59,6 +64,7 @@ def test_second_assignment(
         decide(shop, ReopenBankTransaction, transaction)
         spend(shop, orders[1], second, not_assigned_before=True)
     assert (count_money(shop, *orders), list_transactions(shop)) == (950, [])
+    shop.post.execute("anna", rpc(CloseBooks), period="2026-12")
 
 
 @pytest.mark.parametrize("target", ["credit", "order"])
@@ -74,3 +80,31 @@ def test_second_import(shop: OrderEnvironment, target: str, file: bytes, reasons
     restore(shop, "anna")
     import_files(shop, file)
     assert (count_money(shop, order), [row["review_reason"] for row in list_transactions(shop)]) == (950, reasons)
+
+
+@pytest.mark.parametrize("target", ["credit", "order"])
+def test_reassigned_transfer_is_not_matched_again(
+    shop: OrderEnvironment, monkeypatch: pytest.MonkeyPatch, target: str
+) -> None:
+    (named, reference), other = buy(shop), shop.buy()
+    set_terms(shop)
+    back_up(shop, "anna")
+    import_files(shop, file := to_camt((950, reference)))
+    decide(shop, ReopenBankTransaction, list_transactions(shop, "matched")[0])
+    spend(shop, other, target)
+    with monkeypatch.context() as patch:
+        patch.setattr(type(shop.post), "deliver_all", lambda *_: None)
+        restore(shop, "anna")
+        assert import_files(shop, file) == {"review": 1}
+    catch_up(shop, "anna")
+    import_files(shop, file)
+    assert (count_money(shop, named, other), get_state(shop, named)[1], list_transactions(shop)) == (950, 950, [])
+
+
+def test_order_placed_after_a_restore_is_matched(shop: OrderEnvironment) -> None:
+    _, old = buy(shop)
+    back_up(shop, "anna")
+    restore(shop, "anna")
+    order, new = buy(shop)
+    assert import_files(shop, to_camt((950, old), (950, new))) == {"matched": 1, "review": 1}
+    assert get_state(shop, order) == ("paid", 0)

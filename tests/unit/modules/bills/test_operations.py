@@ -262,3 +262,24 @@ def test_voiding_leaves_earlier_months_alone(env: OrderEnvironment) -> None:
     publish_all_accounts(env.post)
     bill("202703")
     assert [read_totals(env, number)[2] for number in bill("202702", void=True)] == ["5.95"]
+
+
+def test_partial_credit_notes_add_up_to_the_invoice(env: OrderEnvironment) -> None:
+    order, parts = sell(env), []
+    assert read_totals(env, issue(env, "bert", tax="21", **PARTY)) == ["19.67", "4.13", "23.80"]
+    for quantity in (1, 1, 1, 17):  # rounded one by one, the tax would be 3 * 0.21 + 3.51 = 4.14
+        env.send_event("anna", order, "receive_return", lines=[[0, quantity]])
+        parts.append([int(str(text).replace(".", "")) for text in read_totals(env, issue(env, "bert"))])
+    assert list(map(sum, zip(*parts, strict=True))) == [1_967, 413, 2_380]
+
+
+@pytest.mark.parametrize(("name", "minor"), [("bert", 2_380), ("cara", 1_190)])
+def test_transfer_from_before_a_restore_waits(env: OrderEnvironment, name: str, minor: int) -> None:
+    sell(env)
+    back_up(env, name)
+    restore(env, name)
+    appoint_treasurer(env.net, "cara")
+    pay(env, name, minor, reference := get_bill(env, name)["reference"])
+    (row,) = env.post.execute(name, rpc(ListBankTransactions))["transactions"]
+    env.post.execute(name, rpc(AssignBankTransaction), transaction=row["id"], order=reference, not_assigned_before=True)
+    assert (row["review_reason"], get_bill(env, name)["outstanding"]["minor"]) == ("before_restore", 0)
