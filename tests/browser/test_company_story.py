@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import csv
 import io
 import re
@@ -15,7 +16,13 @@ import pytest
 from lxml import etree
 from playwright.async_api import Browser, Page, expect
 
+from coopnode.common.data_dir import DataDirectory
+from coopnode.core.context import open_context
 from coopnode.modules.trade_accounts.price_lists.rpc_schemas import ImportPriceList
+from coopnode.node import backup
+from coopnode.node.backups.service import ContinuousBackup
+from coopnode.node.rpc_schemas import SnapshotDatabase
+from coopnode.node.scheduled_backups import snapshot_database
 from coopnode.protocol.orders.price_lines import PriceLine
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
 from coopnode.sales.orders.rpc_schemas import ExportOrders, ListOrders
@@ -28,7 +35,7 @@ from tests.support.rpc import rpc
 from tests.unit.modules.shopping.builders import product_records, profile_record
 from tests.unit.sales.order_environment import INVOICE_SETTINGS
 from tests.unit.web.buyer_browser import enable_email, find_path, get_text, take_emails
-from tests.unit.web.harness import LocalCoop, RunningNode
+from tests.unit.web.harness import LocalCoop, MemberNode, RunningNode
 
 ADA, RITA, COMPANY = "ada@canteen.example", "rita@canteen.example", "Harbor Canteen GmbH"
 ORDER_NUMBER, PASSPHRASE = "4500017", "otter marmalade vaults quietly"
@@ -40,7 +47,7 @@ UPLOAD = "sku,quantity\n" + "".join([*(f"FL-{n},2\n" for n in range(120)), *(f"B
 
 
 @pytest.fixture
-async def nodes(tmp_path: Path) -> AsyncIterator[list[RunningNode]]:
+async def network(tmp_path: Path) -> AsyncIterator[ShopNetwork]:
     coop = LocalCoop(tmp_path)
     shops = coop.create(*SELLERS, "Corner Shop")
     catalogs = (
@@ -56,8 +63,13 @@ async def nodes(tmp_path: Path) -> AsyncIterator[list[RunningNode]]:
     network = ShopNetwork(coop)
     await network.start(0, 1, 2)
     enable_email(network.nodes[2])
-    yield network.nodes
+    yield network
     await network.close()
+
+
+@pytest.fixture
+def nodes(network: ShopNetwork) -> list[RunningNode]:
+    return network.nodes
 
 
 async def press(page: Page, name: str) -> None:
@@ -267,3 +279,39 @@ async def test_company_buys_from_two_sellers_and_moves(browser: Browser, nodes: 
     await press(admin, "Block buyer")
     await expect(admin.get_by_role("button", name=f"Remove {COMPANY}")).to_be_visible()
     await check_page(admin, "blocked-buyers")
+
+
+async def test_purchase_and_standing_order_survive_restoring_an_older_file(
+    browser: Browser, network: ShopNetwork, tmp_path: Path
+) -> None:
+    home = network.nodes[2]
+    context = home.node.context
+    ada, rita = await register(browser, home)
+    await get_terms(browser, ada, network.nodes[:2])
+    snapshot = context.database.read(snapshot_database, context, SnapshotDatabase())
+    file = backup.write_backup(context.data_dir, snapshot, tmp_path, context.env, None)
+
+    await request_order(rita, home)
+    await ada.goto(rita.url)
+    await press(ada, "Approve and order")
+    await reload_until(ada, "accepted", 2)
+    await rita.reload()
+    await rita.get_by_role("link", name="Repeat this order").first.click()
+    await rita.locator("main form button").last.click()
+    await expect(rita.get_by_role("heading", name="Every week")).to_be_visible()
+    standing_path = rita.url.removeprefix(home.url)
+    await ContinuousBackup(home.node).run_round()
+
+    await network.stop(2)
+    network.coop.shops[2].close()
+    target = DataDirectory(tmp_path / "new machine")
+    await asyncio.to_thread(backup.restore_backup, file, None, target, context.env, get_key_passphrase=lambda _: None)
+    network.coop.shops[2] = MemberNode(*open_context(target, context.env, None))
+    await network.start(2)
+    enable_email(home := network.nodes[2])
+    ada, rita = [await sign_in(browser, home, email) for email in (ADA, RITA)]
+    await expect(ada.get_by_role("link", name=ORDER_NUMBER).first).to_be_visible()
+    await ada.get_by_role("link", name="Spend").click()
+    await expect(ada.get_by_role("heading", name="€586.60 in 2 orders")).to_be_visible()
+    await rita.goto(home.url + standing_path)
+    await expect(rita.get_by_role("heading", name="Every week")).to_be_visible()
