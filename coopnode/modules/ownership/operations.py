@@ -76,7 +76,10 @@ def divide_rebate(tx: Transaction, context: NodeContext, request: DivideRebate) 
     """
     require_treasurer(tx, context)
     rebate, catalog = _find_undivided_rebate(tx, context, request.rebate.strip().lower()), CatalogReader(tx, context)
-    names = {member_id: catalog.get_member_name(member_id) for member_id in context.require_membership().roster.members}
+    roster = context.require_membership().roster
+    names = [(member_id, catalog.get_member_name(member_id)) for member_id in roster.members]
+    # Earlier names count too, or whoever takes one over would get its former holder's part.
+    names += [(member_id, entry.name) for member_id, history in roster.names.items() for entry in history]
     total_minor = parse_price_input(request.total, rebate.currency, "total")
     purchases = parse_purchases(request.report, names, rebate.currency, total_minor)
     division = RebateDivision(context.member_id, context.env.now_ms(), purchases)

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import csv
 from collections import Counter, defaultdict
-from collections.abc import Mapping
+from collections.abc import Iterable
 
 from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
 from coopnode.common.money import format_minor, parse_amount
 from coopnode.core.trading_names import SHORT_ID_LENGTH
 
 
-def parse_purchases(text: str, names: Mapping[bytes, str], currency: str, total_minor: int) -> dict[bytes, int]:
+def parse_purchases(text: str, names: Iterable[tuple[bytes, str]], currency: str, total_minor: int) -> dict[bytes, int]:
     """Return the purchases by member, in minor units, from CSV rows of a member's full name or ID and an amount.
 
     A heading and a last row with the total are skipped. A member's rows are added, so credit notes may be negative.
@@ -20,7 +20,7 @@ def parse_purchases(text: str, names: Mapping[bytes, str], currency: str, total_
         InvalidInputError: A row is malformed or names no single member, or the sum is not *total_minor*.
     """
     members = defaultdict(set)
-    for member_id, name in names.items():
+    for member_id, name in names:
         for label in (name, member_id.hex(), member_id.hex()[:SHORT_ID_LENGTH]):
             members[_normalize(label)].add(member_id)
     purchases, rows = Counter[bytes](), _read_rows(text)

@@ -16,6 +16,7 @@ from coopnode.treasury.rpc_schemas import ExportJournal, GetStatement, MarkState
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, run_poll
+from tests.unit.governance.test_member_names import rename
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 from tests.unit.treasury.test_payouts import MONTH, get_figure, get_report, list_items, record
 from tests.unit.treasury.test_reports import appoint_treasurer, set_policy
@@ -143,3 +144,15 @@ def test_hledger_agrees_with_the_annual_report(coop: FakeTransport) -> None:
     assert balances == {"Assets": 329_000, "Equity": -25_000, "Income": -4_000, "Liabilities": -300_000}
     finances = get_finances(coop)
     assert [finances[name] for name in ("balance", "capital", "reserves", "held")] == [329_000, 25_000, 4_000, 300_000]
+
+
+def test_taking_a_former_members_name_does_not_take_their_rebate(coop: FakeTransport) -> None:
+    coop.execute("blog", rpc(LeaveCoop))
+    coop.net.clock.tick(15 * 24 * 60)
+    advance_time(coop.net, 10)
+    appoint_treasurer(coop.net, "mill")
+    rename(coop.net, "tools", "blog")
+    rebate = record(coop, "rebate", "3000", name="Flour Works")
+    with pytest.raises(NodeError, match="no single member is named 'blog'"):
+        divide(coop, rebate, "blog;6000\nmill;1000")
+    divide(coop, rebate, f"{coop.net['blog'].member_id.hex()};6000\nmill;1000")
