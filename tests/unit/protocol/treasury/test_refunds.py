@@ -6,6 +6,7 @@ import hashlib
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
+from typing import Any
 
 import pytest
 from hypothesis import example, given, settings
@@ -13,14 +14,17 @@ from hypothesis import strategies as st
 from msgspec import structs
 
 from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.reducer import reduce_order
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.protocol.treasury import refunds, sales, sales_reports
+from coopnode.protocol.treasury.journal import JournalEntry, JournalEntryKind, RebateDivision
 from coopnode.protocol.treasury.models import RecognizedSale, to_month
 from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey
+from coopnode.protocol.treasury.statements import build_statements
 from tests.support.reconciliation import reconcile_accounts
 from tests.unit.protocol.builders import FAST_SETTINGS
-from tests.unit.protocol.order_harness import START_MS, OrderHarness
+from tests.unit.protocol.order_harness import BUYER, START_MS, OrderHarness
 
 ANNA, BERT, CARA, DORA = MEMBERS = tuple(name * 20 for name in (b"a", b"b", b"c", b"d"))
 YEAR = to_month(START_MS) // 100
@@ -42,13 +46,32 @@ class Order:
     """For each returned piece, the years since the previous event."""
     mark: str = ""
     """A request field that marks a share or the bulk order of a group buy."""
+    keeper: bytes = b""
+    """Who earns a commission on it, if anyone."""
+
+
+def place_referred_order(price_minor: int, mark: str = "", *, is_billed: bool = True) -> OrderHarness:
+    """Two pieces with a commission of 10 %, ready for pickup."""
+    harness, line = OrderHarness(), {"sku": "x", "title": "X", "quantity": 2, "unit_price_minor": price_minor}
+    referrer = {"member": BUYER[:20], "storefront": "blog"}
+    harness.place_order(
+        [line | {"commission_bp": 1_000}],
+        PICKUP,
+        request_fields={"referrer": referrer} | ({mark: "lot"} if mark else {}),
+        quote_fields={"commission": referrer | {"on_statement": True}, "on_statement": is_billed},
+    )
+    harness.send(OrderSide.SELLER, "shipment", shipment=1, status="ready")
+    return harness
+
+
+def list_sales(order: OrderState, now_ms: int = 0) -> list[RecognizedSale]:
+    goods = sales.derive_order_sales(bytes(16), order, lambda _: 100, now_ms)
+    return goods + sales.derive_referral_sales(bytes(16), order, now_ms)
 
 
 @cache
 def derive_sales(price_minor: int, year: int, return_years: tuple[int, ...], mark: str) -> list[RecognizedSale]:
-    harness, line = OrderHarness(), {"sku": "x", "title": "X", "quantity": 2, "unit_price_minor": price_minor}
-    harness.place_order([line], PICKUP, request_fields={mark: "lot"} if mark else {})
-    harness.send(OrderSide.SELLER, "shipment", shipment=1, status="ready")
+    harness = place_referred_order(price_minor, mark)
     harness.send(OrderSide.SELLER, "complete")
     years = [year] * len(harness.messages)
     for delay in return_years:
@@ -58,7 +81,7 @@ def derive_sales(price_minor: int, year: int, return_years: tuple[int, ...], mar
         structs.replace(message, sent_at_ms=message.sent_at_ms + offset * 366 * DAY_MS)
         for message, offset in zip(harness.messages, years, strict=True)
     ]
-    return sales.derive_order_sales(bytes(16), reduce_order(messages), lambda _: 100, 0)
+    return list_sales(reduce_order(messages))
 
 
 def build_accounts(orders: Iterable[Order]) -> Accounts:
@@ -66,12 +89,13 @@ def build_accounts(orders: Iterable[Order]) -> Accounts:
         structs.replace(
             sale,
             sale_id=hashlib.sha256(bytes([index]) + sale.sale_id).digest(),
-            seller=order.seller,
-            buyer=order.buyer,
-            for_guest=order.is_guest or order.seller == order.buyer,
+            seller=order.keeper if sale.is_commission else order.seller,
+            buyer=order.seller if sale.is_commission else order.buyer,
+            for_guest=not sale.is_commission and (order.is_guest or order.seller == order.buyer),
         )
         for index, order in enumerate(orders)
         for sale in derive_sales(order.price_minor, order.year, order.return_years, order.mark)
+        if not sale.is_commission or order.keeper not in (b"", order.seller)
     ]
     return {member: sales_reports.build_account(member, rows) for member in MEMBERS}
 
@@ -142,6 +166,7 @@ def make_orders(members: Sequence[bytes], *, is_invented: bool) -> st.SearchStra
         st.booleans(),
         st.sampled_from([(), (0,), (1,), (1, 1), (2, 0)] if is_invented else [()]),
         st.sampled_from(["", "", "group_buy", "for_group_buy"] if is_invented else [""]),
+        st.sampled_from([b"", *members]),
     )
     return st.lists(order, min_size=1, max_size=5)
 
@@ -153,25 +178,73 @@ def make_orders(members: Sequence[bytes], *, is_invented: bool) -> st.SearchStra
     st.sampled_from(["sales", "purchases", "trade", "equal"]),
     st.tuples(*[st.sampled_from([-(10**7), -40_000, -50, 0, 500_000])] * 3),
     st.sampled_from([0, 2_000]),
+    st.dictionaries(st.sampled_from(MEMBERS), st.integers(1, 10**7)),
 )
-@example(list(REAL), [Order(ANNA, ANNA, 2_500_000)], "sales", (500_000, 0, 0), 2_000)
+@example(list(REAL), [Order(ANNA, ANNA, 2_500_000)], "sales", (500_000, 0, 0), 2_000, {})
 @example(  # the return is hidden among the next year's real fees, of which nothing is refunded
-    [Order(ANNA, BERT, 2_500_000, 1)], [Order(ANNA, BERT, 4_999, return_years=(1, 0))], "trade", (0, -(10**7), 0), 0
+    [Order(ANNA, BERT, 2_500_000, 1)],
+    [Order(ANNA, BERT, 4_999, return_years=(1, 0))],
+    "trade",
+    (0, -(10**7), 0),
+    0,
+    {ANNA: 1},
 )
 def test_no_sequence_of_self_dealing_orders_raises_the_net_result(
-    real: list[Order], invented: list[Order], basis: str, other_minor: tuple[int, ...], reserve_bp: int
+    real: list[Order],
+    invented: list[Order],
+    basis: str,
+    other_minor: tuple[int, ...],
+    reserve_bp: int,
+    purchases: dict[bytes, int],
 ) -> None:
-    """Prices and commissions only move money among those who collude, which leaves their refunds less their fees."""
-    colluders = {member for order in invented for member in (order.seller, order.buyer)}
+    """The result is the statements (prices, commissions, fees and a divided rebate) plus the patronage refunds."""
+    colluders = {member for order in invented for member in (order.seller, order.buyer, order.keeper) if member}
+    division = RebateDivision(DORA, START_MS, purchases)
+    journal = [JournalEntry(JournalEntryKind.REBATE, START_MS, 300_000, "EUR", division=division)] if purchases else []
 
     def compute_net_result(orders: Iterable[Order]) -> int:
         accounts = build_accounts(orders)
-        totals = reconcile_accounts(accounts).totals
+        statements = build_statements(accounts, reconcile_accounts(accounts), journal).statements
         shares = [
             allocate(accounts, basis, minor, reserve_bp, year) for year, minor in zip(YEARS, other_minor, strict=True)
         ]
-        fees_minor = sum(row.fee_minor for (member, _), row in totals.items() if member in colluders)
-        return sum(by_member.get(member, 0) for by_member in shares for member in colluders) - fees_minor
+        balance_minor = sum(row.balance_minor for (member, _), row in statements.items() if member in colluders)
+        return sum(by_member.get(member, 0) for by_member in shares for member in colluders) + balance_minor
 
     rounding_minor = (len(colluders) - 1) * len(YEARS)  # each refund is rounded down by itself
     assert compute_net_result([*real, *invented]) <= compute_net_result(real) + rounding_minor
+
+
+EVENTS: list[tuple[OrderSide, str, dict[str, Any]]] = [
+    (OrderSide.BUYER, "receive", {}),
+    (OrderSide.BUYER, "report_payment", {"amount_minor": 10_000}),
+    (OrderSide.BUYER, "confirm_payment", {"amount_minor": 10_000}),
+    (OrderSide.BUYER, "dispute", {"text": "Broken"}),
+    (OrderSide.BUYER, "close_dispute", {}),
+    (OrderSide.BUYER, "cancel", {}),
+    (OrderSide.SELLER, "complete", {}),
+    (OrderSide.SELLER, "receive_return", {"lines": [[0, 1]]}),
+    *(
+        (OrderSide.SELLER, kind, {"amount_minor": minor})
+        for kind in ("confirm_payment", "refund")
+        for minor in (3_000, 10_000, -3_000)
+    ),
+]
+
+
+@settings(FAST_SETTINGS, max_examples=max(300, FAST_SETTINGS.max_examples))
+@given(events=st.lists(st.sampled_from(EVENTS), max_size=8), is_billed=st.booleans(), days=st.sampled_from([0, 90]))
+@example(events=[EVENTS[0]], is_billed=True, days=0)
+def test_colluding_keeper_and_buyer_earn_only_on_what_an_honest_seller_keeps(
+    *, events: list[tuple[OrderSide, str, dict[str, Any]]], is_billed: bool, days: int
+) -> None:
+    harness, cash_minor = place_referred_order(5_000, is_billed=is_billed), 0
+    for side, kind, fields in events:
+        if harness.send(side, kind, **fields) is None and side is OrderSide.SELLER:
+            cash_minor += fields.get("amount_minor", 0) * (-1 if kind == "refund" else 1)
+    rows = list_sales(harness.order, START_MS + days * DAY_MS)
+    commission_minor = sum(row.statement_minor for row in rows if row.is_commission)
+    # Refunding more than was confirmed implies a payment (orders.md, section 4.2).
+    kept_minor = max(0, cash_minor) + sum(row.statement_minor for row in rows if not row.is_commission)
+    assert 0 <= commission_minor <= min(1_000, max(0, kept_minor) // 10)
+    assert commission_minor == 1_000 or events != [EVENTS[0]] or not is_billed, "a real sale earns its commission"
