@@ -15,7 +15,7 @@ from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import format_month
 from coopnode.common.inputs import parse_date_ms
-from coopnode.common.money import parse_price_input, parse_tax_rate_input
+from coopnode.common.money import format_minor, parse_price_input, parse_tax_rate_input
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.sales.invoices.rpc_schemas import (
     INCOMPLETE_INVOICE,
@@ -520,8 +520,11 @@ def _print_amounts(view: OrderView) -> None:
     for discount in view.discounts:
         output.print_line(f"{discount.reason or 'Discount'}: {discount.amount.text}")
     if method := view.shipping_method:
-        output.print_line(f"Delivery: {method.name}{'' if method.fee.minor else ', free of charge'}")
+        output.print_line(f"Delivery: {method.name}, {method.fee.text if method.fee.minor else 'free of charge'}")
     if view.total:
+        shown_minor = sum(line.amount.minor for line in view.lines) + sum(row.amount.minor for row in view.discounts)
+        if (added_minor := view.total.minor - shown_minor - (method.fee.minor if method else 0)) > 0:
+            output.print_line(f"Tax on net prices: {format_minor(added_minor, view.currency)}")
         paid_text = f", paid {view.paid.text}" if view.paid and view.paid.minor else ""
         paid_text += f", refunded {view.refunded.text}" if view.refunded and view.refunded.minor else ""
         output.print_line(f"{'Total' if method else 'Goods'} {view.total.text}{paid_text}")
@@ -546,6 +549,8 @@ def _print_payment(view: OrderView) -> None:
     method = f" ({payment.method.name})" if payment.method else ""
     amount = f", {payment.amount_due.text} due" if payment.amount_due else ""
     due = f" by {output.format_time(payment.due_ms)[:10]}" if payment.due_ms else ""
+    if not due and payment.amount_due and payment.method and payment.method.due_days:
+        due = f" in {output.pluralize(payment.method.due_days, 'day')}"
     output.print_line(f"Payment{method}: {payment.status.replace('_', ' ')}{amount}{due}")
     details = [f"{price.text} arrived in the wrong currency and is due back." for price in payment.other_currencies]
     if account := payment.account:
