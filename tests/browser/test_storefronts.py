@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -18,6 +19,9 @@ from tests.browser.page_checks import PHONE, check_page
 from tests.browser.test_checkout import ShopNetwork
 from tests.support.rpc import rpc
 from tests.unit.modules.shopping.builders import create_default_coop
+from tests.unit.modules.storefronts.storefront_environment import create_environment
+from tests.unit.web.admin.test_admin_pages import log_in_admin
+from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode
 
 
@@ -103,3 +107,22 @@ async def test_guest_buys_licensed_products_from_two_sellers(browser: Browser, n
         (order,) = (await node.perform(rpc(ListOrders), side="seller"))["orders"]
         assert order["status"] == "accepted"
     await context.close()
+
+
+async def test_keeper_disputes_an_unconfirmed_order(browser: Browser, tmp_path: Path) -> None:
+    env = create_environment(tmp_path)
+    with closing(env.net):
+        env.grant_license()
+        for _ in range(2):
+            env.place_order("cleo")
+        async with serve_member(env.net, "bert") as shop, await browser.new_context() as context:
+            name, value = (await log_in_admin(shop)).cookie.split("=", 1)
+            await context.add_cookies([{"name": name, "value": value, "url": shop.url}])
+            page = await context.new_page()
+            await page.goto(f"{shop.url}/admin/storefronts")
+            await page.get_by_label("Reason").first.fill("Paid in cash")
+            await page.get_by_role("button", name="Send dispute").first.click()
+            await expect(page.get_by_text("Disputed Paid in cash")).to_be_visible()
+            await check_page(page, "commission-dispute")
+            await page.get_by_role("button", name="Withdraw").click()
+            await expect(page.get_by_role("button", name="Send dispute")).to_have_count(2)

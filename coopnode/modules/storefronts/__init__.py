@@ -22,7 +22,7 @@ MODULE = Module(
             "cli:storefront", "Selling", "Curate storefronts and earn commission on others' products."
         )
     },
-    messages={"handlers": ["commission", "license"]},
+    messages={"handlers": ["commission", "commission_dispute", "license"]},
     admin_routes={"admin": ["/admin/storefront"]},
     menu=[MenuEntry("products", Message("Storefronts"), "/admin/storefronts", "marketing:read")],
     collections=["storefront"],

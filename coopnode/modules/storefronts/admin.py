@@ -177,6 +177,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield overview.button("/license/revoke", rpc_schemas.RevokeLicense, REMOVED)
     yield overview.action("/license/reject", rpc_schemas.RejectLicenseRequest, _RESPONSE_SENT, refill=False)
     yield overview.button("/mark-paid", rpc_schemas.MarkCommissionsPaid, flash("commission_paid", "Marked as paid."))
+    yield overview.action("/dispute", rpc_schemas.DisputeCommission, SAVED, refill=False)
     item = AdminPage(admin, ADD_ITEM_PATH, "admin/storefront_item.html", load_item)
     yield item.route(rpc_schemas.AddSectionItem)
     yield item.form("", add_item, rpc_schemas.AddSectionItem)

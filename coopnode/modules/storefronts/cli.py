@@ -231,6 +231,12 @@ def _print_commissions(result: rpc_schemas.CommissionList) -> None:
         if summaries:
             output.print_line(title)
             output.print_table(columns, map(_format_commission_row, summaries))
+    if rows := [
+        (row.member_name, row.number, output.format_time(row.at_ms)[:10], row.pending.text, row.dispute)
+        for row in result.unconfirmed
+    ]:
+        output.print_line("Not confirmed as paid by the seller (see `coopnode storefront dispute`):")
+        output.print_table(("member", "order", "since", ">pending", "disputed"), rows)
     if not result.earned and not result.owed:
         output.print_line("No commissions yet.")
 
@@ -301,3 +307,4 @@ add_operation(storefront, rpc_schemas.ListCommissions, _print_commissions)
 add_operation(
     storefront, rpc_schemas.MarkCommissionsPaid, "Recorded. Nothing is outstanding for these orders.", "'The Mill'"
 )
+add_operation(storefront, rpc_schemas.DisputeCommission, "Sent to {result.member_name}.", "Mill 2026-00003 'Paid cash'")

@@ -44,6 +44,7 @@ def report_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) 
         "amount_minor": commission.amount_minor,
         "due": commission.is_due,
         **({"on_statement": True} if commission.on_statement else {}),
+        **({"unconfirmed_minor": commission.unconfirmed_minor} if commission.unconfirmed_minor else {}),
     }
     commission_thread_id = commissions.derive_commission_thread_id(thread_id, commission.seller, commission.curator)
     sent = mailbox.load_thread(commission_thread_id).by_author.get(messages.make_party_id(commission.seller), ())
@@ -72,4 +73,5 @@ def _get_commission(order: OrderState, thread_id: bytes) -> CommissionRow | None
         is_due,
         max(accrual_ms, paid_ms) if is_due else latest_ms,
         on_statement=bool(recipient.get("on_statement")),
+        unconfirmed_minor=commissions.calculate_commission_minor(order) - due_minor if is_due else 0,
     )

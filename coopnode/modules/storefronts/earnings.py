@@ -6,10 +6,11 @@ Amounts are derived from signed orders. Payments are recorded here but made else
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.i18n import format_month
@@ -21,14 +22,21 @@ from coopnode.modules.storefronts.rpc_schemas import (
     CommissionList,
     CommissionPayment,
     CommissionSummary,
+    DisputeCommission,
     ListCommissions,
     MarkCommissionsPaid,
+    UnconfirmedCommission,
 )
 from coopnode.modules.storefronts.tables import CommissionRow, StorefrontTable
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.messaging.messages import make_party_id, make_thread_id
+from coopnode.protocol.orders.commissions import COMMISSION_DISPUTE
 from coopnode.protocol.treasury.bills import CLEARED_COMMISSION, COMMISSION, PAID, RECEIVED
 from coopnode.protocol.treasury.models import to_month
 from coopnode.storage import Transaction
+
+ENDED_SHOWN_MS = 90 * DAY_MS
 
 
 def list_commissions(tx: Transaction, context: NodeContext, request: ListCommissions) -> CommissionList:
@@ -41,7 +49,46 @@ def list_commissions(tx: Transaction, context: NodeContext, request: ListCommiss
     return CommissionList(
         _summarize_commissions(earned, received, catalog, is_owed=False),
         _summarize_commissions(owed, paid, catalog, is_owed=True),
+        list(iter_unconfirmed(tx, context, commissions)),
     )
+
+
+def iter_unconfirmed(
+    tx: Transaction, context: NodeContext, rows: Iterable[CommissionRow]
+) -> Iterator[UnconfirmedCommission]:
+    """Yield the unpaid orders that this member referred, and those of its own sales that a keeper disputes."""
+    disputes, catalog = tx.table(StorefrontTable).get_disputes(), CatalogReader(tx, context)
+    for row in (row for row in rows if row.pending_minor or not row.amount_minor):
+        is_owed, dispute = row.seller == context.member_id, disputes.get(_get_dispute_thread(row), "")
+        if dispute or (not is_owed and (row.pending_minor or context.env.now_ms() < row.at_ms + ENDED_SHOWN_MS)):
+            other = row.curator if is_owed else row.seller
+            order = (
+                row.thread_id.hex(),
+                row.order_number,
+                row.at_ms,
+                PriceSchema.from_minor(row.pending_minor, row.currency),
+            )
+            yield UnconfirmedCommission(other.hex(), catalog.get_member_name(other), *order, is_owed, dispute)
+
+
+def dispute_commission(tx: Transaction, context: NodeContext, request: DisputeCommission) -> NamedMember:
+    """Send the seller a signed objection. It creates no debt, and ends when they confirm the payment."""
+    seller, reason = resolve_current_member(tx, context, request.member), " ".join(request.reason.split())
+    if len(reason) > 500 or not reason.isprintable():
+        raise InvalidInputError("Enter a reason of up to 500 characters.")
+    for row in tx.table(StorefrontTable).list_commissions():
+        is_open = (row.seller, row.curator) == (seller, context.member_id) and (
+            row.pending_minor or not row.amount_minor
+        )
+        if is_open and request.order in (row.order_number, row.thread_id.hex()):
+            body, thread_id = {"order": row.thread_id, "reason": reason}, _get_dispute_thread(row)
+            MessageBox(tx, context).send(COMMISSION_DISPUTE, body, thread_id=thread_id, to=[make_party_id(seller)])
+            return CatalogReader(tx, context).get_named_member(seller)
+    raise NotFoundError("This seller has no such order without a confirmed payment.")
+
+
+def _get_dispute_thread(row: CommissionRow) -> bytes:
+    return make_thread_id(COMMISSION_DISPUTE, row.curator, row.seller, row.thread_id)
 
 
 def mark_commissions_paid(tx: Transaction, context: NodeContext, request: MarkCommissionsPaid) -> CommissionPayment:
@@ -102,7 +149,7 @@ def _summarize_commissions(
                 member_name=catalog.get_member_name(member_id),
                 month=month,
                 order_count=len(rows),
-                pending=PriceSchema.from_minor(sum(row.amount_minor for row in rows if not row.is_due), currency),
+                pending=PriceSchema.from_minor(sum(row.pending_minor for row in rows), currency),
                 due=PriceSchema.from_minor(due_minor, currency),
                 paid=PriceSchema.from_minor(paid_minor, currency),
                 on_statement=PriceSchema.from_minor(on_statement_minor, currency),
@@ -114,5 +161,6 @@ def _summarize_commissions(
 
 OPERATIONS = (
     query(ListCommissions, list_commissions),
+    mutation(DisputeCommission, dispute_commission),
     mutation(MarkCommissionsPaid, mark_commissions_paid),
 )

@@ -46,13 +46,18 @@ def list_obligations(tx: Transaction, context: NodeContext) -> list[Message]:
     from coopnode.modules.bills.service import load_commissions
 
     unsettled = sum(bool(balance.due_minor) for balance in load_commissions(tx).values())
-    if count := unsettled + sum(bool(row.amount_minor) and not row.is_due for row in rows):
+    if count := unsettled + sum(bool(row.pending_minor) for row in rows):
         obligations.append(Message("Unsettled commissions: {count}", count=count))
     return obligations
 
 
 @core_hooks.list_tasks.implement
 def list_tasks(tx: Transaction, context: NodeContext) -> Iterator[core_hooks.MemberTask]:
-    """Count the license requests that await an answer."""
+    """Count the license requests and disputes that await an answer."""
     count = len(licenses.list_licenses(tx, context, ListLicenses()).incoming_requests)
     yield core_hooks.MemberTask(_("Requests to list your products"), count, "/admin/storefronts", "products:write")
+    if (table := tx.table(StorefrontTable)).get_disputes():
+        from coopnode.modules.storefronts.earnings import iter_unconfirmed
+
+        count = sum(row.is_owed for row in iter_unconfirmed(tx, context, table.list_commissions()))
+        yield core_hooks.MemberTask(_("Disputed commissions"), count, "/admin/storefronts", "payments:write")

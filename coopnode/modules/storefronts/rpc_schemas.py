@@ -310,7 +310,7 @@ class CommissionSummary(NamedMember):
     """Written as YYYYMM."""
     order_count: int
     pending: PriceSchema
-    """For goods that have not been delivered yet."""
+    """On what the seller has not confirmed as paid."""
     due: PriceSchema
     paid: PriceSchema
     on_statement: PriceSchema
@@ -318,11 +318,32 @@ class CommissionSummary(NamedMember):
     outstanding: PriceSchema
 
 
+class UnconfirmedCommission(NamedMember):
+    """A referred order that the seller has not confirmed as fully paid. `pending` is 0 if it ended without payment."""
+
+    order: str
+    number: str
+    at_ms: int
+    pending: PriceSchema
+    is_owed: bool
+    dispute: str
+
+
+class DisputeCommission(RpcRequest[NamedMember], tag="storefront.dispute"):
+    """Tell the seller MEMBER why you believe that ORDER was paid. An empty REASON withdraws the dispute."""
+
+    permission = Permission.PAYMENTS_WRITE
+    member: str
+    order: str
+    reason: str
+
+
 class CommissionList(Struct):
     """Commissions earned and owed, newest first."""
 
     earned: list[CommissionSummary]
     owed: list[CommissionSummary]
+    unconfirmed: list[UnconfirmedCommission]
 
 
 class CommissionPayment(NamedMember):

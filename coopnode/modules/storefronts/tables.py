@@ -10,8 +10,6 @@ from enum import StrEnum
 
 from coopnode.storage.module_table import ModuleTable
 
-_COMMISSION_COLUMNS = "seller, thread, curator, storefront, number, currency, amount_minor, is_due, at_ms, on_statement"
-
 
 @dataclass(frozen=True, slots=True)
 class CommissionRow:
@@ -29,11 +27,18 @@ class CommissionRow:
     currency: str
     amount_minor: int
     is_due: bool
-    """Whether the goods have been delivered."""
+    """Whether the seller has confirmed a payment."""
     at_ms: int
     """When the commission became due or, until then, when the order was accepted."""
     on_statement: bool = False
     """Whether it is settled through the co-op's monthly bill to each member rather than directly."""
+    unconfirmed_minor: int = 0
+    """If only a part is due, the rest."""
+
+    @property
+    def pending_minor(self) -> int:
+        """The commission on what the seller has not confirmed as paid."""
+        return self.unconfirmed_minor if self.is_due else self.amount_minor
 
 
 class LicenseRequestStatus(StrEnum):
@@ -69,8 +74,8 @@ class StorefrontTable(ModuleTable):
         An update changes the timestamp only if `is_due` changes.
         """
         self._execute(
-            "INSERT INTO commissions VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (seller, thread) DO "
-            "UPDATE SET"
+            "INSERT INTO commissions VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (seller, thread) DO "
+            "UPDATE SET unconfirmed_minor = excluded.unconfirmed_minor,"
             " number = excluded.number, amount_minor = excluded.amount_minor,"
             " at_ms = CASE WHEN commissions.is_due = excluded.is_due THEN commissions.at_ms ELSE excluded.at_ms END,"
             " is_due = excluded.is_due, on_statement = excluded.on_statement",
@@ -79,10 +84,18 @@ class StorefrontTable(ModuleTable):
 
     def list_commissions(self) -> list[CommissionRow]:
         """Return all commissions that this member earns or owes, newest first."""
-        rows = self._execute(f"SELECT {_COMMISSION_COLUMNS} FROM commissions ORDER BY at_ms DESC, seller, thread")
+        rows = self._execute("SELECT * FROM commissions ORDER BY at_ms DESC, seller, thread")
         return [
             replace(CommissionRow(*row), is_due=bool(row[7]), on_statement=bool(row[9])) for row in rows
         ]  # SQLite stores booleans as integers.
+
+    def save_dispute(self, thread_id: bytes, reason: str) -> None:
+        """Store the latest reason in a dispute's thread."""
+        self._execute("INSERT OR REPLACE INTO commission_disputes VALUES (?, ?)", (thread_id, reason))
+
+    def get_disputes(self) -> dict[bytes, str]:
+        """Return the reasons of the disputes that are not withdrawn, by thread."""
+        return dict(self._execute("SELECT thread, reason FROM commission_disputes WHERE reason <> ''"))
 
     # Statistics
 

@@ -27,6 +27,7 @@ LICENSE = "license"
 """Kind of the catalog records that grant a storefront license, and of the messages that request one."""
 COMMISSION = "commission"
 """Kind of the messages in which a seller reports a commission to a storefront."""
+COMMISSION_DISPUTE = "commission_dispute"
 BASIS_POINTS = 10_000
 LicenseRule = Mapping[str, Any]
 """A seller's permission for storefronts to show its listings, decoded from its catalog record."""
@@ -118,7 +119,8 @@ def check_commission(body: LicenseRule, thread_id: bytes) -> None:
     Each order has exactly one message thread for these reports, which prevents conflicting ones. Raises ProtocolError
     (wrong_shape, out_of_range).
     """
-    validation.check_fields(dict(body), _COMMISSION_FIELDS, {"on_statement": validation.boolean}, allow_extra=True)
+    optional = {"on_statement": validation.boolean, "unconfirmed_minor": _COMMISSION_FIELDS["amount_minor"]}
+    validation.check_fields(dict(body), _COMMISSION_FIELDS, optional, allow_extra=True)
     if not thread_id.endswith(hash_thread_subject(body["order"])):
         raise ProtocolError(
             RejectionReason.OUT_OF_RANGE, "a commission must be reported in its order's commission thread"

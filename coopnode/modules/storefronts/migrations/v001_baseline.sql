@@ -10,7 +10,14 @@ CREATE TABLE commissions (
     is_due INTEGER NOT NULL,
     at_ms INTEGER NOT NULL,
     on_statement INTEGER NOT NULL DEFAULT 0,
+    unconfirmed_minor INTEGER NOT NULL DEFAULT 0,
     PRIMARY KEY (seller, thread)
+) STRICT, WITHOUT ROWID;
+
+-- Why a storefront's keeper disputes that an order is unpaid; empty once withdrawn.
+CREATE TABLE commission_disputes (
+    thread BLOB PRIMARY KEY,
+    reason TEXT NOT NULL
 ) STRICT, WITHOUT ROWID;
 
 -- Daily visit counts of this member's storefronts. `day` counts from the Unix epoch, in UTC.

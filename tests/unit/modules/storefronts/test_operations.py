@@ -14,8 +14,9 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core.context import NodeContext
 from coopnode.core.hooks import list_obligations
 from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.modules.storefronts import sections
+from coopnode.modules.storefronts import hooks, sections
 from coopnode.modules.storefronts.rpc_schemas import (
+    DisputeCommission,
     GetStorefront,
     GrantLicense,
     ListCommissions,
@@ -507,3 +508,39 @@ def test_licenses_and_unsettled_commissions_are_obligations(storefront_env: Stor
     assert list_texts() == ["Unsettled commissions: 1"]
     storefront_env.net.run_operation("anna", rpc(MarkCommissionsPaid), member="bert", owed=True)
     assert list_texts() == []
+
+
+def test_keeper_sees_and_disputes_a_withheld_confirmation(storefront_env: StorefrontEnvironment) -> None:
+    env = storefront_env
+    env.grant_license()
+    order = env.place_order("cleo")  # 15.00 with shipping
+
+    def list_unconfirmed(name: str) -> list[tuple[int, str]]:
+        rows = env.net.run_operation(name, rpc(ListCommissions))["unconfirmed"]
+        return [(row["pending"]["minor"], row["dispute"]) for row in rows]
+
+    def dispute(reason: str, name: str = "bert") -> None:
+        env.post.execute(name, rpc(DisputeCommission), member="anna", order=order, reason=reason)
+
+    with pytest.raises(NotFoundError):
+        dispute("Not mine", "cleo")
+    kind, order_id = commissions.COMMISSION_DISPUTE, bytes.fromhex(order)
+    thread_id = messages.make_thread_id(kind, env.net["cleo"].member_id, env.net["anna"].member_id, order_id)
+    send_raw_message(env, "cleo", kind, "anna", thread_id, order=order_id, reason="Not mine")
+    assert (list_unconfirmed("bert"), list_unconfirmed("anna")) == ([(94, "")], [])
+    dispute("Paid in cash")
+    assert get_commissions(env) == [("anna", 94, 0)]
+    seller = env.net["anna"].context
+    assert [task[1] for task in seller.database.read(lambda tx: list(hooks.list_tasks(tx, seller)))] == [0, 1]
+    for expected in ([(47, "Paid in cash")], []):
+        env.post.execute(
+            "anna", rpc(SubmitOrderAction), order=order, action="confirm_payment", data={"amount_minor": 750}
+        )
+        assert list_unconfirmed("bert") == list_unconfirmed("anna") == expected
+
+    order = env.place_order("cleo")
+    env.post.execute("anna", rpc(SubmitOrderAction), order=order, action="cancel", data={})
+    dispute("Sold past me")
+    assert list_unconfirmed("anna") == [(0, "Sold past me")]
+    dispute("")
+    assert (list_unconfirmed("bert"), list_unconfirmed("anna")) == ([(0, "")], [])

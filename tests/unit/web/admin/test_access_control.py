@@ -55,6 +55,7 @@ ACCESS = {
     "/admin/storefront": ("", "OMCV"),
     "/admin/storefronts": ("OMCAV", "OMCV"),
     "/admin/storefronts/items": ("OMCV", "OMCV"),
+    "/admin/storefronts/dispute": ("", "OMA"),
     "/admin/storefronts/mark-paid": ("", "OMA"),
     # Orders. The form of an order checks a permission for each action; see test_users.py.
     "/admin/orders": ("OMFA", "OMF"),
