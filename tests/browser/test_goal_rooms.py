@@ -9,9 +9,11 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Browser, Page, expect
 
+from coopnode.common.permissions import Role
 from tests.browser.page_checks import PHONE, check_page, expand_details
 from tests.e2e.shop_process import ShopProcess, start_all
 from tests.unit.modules.goal_rooms.room_environment import RoomEnvironment, create_environment
+from tests.unit.web.admin.test_page_states import log_in_as
 from tests.unit.web.api.test_governance import serve_member
 
 
@@ -44,6 +46,11 @@ async def test_guest_opens_and_closes_a_goal(browser: Browser, room_coop: RoomEn
         await page.get_by_role("button", name="Close goal").click()
         await expect(page.get_by_text("Goal partly achieved")).to_be_visible()
         await check_page(page, "goal-closed")
+        await submit(
+            page, "Propose a next goal", "Propose and approve", {"What do you want to achieve?": "Cool summers"}
+        )
+        await expect(page.get_by_role("heading", name="Earlier goals")).to_be_visible()
+        await check_page(page, "goal-next")
     await context.close()
 
 
@@ -190,3 +197,26 @@ async def test_prospect_grows_revenue_by_19_million(browser: Browser, page: Page
     await prospect.get_by_role("button", name="Close goal").click()
     await open_tab(seller, "Overview")
     await expect(seller.get_by_role("heading", name="Goal achieved")).to_be_visible()
+
+
+async def test_manager_takes_over_and_offers(browser: Browser, room_coop: RoomEnvironment) -> None:
+    room = room_coop.open_room("bakery", "solar", goal={"goal": "Save energy"})
+    room_coop.perform("solar", room, "agree")
+    async with serve_member(room_coop.net, "solar") as shop, await browser.new_context() as context:
+        name, _, value = (await log_in_as(shop, Role.MANAGER)).cookie.partition("=")
+        await context.add_cookies([{"name": name, "value": value, "url": shop.url}])
+        page = await context.new_page()
+        await page.goto(f"{shop.url}/admin/rooms/{room}?tab=plan")
+        await page.get_by_text("Hand over to after-sales").click()
+        await page.get_by_label("Colleague").select_option("a-manager")
+        await page.get_by_role("button", name="Hand over").click()
+        await open_tab(page, "Overview")
+        await page.get_by_role("button", name="Acknowledge hand-over").click()
+        await open_tab(page, "Offers")
+        await submit(
+            page, "Make an offer", "Send offer", {"SKU or service": "Care", "Unit price": "90 EUR", "Days to pay": "30"}
+        )
+        await expect(page.get_by_role("heading", name="Offer from a-manager")).to_be_visible()
+        await expect(page.get_by_text("Payment terms: Invoice, due in 30 days")).to_be_visible()
+        await expand_details(page)
+        await check_page(page, "goal-staff-offer")

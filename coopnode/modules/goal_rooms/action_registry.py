@@ -38,7 +38,7 @@ ROOM_ACTIONS: Mapping[str, RoomAction] = {
     "save_task": RoomAction(actions.save_task, ("title", "text", "assignee", "due", "status", "key")),
     "save_commitment": RoomAction(actions.save_commitment, ("text", "assignee", "due", "key")),
     "answer_commitment": RoomAction(actions.answer_commitment, ("key", "response", "reason")),
-    "add_offer": RoomAction(offers.add_offer, ("text", "lines", "shipping", "expires")),
+    "add_offer": RoomAction(offers.add_offer, ("text", "lines", "shipping", "expires", "payment", "payment_days")),
     "accept_offer": RoomAction(offers.accept_offer, ("key", "total", "name", "email", *offers.ADDRESS_FIELDS)),
     "hand_over": RoomAction(actions.hand_over, ("participant", "text")),
     "acknowledge": RoomAction(actions.acknowledge_handover, ()),

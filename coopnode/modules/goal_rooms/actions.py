@@ -97,7 +97,7 @@ def leave_room(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 def propose_goal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Propose a goal. An omitted field keeps its last proposed or adopted value; an empty field is cleared."""
     pending, adopted = get_pending_proposals(actor.room), actor.room.adopted_proposal
-    current = pending[-1].terms if pending else {} if adopted is None else adopted.terms
+    current = pending[-1].terms if pending else {} if adopted is None or actor.room.outcome else adopted.terms
     metrics = current.get("metrics", [])
     terms: ChangeDict = {
         "goal": get_text(form, "goal") or require_text(current, "goal", Message("Enter a goal.")),

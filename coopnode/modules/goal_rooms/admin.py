@@ -78,18 +78,18 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return response
 
     async def load_room(request: web.Request, form: Form) -> PageValues:
-        room = request.match_info["room"]
+        room, user = request.match_info["room"], admin.get_user(request).username
         _get_requested_link(admin, request)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            return forms.build_room_context(tx, node.context, catalog, request, room, f"{PATH}/{room}", form)
+            return forms.build_room_context(tx, node.context, catalog, request, room, f"{PATH}/{room}", form, user=user)
 
         return build
 
     async def post_action(request: web.Request, form: Form) -> web.StreamResponse:
         """Perform the goal room action named by the form field `action`."""
         room = request.match_info["room"]
-        result = await admin.execute(request, forms.parse_action(room, form))
+        result = await admin.execute(request, forms.parse_action(room, form, user=admin.get_user(request).username))
         return forms.redirect_to_result(f"{PATH}/{room}", forms.get_tab(request), result)
 
     async def attach_file(request: web.Request) -> web.StreamResponse:
@@ -97,7 +97,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         room = request.match_info["room"]
         try:
             name, content = await forms.read_upload(request, admin.get_session_token(request))
-            await admin.execute(request, rpc_schemas.AttachRoomFile(room, name, content))
+            await admin.execute(
+                request, rpc_schemas.AttachRoomFile(room, name, content, user=admin.get_user(request).username)
+            )
         except InvalidInputError as error:
             return await page.render(request, errors=FormErrors.of(error))
         return forms.redirect_to_result(f"{PATH}/{room}", "messages")

@@ -13,7 +13,7 @@ import unicodedata
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.modules.goal_rooms import parsing, service
+from coopnode.modules.goal_rooms import parsing, service, staff
 from coopnode.modules.goal_rooms.actions import RoomActor
 from coopnode.modules.goal_rooms.rpc_schemas import AttachRoomFile, GetRoomFile, RoomFile, RoomReference
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
@@ -72,9 +72,10 @@ def attach_file(tx: Transaction, context: NodeContext, request: AttachRoomFile) 
     part_ids = [hashlib.sha256(part).digest() for part in parts]
     for part_id, part in zip(part_ids, parts, strict=True):
         tx.table(GoalRoomTable).add_file_part(loaded.room_id, part_id, part)
-    actor = RoomActor(mailbox, loaded.room, make_party_id(context.member_id, request.seat))
+    party = staff.find_party(loaded.room, make_party_id(context.member_id, request.seat), request.user)
+    actor = RoomActor(mailbox, loaded.room, party)
     change = actor.add_item(FILE, {"name": name, "size": len(request.content), "secret": secret, "parts": part_ids})
-    service.append_entry(mailbox, loaded, change, seat=request.seat)
+    service.append_entry(mailbox, loaded, change, seat=party[-1])
     return RoomReference(loaded.room_id.hex())
 
 

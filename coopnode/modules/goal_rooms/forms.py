@@ -20,7 +20,16 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.modules.goal_rooms import files, guest_links, guests, operations, parsing, service, testimonial_operations
+from coopnode.modules.goal_rooms import (
+    files,
+    guest_links,
+    guests,
+    operations,
+    parsing,
+    service,
+    staff,
+    testimonial_operations,
+)
 from coopnode.modules.goal_rooms.action_registry import ROOM_ACTIONS
 from coopnode.modules.goal_rooms.rpc_schemas import (
     GetRoom,
@@ -37,6 +46,7 @@ from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.node.registry import get_operation
 from coopnode.protocol.limits import KIB, MAX_FILE_BYTES, MIB
 from coopnode.protocol.messaging import messages
+from coopnode.sales.payments.methods import list_offer_methods
 from coopnode.storage import Transaction
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
@@ -56,7 +66,7 @@ MAX_ITEMS_SHOWN = 100
 MAX_TITLE_CHARS = 80
 ORIGINAL_PREFIX = "original-"
 """Prefix of hidden inputs that hold a field's value at render time."""
-GUEST_SEATS = frozenset(map(str, range(MEMBER_SEAT + 1, guest_links.MAX_SEAT + 1)))
+GUEST_SEATS = frozenset(map(str, guest_links.GUEST_SEATS))
 _CELL = re.compile(r"(metrics|lines)\.(\d+)\.(\w+)")
 """The name of an input in a row of a list field."""
 
@@ -103,7 +113,7 @@ def list_member_choices(catalog: CatalogReader, *excluded: str) -> Sequence[tupl
     return sorted((choice for choice in choices if choice[0] not in excluded), key=lambda choice: choice[1].casefold())
 
 
-def parse_action(room: str, form: Form, seat: int = MEMBER_SEAT) -> RpcRequest[Any]:
+def parse_action(room: str, form: Form, seat: int = MEMBER_SEAT, user: str = "") -> RpcRequest[Any]:
     """Return the operation for the `action` of a form that the member or a guest has submitted."""
     action, key = form.get("action", ""), form.get("key", "")
     if action == "invite":
@@ -114,7 +124,7 @@ def parse_action(room: str, form: Form, seat: int = MEMBER_SEAT) -> RpcRequest[A
         return WriteTestimonial(room, key, form.get("text", ""), seat)
     if action == "publish_testimonial" and seat == MEMBER_SEAT:
         return PublishTestimonial(key)
-    return PerformRoomAction(room, action, parse_action_fields(form), seat)
+    return PerformRoomAction(room, action, parse_action_fields(form), seat, user)
 
 
 def perform_form_action(tx: Transaction, context: NodeContext, room: str, form: Form, seat: int) -> object:
@@ -168,13 +178,14 @@ def build_room_context(
     base_path: str,
     form: Form,
     seat: int = MEMBER_SEAT,
+    user: str = "",
 ) -> Json:
     """Return the context for the templates in `goal_room/`. *form* holds rejected input to show again.
 
     The query selects the `tab`, the item to `edit`, and the seat of the guest whose private `link` is displayed.
     """
     loaded, viewer = service.resolve_room(tx, context, room, seat), messages.make_party_id(context.member_id, seat)
-    view, link = operations.build_room_response(tx, context, loaded, seat), request.query.get("link", "")
+    view, link = operations.build_room_response(tx, context, loaded, seat, user=user), request.query.get("link", "")
     guest_seat = int(link) if link in GUEST_SEATS else MEMBER_SEAT
     guest_token = guest_links.get_shareable_token(tx, context, loaded.room, viewer, guest_seat) if guest_seat else ""
     has_testimonials = bool(loaded.room.testimonials.get(viewer))
@@ -200,6 +211,9 @@ def build_room_context(
         "me": next(participant for participant in view.participants if participant.is_me),
         "active_participants": active,
         "member_choices": list_member_choices(catalog, *(other.member for other in active if not other.is_guest)),
+        "viewer": viewer.hex(),
+        "staff_choices": [(name, name) for name in staff.list_invitable(tx, loaded.room, viewer)],
+        "payment_choices": list_offer_methods(tx) if get_tab(request) == "offers" else [],
         "guest_token": guest_token,
         "guest_name": loaded.get_participant_name(messages.make_party_id(context.member_id, guest_seat)),
         "is_public": bool(context.config.public_url),

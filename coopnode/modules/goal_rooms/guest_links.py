@@ -14,27 +14,18 @@ from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow
-from coopnode.protocol.goal_rooms.models import GoalRoom
+from coopnode.protocol.goal_rooms.models import FIRST_STAFF_SEAT, GoalRoom
 from coopnode.protocol.messaging import messages
-from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.storage import Transaction
 
 TOKEN_BYTES = 21
-MAX_SEAT = 255
+GUEST_SEATS, STAFF_SEATS = range(MEMBER_SEAT + 1, FIRST_STAFF_SEAT), range(FIRST_STAFF_SEAT, 256)
 
 
-def find_free_seat(context: NodeContext, room: GoalRoom | None) -> int:
-    """Return a guest number (seat) that this node has never used in the goal room.
-
-    Raises InvalidInputError if none is left.
-    """
-    taken = {
-        party[-1]
-        for party in (() if room is None else room.participants)
-        if get_party_member_id(party) == context.member_id
-    }
-    for seat in range(MEMBER_SEAT + 1, MAX_SEAT + 1):
-        if seat not in taken:
+def find_free_seat(context: NodeContext, room: GoalRoom, seats: range = GUEST_SEATS) -> int:
+    """Return a seat that this node has never used in the room. Raises InvalidInputError if none is left."""
+    for seat in seats:
+        if messages.make_party_id(context.member_id, seat) not in room.participants:
             return seat
     raise InvalidInputError("No more guests can join this room through this site.")
 

@@ -14,6 +14,7 @@ from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomSummaryRow
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.goal_rooms.changes import COMMITMENT, FILE, OFFER, TASK, ChangeKind
 from coopnode.protocol.goal_rooms.models import (
+    FIRST_STAFF_SEAT,
     GoalProposal,
     GoalRoom,
     RoomChange,
@@ -80,6 +81,9 @@ def update_summaries(
         if get_party_member_id(participant.party) != context.member_id:
             continue
         seat = participant.party[-1]
+        _notify_of_changes(mailbox, loaded, participant, records, was_removed=was_removed)
+        if seat >= FIRST_STAFF_SEAT:
+            continue
         is_active = participant.is_active and not mailbox.tx.table(GoalRoomTable).is_removed(loaded.room_id)
         state = "left" if not is_active else "closed" if room.outcome is not None else "open"
         mailbox.tx.table(GoalRoomTable).save_summary(
@@ -95,20 +99,20 @@ def update_summaries(
                 changed_ms,
             )
         )
-        _notify_of_changes(mailbox, loaded, participant, records, was_removed=was_removed)
 
 
 def get_pending_actions(room: GoalRoom, party: bytes) -> list[PendingRoomAction]:
-    """Return what an open room needs from a participant: a signature, or an answer to a commitment or hand-over."""
+    """Return what a room needs from a participant or their staff. A closed one can only need a signature."""
+    parties = [party, *(other.party for other in room.list_staff(party))]
     is_needed = {
         PendingRoomAction.SIGN: room.is_signer(party)
         and any(is_unanswered_by(proposal, party) for proposal in get_pending_proposals(room)),
         PendingRoomAction.COMMITMENT: any(
-            item.get("assignee") == party and not item.is_answered for item in room.iter_items(COMMITMENT)
+            item.get("assignee") in parties and not item.is_answered for item in room.iter_items(COMMITMENT)
         ),
-        PendingRoomAction.HANDOVER: bool(get_pending_handovers(room, party)),
+        PendingRoomAction.HANDOVER: any(get_pending_handovers(room, other) for other in parties),
     }
-    return [action for action in PendingRoomAction if is_needed[action] and room.outcome is None]
+    return [action for action in PendingRoomAction if is_needed[action] and (room.outcome is None or action == "sign")]
 
 
 def get_pending_handovers(room: GoalRoom, party: bytes) -> list[bytes]:
@@ -129,7 +133,9 @@ def is_finished(item: RoomItem) -> bool:
 def get_pending_proposals(room: GoalRoom) -> list[GoalProposal]:
     """Return the goal proposals that are newer than the adopted one and could still be adopted."""
     proposals = list(room.proposals.values())
-    if room.adopted_proposal is not None:
+    if room.outcome is not None:
+        proposals = list(filter(room.is_next_goal, proposals))
+    elif room.adopted_proposal is not None:
         proposals = proposals[list(room.proposals).index(room.adopted_proposal.proposal_id) :]
     return [proposal for proposal in proposals if not proposal.is_adopted and not is_declined(room, proposal)]
 
@@ -177,6 +183,8 @@ def _notify_of_changes(
 
 def queue_notifications(mailbox: MessageBox, room_id: bytes, seat: int, kinds: Iterable[RoomNotificationKind]) -> None:
     """Queue notifications for a goal room participant, at most one of each kind until they view the room."""
+    if seat >= FIRST_STAFF_SEAT:  # Staff share the member's notifications, which cover the other kinds.
+        seat, kinds = MEMBER_SEAT, [kind for kind in kinds if kind in ("task", "commitment", "handover", "due")]
     notices, scope = mailbox.tx.notifications, get_notification_scope(seat)
     consent = mailbox.tx.email_subscriptions.get_consent(guest_links.get_subscription_id(room_id, seat))
     channels = order_notifications.get_notification_channels(

@@ -12,7 +12,7 @@ from itertools import count
 import msgspec
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, _
 from coopnode.common.money import format_minor, parse_money, parse_tax_rate_input
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
@@ -25,14 +25,19 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import OFFER
-from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem
-from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem, is_guest_party
+from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id
+from coopnode.protocol.orders.bodies import QuoteBody, QuotedPayment, QuotedShipping
 from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.protocol.treasury.statements import is_central_billing_enabled
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.customer_accounts import get_accounts
 from coopnode.sales.orders import offers
 from coopnode.sales.orders.buyer_automation import GUEST_SEAT
 from coopnode.sales.orders.offer_schemas import OfferItem, SellerOffer
+from coopnode.sales.payments import methods
+from coopnode.sales.payments.views import describe_payment_method
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderRow
 
@@ -47,7 +52,7 @@ _LINE = re.compile(r"(?P<item>.+): (?:(?P<quantity>[^ ]+) x )?(?P<price>[^:+]+?)
 def add_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Make a binding offer. Each line names one of the member's SKUs, or describes something that is not listed."""
     tx, context = actor.mailbox.tx, actor.mailbox.context
-    if actor.party[-1] != MEMBER_SEAT or actor.party == actor.room.buyer:
+    if is_guest_party(actor.party) or make_party_id(context.member_id) == actor.room.buyer:
         raise InvalidInputError("Only a member of the co-op other than the buyer can make an offer.")
     terms, items, currency = SellerTerms(tx, context, context.member_id), list[OfferItem](), ""
     for row in parsing.get_rows(form, "lines", _LINE, "Training: 2 x 1500 EUR + 19%"):
@@ -80,10 +85,42 @@ def add_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
         until_ms=last_day_ms + DAY_MS - 1,
         currency=currency,
         shipping_fee_minor=fee_minor,
+        payment=_parse_payment(actor, form, currency),
     )
     change = actor.add_item(OFFER, {"quote": msgspec.json.encode(offer), "text": get_text(form, "text")})
     tx.table(GoalRoomTable).add_offer(actor.room.room_id, change["key"], bytes.fromhex(offer.id))
     return [change]
+
+
+def _parse_payment(actor: RoomActor, form: ActionInput, currency: str) -> QuotedPayment | None:
+    """Return an offer's payment terms, by default the seller's usual ones. None stands for the monthly statement."""
+    tx, context, buyer = actor.mailbox.tx, actor.mailbox.context, actor.room.buyer
+    name, days = get_line(form, "payment"), get_text(form, "payment_days")
+    if not buyer[-1] and is_central_billing_enabled(context.require_membership().roster.policy):
+        if name or days:
+            raise InvalidInputError("Members pay through the monthly statement. Leave the payment terms empty.")
+        return None
+    own = (
+        methods.list_offer_methods(tx) if name or days else methods.load_payment_methods(tx) or methods.DEFAULT_METHODS
+    )
+    account = None if buyer[-1] else get_accounts(tx).find_terms(context.member_id, get_party_member_id(buyer))
+    own = methods.filter_methods(own, currency, is_guest=bool(buyer[-1]), can_collect=True)
+    own = sorted(methods.apply_trade_terms(own, account, currency), key=lambda method: method.kind == "pickup")
+    quoted = [methods.build_offer(tx, context, method) for method in own]
+    delivery: QuotedShipping = {"name": "", "kind": "ship" if get_text(form, "shipping") else "pickup", "fee_minor": 0}
+    quote: QuoteBody = {"payment_methods": quoted, "shipping_methods": [delivery]}
+    choice = methods.choose_payment_method(quote, {"shipping_method": 0}, name or ("invoice" if days else ""))
+    method = quoted[choice["payment_method"]]
+    if days and (method["kind"] != "invoice" or not re.fullmatch("[0-9]{1,3}", days) or int(days) > 365):
+        raise InvalidInputError("Enter 0 to 365 days to pay, and only for payment by invoice.")
+    return {"name": method["name"], "kind": method["kind"], "due_days": int(days or method.get("due_days", 0))}
+
+
+def describe_payment(offer: SellerOffer) -> str:
+    """Return an offer's payment terms in words."""
+    if offer.payment is None:
+        return _("Monthly statement")
+    return describe_payment_method(offer.payment["name"], offer.payment["kind"], offer.payment.get("due_days"))
 
 
 def decode_quote(item: RoomItem) -> SellerOffer | None:
@@ -93,7 +130,7 @@ def decode_quote(item: RoomItem) -> SellerOffer | None:
         offers.validate_offer(offer)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError, InvalidInputError):
         return None
-    return offer if item.author[-1] == MEMBER_SEAT else None
+    return None if is_guest_party(item.author) else offer
 
 
 def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
@@ -164,6 +201,7 @@ def post_order_updates(mailbox: MessageBox) -> None:
         if loaded is None or key not in loaded.room.items or not loaded.can_edit(loaded.room.items[key].author):
             continue
         try:
-            service.append_entry(mailbox, loaded, edit_item(loaded.room.items[key], number=number, status=status))
+            item = loaded.room.items[key]
+            service.append_entry(mailbox, loaded, edit_item(item, number=number, status=status), seat=item.author[-1])
         except NodeError as error:  # Over quota or removed, which must not block message delivery.
             log.warning("Could not post an order update to room %s: %s", room_id.hex(), error)

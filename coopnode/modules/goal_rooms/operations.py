@@ -10,9 +10,10 @@ from collections.abc import Iterable
 
 from msgspec import structs
 
+from coopnode.accounts.users import normalize_username
 from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import translate_message
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
@@ -21,7 +22,9 @@ from coopnode.modules.goal_rooms import (
     guest_links,
     guests,
     notifications,
+    parsing,
     service,
+    staff,
     testimonial_operations,
     views,
 )
@@ -46,11 +49,13 @@ from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import TASK, ChangeKind, RoomHistoryAccess, RoomRole
+from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
 
 ID_SUFFIX_LENGTH = 6
 """Number of member ID digits appended to a duplicate participant name."""
+_BUSINESS_ACTIONS = ("propose", "agree", "decline", "close", "choose_scenario", "accept_offer", "remove_participant")
 
 
 def list_rooms(tx: Transaction, context: NodeContext, request: ListRooms) -> RoomList:
@@ -133,9 +138,16 @@ def _build_plan(actor: RoomActor, template: str) -> list[ChangeDict]:
 def perform_room_action(tx: Transaction, context: NodeContext, request: PerformRoomAction) -> RoomActionResponse:
     """Run a named action in a goal room; return the room and the key of the affected item, such as a task."""
     mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, request.room, request.seat)
-    loaded, changes = _apply_action(mailbox, loaded, request.action, request.data, request.seat)
+    lead, user = messages.make_party_id(context.member_id, request.seat), normalize_username(request.user)
+    if user and tx.users.find(user) is None:
+        raise InvalidInputError("There is no user named '{name}'.", name=truncate_input(user))
+    author = _choose_author(loaded.room, lead, request)
+    colleague = parsing.get_text(request.data, "participant" if request.action == "hand_over" else "assignee")
+    if colleague and normalize_username(colleague) in staff.list_invitable(tx, loaded.room, lead):
+        loaded = _invite(mailbox, loaded, InviteToRoom("", colleague))[0]
+    loaded, changes = _apply_action(mailbox, loaded, request.action, request.data, author[-1])
     key = next((change["key"].hex() for change in reversed(changes) if "key" in change), None)
-    view = build_room_response(tx, context, loaded, request.seat)
+    view = build_room_response(tx, context, loaded, request.seat, user=user)
     return RoomActionResponse(**structs.asdict(view), key=key)
 
 
@@ -194,6 +206,17 @@ def create_guest_room(
 # Helpers
 
 
+def _choose_author(room: GoalRoom, lead: bytes, request: PerformRoomAction) -> bytes:
+    """Return in whose name an action is written. What only the business can do, its staff do in its name."""
+    if request.action in ("remove_item", "answer_commitment") and (team := room.list_staff(lead)):
+        item = parsing.resolve_item(room, parsing.get_text(request.data, "key"))
+        if request.action == "remove_item":
+            return next((other.party for other in team if other.party == item.author), lead)
+        if item.get("assignee") == lead:
+            return lead
+    return lead if request.action in _BUSINESS_ACTIONS else staff.find_party(room, lead, request.user)
+
+
 def _apply_action(
     mailbox: MessageBox, loaded: LoadedRoom, action: str, form: ActionInput, seat: int
 ) -> tuple[LoadedRoom, list[ChangeDict]]:
@@ -208,8 +231,9 @@ def _invite(mailbox: MessageBox, loaded: LoadedRoom, request: InviteToRoom) -> t
     """Return the room after an invitation, with the token and seat of a guest."""
     tx, context, room = mailbox.tx, mailbox.context, loaded.room
     name, token, seat = " ".join(request.guest.split()), "", MEMBER_SEAT
-    is_buyer = room.buyer == messages.make_party_id(context.member_id, request.seat)
-    role = request.role or (RoomRole.SELLER if is_buyer and not name else RoomRole.COLLEAGUE)
+    lead, user = messages.make_party_id(context.member_id, request.seat), normalize_username(request.member)
+    is_staff = request.role != RoomRole.SELLER and user in staff.list_invitable(tx, room, lead)
+    role = request.role or (RoomRole.SELLER if lead == room.buyer and not name and not is_staff else RoomRole.COLLEAGUE)
     if role not in set(RoomRole) - {RoomRole.BUYER}:
         raise InvalidInputError("The role must be colleague, expert, partner or seller.")
     if bool(request.member.strip()) == bool(name):
@@ -220,6 +244,9 @@ def _invite(mailbox: MessageBox, loaded: LoadedRoom, request: InviteToRoom) -> t
         seat = guest_links.find_free_seat(context, room)
         token = guests.register_guest(tx, context, loaded.room_id, seat, request.email)
         party = messages.make_party_id(context.member_id, seat)
+    elif is_staff:
+        seat = guest_links.find_free_seat(context, room, guest_links.STAFF_SEATS)
+        party, name = messages.make_party_id(context.member_id, seat), user
     else:
         party, name = _identify_member(mailbox, request.member, names)
     access = RoomHistoryAccess.NO_CHAT if request.hide_chat_history else RoomHistoryAccess.ALL
@@ -243,12 +270,12 @@ def _identify_member(mailbox: MessageBox, text: str, taken_names: Iterable[str])
 
 
 def build_room_response(
-    tx: Transaction, context: NodeContext, loaded: LoadedRoom, seat: int, *, is_complete: bool = False
+    tx: Transaction, context: NodeContext, loaded: LoadedRoom, seat: int, *, is_complete: bool = False, user: str = ""
 ) -> RoomResponse:
     """Return a participant's view of a room, with the members whose nodes are unreachable."""
     viewer = messages.make_party_id(context.member_id, seat)
     view = views.serialize_room(
-        tx, context, loaded.room, viewer, max_chat=None if is_complete else views.MAX_CHAT_MESSAGES
+        tx, context, loaded.room, viewer, max_chat=None if is_complete else views.MAX_CHAT_MESSAGES, user=user
     )
     undelivered = tx.messages.list_unacknowledged()
     member_ids = (

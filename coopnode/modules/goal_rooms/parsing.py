@@ -149,25 +149,27 @@ def parse_decimal(text: str, unit: str = "") -> str:
     return formatted
 
 
-def _find_by_prefix(names: Mapping[bytes, str], query: str) -> list[bytes]:
+def find_by_prefix(names: Mapping[bytes, str], query: str) -> list[bytes]:
     """Return the keys that match by hex prefix, or else by name, or else by the start of the name."""
     needle = " ".join(query.split()).casefold()
+    names = {key: " ".join(name.split()).casefold() for key, name in names.items()}
     return (
         [key for key in names if len(needle) >= member_names.MIN_ID_PREFIX_LENGTH and key.hex().startswith(needle)]
-        or [key for key, name in names.items() if name.casefold() == needle]
-        or [key for key, name in names.items() if needle and name.casefold().startswith(needle)]
+        or [key for key, name in names.items() if needle and name == needle]
+        or [key for key, name in names.items() if needle and name.startswith(needle)]
     )
 
 
-def resolve_participant(room: GoalRoom, query: str) -> bytes:
-    """Return the active participant by name, name prefix or hex ID. Raises NotFoundError or InvalidInputError."""
-    names = {party: participant.name for party, participant in room.participants.items() if participant.is_active}
-    matches = _find_by_prefix(names, query)
+def resolve_participant(room: GoalRoom, query: str, among: Sequence[bytes] | None = None) -> bytes:
+    """Return a participant, by default an active one, by name or ID. Raises NotFoundError or InvalidInputError."""
+    parties = filter(room.get_active_participant, room.participants) if among is None else among
+    names = {party: room.participants[party].name for party in parties}
+    matches = find_by_prefix(names, query)
     if not matches:
         raise NotFoundError(
             "No participant is named '{query}'. Participants: {names}.",
             query=truncate_input(query),
-            names=", ".join(names.values()),
+            names=", ".join(names.values()) or Message("nobody"),
         )
     if len(matches) > 1:
         raise InvalidInputError(
@@ -184,7 +186,7 @@ def resolve_item(room: GoalRoom, query: str, kind: str = "") -> RoomItem:
     labels = {
         key: get_item_label(item) for key, item in room.items.items() if item.is_visible and kind in ("", item.kind)
     }
-    matches = _find_by_prefix(labels, query)
+    matches = find_by_prefix(labels, query)
     if not matches:
         raise NotFoundError(
             "'{query}' was not found in this room. It may have been deleted.", query=truncate_input(query)

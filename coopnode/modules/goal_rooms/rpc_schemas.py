@@ -2,6 +2,7 @@
 
 In requests, `room` is a prefix of a room's ID or title. `seat` selects who acts: 0 is this node's member, and higher
 numbers are the guests that it hosts.
+`user` is the login of who acts for the member; it is shown if they are in the room.
 """
 
 from __future__ import annotations
@@ -119,10 +120,11 @@ class PerformRoomAction(RpcRequest[RoomActionResponse], tag="room.perform_action
     action: str
     data: ActionFields
     seat: int = 0
+    user: str = ""
 
 
 class InviteToRoom(RpcRequest[RoomInvitation], tag="room.invite"):
-    """Invite either a member, or a guest by name."""
+    """Invite either a `member` (or one of your users, by their exact username), or a guest by name."""
 
     permission = Permission.PURCHASING_WRITE
     room: str
@@ -150,6 +152,7 @@ class AttachRoomFile(RpcRequest[RoomReference], tag="room.file.add"):
     name: str
     content: bytes
     seat: int = 0
+    user: str = ""
 
 
 class RoomFile(Struct):

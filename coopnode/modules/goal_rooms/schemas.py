@@ -207,6 +207,7 @@ class RoomOfferSchema(RoomItemView, frozen=True, kw_only=True):
     shipping: Annotated[PriceSchema | None, describe_field("Null if nothing is shipped.")]
     total: PriceSchema
     tax: PriceSchema
+    payment_terms: str
     expires_ms: TimestampMs
     is_expired: bool
     order_number: str
@@ -254,6 +255,7 @@ class RoomMessageSchema(ApiResponse, frozen=True, kw_only=True):
 class GoalOutcomeSchema(ApiResponse, frozen=True, kw_only=True):
     """The outcome of a goal, as stated by the buyer."""
 
+    goal: str
     result: Literal["reached", "partly", "not_reached"]
     reason: str
     at_ms: TimestampMs
@@ -294,6 +296,7 @@ class RoomResponse(ApiResponse, frozen=True, kw_only=True):
     handovers: tuple[RoomHandoverSchema, ...]
     messages: tuple[RoomMessageSchema, ...]
     outcome: GoalOutcomeSchema | None
+    earlier_outcomes: tuple[GoalOutcomeSchema, ...]
     rejected_changes: tuple[RejectedRoomActionSchema, ...]
     unreachable_members: Annotated[tuple[str, ...], describe_field("Members whose nodes are not yet up to date.")] = ()
 

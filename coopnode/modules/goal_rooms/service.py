@@ -13,10 +13,10 @@ from enum import StrEnum
 from threading import Lock, local
 from typing import Any, NamedTuple
 
-from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.features import Providers, get_modules
 from coopnode.core.context import NodeContext
+from coopnode.modules.goal_rooms.parsing import find_by_prefix
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, StoredRoomEntry
 from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -221,21 +221,14 @@ def _restrict_to_participant(loaded: LoadedRoom, participant: RoomParticipant) -
 
 def resolve_room(tx: Transaction, context: NodeContext, text: str, seat: int = MEMBER_SEAT) -> LoadedRoom:
     """Return the room matching an ID or title prefix. Raises NotFoundError or InvalidInputError."""
-    query, summaries = " ".join(text.split()).casefold(), tx.table(GoalRoomTable).list_summaries(seat)
-    matches = [
-        summary
-        for summary in summaries
-        if len(query) >= MIN_ID_PREFIX_LENGTH and summary.room_id.hex().startswith(query)
-    ] or [summary for summary in summaries if query and " ".join(summary.title.split()).casefold().startswith(query)]
-    if len(matches) > 1:
-        matches = [summary for summary in matches if " ".join(summary.title.split()).casefold() == query] or matches
+    matches = find_by_prefix({row.room_id: row.title for row in tx.table(GoalRoomTable).list_summaries(seat)}, text)
     if len(matches) > 1:
         raise InvalidInputError(
             "Several rooms begin with '{text}'. Enter more of the title, or an ID from `coopnode room list`.", text=text
         )
     if not matches:
         raise NotFoundError("Room '{text}' not found. See `coopnode room list`.", text=text)
-    return require_room(tx, context, matches[0].room_id, seat)
+    return require_room(tx, context, matches[0], seat)
 
 
 # Writing

@@ -15,11 +15,10 @@ from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import TestimonialSchema
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.core import own_records, rpc
 from coopnode.core.context import NodeContext
-from coopnode.modules.goal_rooms import service
+from coopnode.modules.goal_rooms import parsing, service
 from coopnode.modules.goal_rooms.rpc_schemas import (
     HiddenTestimonial,
     HideTestimonial,
@@ -38,7 +37,7 @@ from coopnode.protocol.catalog.records import TESTIMONIAL
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.goal_rooms import testimonial
 from coopnode.protocol.goal_rooms.changes import READING, ChangeKind
-from coopnode.protocol.goal_rooms.models import GoalOutcome, RoomParticipant
+from coopnode.protocol.goal_rooms.models import GoalOutcome, RoomParticipant, is_guest_party
 from coopnode.protocol.goal_rooms.testimonial import MetricRow, SignedTestimonial
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import get_party_member_id
@@ -140,26 +139,13 @@ def _resolve_subject(loaded: LoadedRoom, text: str) -> RoomParticipant:
 
     Raises NotFoundError or InvalidInputError.
     """
-    query = " ".join(text.split()).casefold()
-    others = [
-        participant for participant in loaded.room.participants.values() if participant.party != loaded.room.buyer
-    ]
-    matches = [
-        participant for participant in others if query in (participant.party.hex(), participant.name.casefold())
-    ] or [participant for participant in others if query and participant.name.casefold().startswith(query)]
-    if not matches:
-        raise NotFoundError(
-            "No participant is named '{query}'. Participants: {names}.",
-            query=text,
-            names=", ".join(participant.name for participant in others) or Message("nobody"),
-        )
-    if len(matches) > 1:
-        raise InvalidInputError("Several participants match '{query}'. Enter more of the name.", query=text)
-    if matches[0].party[-1] != MEMBER_SEAT:
+    room, others = loaded.room, [party for party in loaded.room.participants if party != loaded.room.buyer]
+    subject = room.participants[parsing.resolve_participant(room, text, others)]
+    if is_guest_party(subject.party):
         raise InvalidInputError(
-            "{name} is a guest and has no profile on which to publish a testimonial.", name=matches[0].name
+            "{name} is a guest and has no profile on which to publish a testimonial.", name=subject.name
         )
-    return matches[0]
+    return room.participants[subject.side] if subject.party[-1] else subject  # Staff earn it for their business.
 
 
 class _ClosedGoal:

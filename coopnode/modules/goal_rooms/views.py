@@ -16,7 +16,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import translate_message
 from coopnode.core.context import NodeContext
-from coopnode.modules.goal_rooms import offers, schemas, what_if_tables
+from coopnode.modules.goal_rooms import offers, schemas, staff, what_if_tables
 from coopnode.modules.goal_rooms.notifications import (
     get_pending_actions,
     get_pending_handovers,
@@ -30,7 +30,15 @@ from coopnode.modules.goal_rooms.rpc_schemas import RoomSummary
 from coopnode.modules.goal_rooms.tables import RoomSummaryRow
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import COMMITMENT, FILE, OFFER, READING, SCENARIO, TASK
-from coopnode.protocol.goal_rooms.models import GoalProposal, GoalRoom, RoomChatMessage, RoomItem, RoomParticipant
+from coopnode.protocol.goal_rooms.models import (
+    GoalOutcome,
+    GoalProposal,
+    GoalRoom,
+    RoomChatMessage,
+    RoomItem,
+    RoomParticipant,
+    is_guest_party,
+)
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.totals import compute_total, list_quoted_lines
 from coopnode.storage import Transaction
@@ -58,10 +66,17 @@ def serialize_room_summary(summary: RoomSummaryRow, unread: Iterable[str] = ()) 
 
 
 def serialize_room(
-    tx: Transaction, context: NodeContext, room: GoalRoom, viewer: bytes, *, max_chat: int | None = MAX_CHAT_MESSAGES
+    tx: Transaction,
+    context: NodeContext,
+    room: GoalRoom,
+    viewer: bytes,
+    *,
+    max_chat: int | None = MAX_CHAT_MESSAGES,
+    user: str = "",
 ) -> schemas.RoomResponse:
     """Return a room as one participant sees it. With *max_chat* None, include the whole chat."""
-    serializer = _RoomSerializer(tx, context, room, viewer)
+    person = staff.find_party(room, viewer, user)
+    serializer = _RoomSerializer(tx, context, room, viewer, person)
     participant = room.participants[viewer]
     pending_actions = get_pending_actions(room, viewer) if participant.is_active else []
     declined = [
@@ -73,7 +88,7 @@ def serialize_room(
         title=room.title,
         created_ms=room.created_at_ms,
         rfq=room.rfq_key or None,
-        viewer_name=serializer.get_name(viewer),
+        viewer_name=serializer.get_name(person),
         role=participant.role.value,
         is_active=participant.is_active,
         is_buyer=viewer == room.buyer,
@@ -92,11 +107,8 @@ def serialize_room(
         files=tuple(map(serializer.serialize_file, room.iter_items(FILE))),
         handovers=tuple(serializer.serialize_handovers()),
         messages=tuple(map(serializer.serialize_message, room.chat[-max_chat if max_chat else 0 :])),
-        outcome=None
-        if room.outcome is None
-        else schemas.GoalOutcomeSchema(
-            result=room.outcome.result.value, reason=room.outcome.reason, at_ms=room.outcome.at_ms
-        ),
+        outcome=None if room.outcome is None else _serialize_outcome(room.outcome),
+        earlier_outcomes=tuple(map(_serialize_outcome, room.earlier_outcomes[-MAX_PROPOSALS:])),
         rejected_changes=tuple(
             schemas.RejectedRoomActionSchema(
                 author=serializer.get_name(record.entry.author), at_ms=record.entry.at_ms, reason=record.detail
@@ -104,6 +116,11 @@ def serialize_room(
             for record in rejected[-MAX_REJECTED_CHANGES:]
         ),
     )
+
+
+def _serialize_outcome(outcome: GoalOutcome) -> schemas.GoalOutcomeSchema:
+    goal = (outcome.terms or {}).get("goal", "")
+    return schemas.GoalOutcomeSchema(goal=goal, result=outcome.result.value, reason=outcome.reason, at_ms=outcome.at_ms)
 
 
 class _CommonItemFields(TypedDict):
@@ -117,10 +134,10 @@ class _CommonItemFields(TypedDict):
 
 
 class _RoomSerializer:
-    """Serializes the parts of one room for one viewer."""
+    """Serializes the parts of one room for one viewer. *person* is the viewer or one of their staff."""
 
-    def __init__(self, tx: Transaction, context: NodeContext, room: GoalRoom, viewer: bytes) -> None:
-        self._tx, self._context, self._room, self._viewer = tx, context, room, viewer
+    def __init__(self, tx: Transaction, context: NodeContext, room: GoalRoom, viewer: bytes, person: bytes) -> None:
+        self._tx, self._context, self._room, self._viewer, self._person = tx, context, room, viewer, person
         self._catalog, self._now_ms = CatalogReader(tx, context), context.env.now_ms()
 
     def get_name(self, party: bytes | None) -> str:
@@ -138,11 +155,11 @@ class _RoomSerializer:
             name=participant.name,
             role=participant.role.value,
             is_active=participant.is_active,
-            is_me=party == self._viewer,
+            is_me=party == self._person,
             leave_reason=participant.leave_reason,
             member=member_id.hex(),
             member_name=self._catalog.get_member_name(member_id),
-            is_guest=bool(party[-1]),
+            is_guest=is_guest_party(party),
             side=participant.side.hex(),
         )
 
@@ -150,7 +167,7 @@ class _RoomSerializer:
         """Serialize a chat message."""
         return schemas.RoomMessageSchema(
             author=self.get_name(message.author),
-            is_me=message.author == self._viewer,
+            is_me=message.author == self._person,
             text=message.text,
             at_ms=message.at_ms,
         )
@@ -187,7 +204,7 @@ class _RoomSerializer:
             author=self.get_name(item.author),
             at_ms=item.at_ms,
             assignee=self.get_name(item.get("assignee")),
-            is_mine=item.get("assignee") == self._viewer,
+            is_mine=item.get("assignee") in (self._viewer, self._person),
         )
 
     def serialize_task(self, item: RoomItem) -> schemas.RoomTaskSchema:
@@ -218,7 +235,7 @@ class _RoomSerializer:
 
     def serialize_handovers(self) -> Iterator[schemas.RoomHandoverSchema]:
         """Yield the latest hand-overs, newest first."""
-        pending = get_pending_handovers(self._room, self._viewer)
+        pending = get_pending_handovers(self._room, self._person)
         for entry_id, handover in list(reversed(self._room.handovers.items()))[:MAX_PROPOSALS]:
             yield schemas.RoomHandoverSchema(
                 author=self.get_name(handover.author),
@@ -292,6 +309,7 @@ class _RoomSerializer:
                 shipping=None if fee_minor is None else PriceSchema.from_minor(fee_minor, currency),
                 total=PriceSchema.from_minor(total.total_minor, currency),
                 tax=PriceSchema.from_minor(total.tax_minor, currency),
+                payment_terms=offers.describe_payment(offer),
                 expires_ms=offer.until_ms,
                 is_expired=offer.until_ms < self._now_ms or offers.has_lapsed(self._room, item),
                 order_number=number,

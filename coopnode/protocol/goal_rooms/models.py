@@ -17,6 +17,13 @@ from coopnode.protocol.goal_rooms.changes import DELETED_FIELD, ROW_PREFIX, Goal
 from coopnode.protocol.goal_rooms.entry import RoomEntry
 
 RoomChange = Mapping[str, Any]
+FIRST_STAFF_SEAT = 128
+"""Seats from here on are a member's staff. Those between the member's own (0) and this one are guests."""
+
+
+def is_guest_party(party: bytes) -> bool:
+    """Return whether a participant is neither a member nor one of its staff."""
+    return 0 < party[-1] < FIRST_STAFF_SEAT
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,6 +116,8 @@ class GoalProposal:
     """Why each participant declined, by participant ID."""
     is_adopted: bool = False
     """Whether all required signers have signed it at some point."""
+    follows: bytes | None = None
+    """For a next goal, the ID of the entry that closed the previous one."""
 
     def copy(self) -> GoalProposal:
         """Return an independent copy."""
@@ -163,6 +172,7 @@ class GoalRoom:
     """The proposal that each participant signed last. A participant can back only one pending proposal at a time."""
     chat: list[RoomChatMessage] = field(default_factory=list)
     outcome: GoalOutcome | None = None
+    earlier_outcomes: tuple[GoalOutcome, ...] = ()
     handovers: dict[bytes, RoomHandover] = field(default_factory=dict)
     """By the ID of the entry that contains each."""
     testimonials: dict[bytes, list[bytes]] = field(default_factory=dict)
@@ -182,6 +192,14 @@ class GoalRoom:
         participant = self.participants.get(party)
         return participant if participant is not None and participant.is_active else None
 
+    def list_staff(self, lead: bytes) -> list[RoomParticipant]:
+        """Return the current participants whom a member has brought in as its own staff."""
+        return [
+            other
+            for party, other in self.participants.items()
+            if party[-1] >= FIRST_STAFF_SEAT and other.is_active and other.side == lead == party[:-1] + b"\0"
+        ]
+
     def iter_items(self, kind: str) -> Iterator[RoomItem]:
         """Yield the room's items of one kind, such as tasks, in creation order. Deleted ones are skipped."""
         return (item for item in self.items.values() if item.kind == kind and item.is_visible)
@@ -190,6 +208,10 @@ class GoalRoom:
     def signers(self) -> Sequence[bytes]:
         """The participants who must sign a goal: the buyer and all active sellers."""
         return [party for party in self.participants if self.is_signer(party)]
+
+    def is_next_goal(self, proposal: GoalProposal) -> bool:
+        """Return whether the room is closed and the proposal was made since."""
+        return self.outcome is not None and proposal.follows == self.outcome.entry_id
 
     def is_signer(self, party: bytes) -> bool:
         """Return whether a participant must sign the goal."""

@@ -233,20 +233,22 @@ def _apply_comment(step: _ReducerStep, change: RoomChange) -> None:
 
 
 def _apply_propose(step: _ReducerStep, change: RoomChange) -> None:
-    _check_open(step)
     room_entry, room = step.entry, step.room
     if room_entry.entry_id in room.proposals:
         raise ProtocolError(RejectionReason.LIMIT_EXCEEDED, "an entry can contain only one proposal")
     room.proposals[room_entry.entry_id] = GoalProposal(
         room_entry.entry_id, room_entry.author, room_entry.at_ms, change["terms"], change.get("reason", "")
     )
+    if room.outcome is not None and step.has_seen(room.outcome.entry_id):
+        room.proposals[room_entry.entry_id].follows = room.outcome.entry_id
     if room_entry.author in room.signers:  # Experts and partners can propose but do not sign.
         _sign_proposal(step, room.proposals[room_entry.entry_id])
 
 
 def _apply_agree(step: _ReducerStep, change: RoomChange) -> None:
-    _check_open(step)
     proposal = step.room.proposals.get(change["proposal"])
+    if proposal is None or not step.room.is_next_goal(proposal):
+        _check_open(step)
     if proposal is None or not step.has_seen(change["proposal"]):
         raise ProtocolError(RejectionReason.QUOTE_MISMATCH, "there is no such proposal")
     if step.author not in step.room.signers:
@@ -257,8 +259,14 @@ def _apply_agree(step: _ReducerStep, change: RoomChange) -> None:
 def _sign_proposal(step: _ReducerStep, proposal: GoalProposal) -> None:
     """Record a participant's signature on a proposed goal.
 
-    Their signature on the proposal that they signed before is withdrawn, unless that one was adopted.
+    Their signature on the proposal that they signed before is withdrawn, unless that one was adopted. The buyer's
+    signature on a next goal reopens the room.
     """
+    room = step.room
+    if room.outcome is not None and step.author == room.buyer and room.is_next_goal(proposal):
+        room.proposals = {key: other for key, other in room.proposals.items() if room.is_next_goal(other)}
+        room.earlier_outcomes += (room.outcome,)
+        room.outcome = room.adopted_proposal = None
     previous = step.room.proposals.get(step.room.last_signed.get(step.author, b""))
     if previous is not None and not previous.is_adopted:
         previous.agreed.pop(step.author, None)

@@ -85,7 +85,8 @@ class SellerOrderDraft:
         """Return the order that accepts an offer. It is placed automatically unless the quote exceeds its total."""
         method = PICKUP_METHOD_NAME if is_pickup or offer.delivery is None else DELIVERY_METHOD_NAME
         limit = PriceLimit(offer.compute_total(is_pickup=is_pickup).total_minor, offer.currency, method)
-        return cls(seller, offer.items, limit, offer_id=bytes.fromhex(offer.id))
+        payment = offer.payment["kind"] if offer.payment else ""
+        return cls(seller, offer.items, limit, payment_method=payment, offer_id=bytes.fromhex(offer.id))
 
 
 class CheckoutOrderView(OrderView, kw_only=True):

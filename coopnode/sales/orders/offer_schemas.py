@@ -7,7 +7,7 @@ from typing import Any
 from msgspec import Struct
 
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
-from coopnode.protocol.orders.bodies import QuotedShipping, QuoteLine
+from coopnode.protocol.orders.bodies import QuotedPayment, QuotedShipping, QuoteLine
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.totals import OrderTotal, compute_total, list_quoted_lines
 
@@ -40,6 +40,8 @@ class SellerOffer(Struct, frozen=True, omit_defaults=True):
     shipping_fee_minor: int | None = None
     """Including tax. None if the goods are not shipped."""
     text: str = ""
+    payment: QuotedPayment | None = None
+    """The agreed method, without account or link. None leaves the choice to the buyer."""
 
     @property
     def items(self) -> tuple[tuple[str, Quantity], ...]:

@@ -23,7 +23,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders import events, reducer
-from coopnode.protocol.orders.bodies import QuoteBody, QuotedShipping
+from coopnode.protocol.orders.bodies import QuoteBody, QuotedPayment, QuotedShipping
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -48,6 +48,7 @@ def create_offer(
     shipping_fee_minor: int | None = None,
     text: str = "",
     request_thread: bytes | None = None,
+    payment: QuotedPayment | None = None,
 ) -> SellerOffer:
     """Store an offer of this node's member. No stock is reserved. *currency* defaults to that of the listings.
 
@@ -71,7 +72,7 @@ def create_offer(
         for line in quotes.build_lines(item.sku, listing, decode_decimal(item.quantity))
     ]
     offer_id = context.env.random_bytes(events.OFFER_ID_BYTES)
-    offer = SellerOffer(offer_id.hex(), currencies.pop(), lines, until_ms, shipping_fee_minor, text.strip())
+    offer = SellerOffer(offer_id.hex(), currencies.pop(), lines, until_ms, shipping_fee_minor, text.strip(), payment)
     validate_offer(offer)
     encoded = msgspec.json.encode(offer).decode()
     tx.offers.add(OfferRow(offer_id, encoded, until_ms, get_party_member_id(buyer), request_thread))
@@ -88,6 +89,7 @@ def validate_offer(offer: SellerOffer) -> None:
     draft = quotes.QuoteDraft(offer.currency, tuple(offer.lines), (), (offer.delivery or pickup,))
     try:
         body = draft.to_body(offer.until_ms, None) | build_quote_fields(offer)
+        body |= {} if offer.payment is None else {"payment_methods": [offer.payment]}
         reducer.validate_event(OrderState(b"", b"", OrderStatus.REQUESTED), OrderSide.SELLER, body)
     except (ProtocolError, ValueError) as error:
         raise InvalidInputError("Invalid input: {detail}.", detail=getattr(error, "detail", "'id'")) from error

@@ -154,7 +154,7 @@ def _explain_review(mailbox: MessageBox, order: OrderState, text: str) -> None:
 
 def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_fields: QuoteBody | None = None) -> None:
     """Quote an order's request under the current terms or its offer, or reject it if that is not possible."""
-    tx, context = mailbox.tx, mailbox.context
+    tx, context, offer = mailbox.tx, mailbox.context, None
     if offers.is_negotiated(order):
         offer = offers.find_offer(tx, order)
         if offer is None or not offers.is_open(tx, thread_id, order, context.env.now_ms()):
@@ -194,7 +194,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
     if tax_country := find_tax_country(terms.tax_table, order.request):  # for the books, since the table can change
         body["tax_country"] = tax_country
     body |= delivery_days.build_quote_fields(tx, terms, draft.shipping_methods)
-    body |= payment_methods.build_quote_fields(mailbox, thread_id, order, body)
+    body |= payment_methods.build_quote_fields(mailbox, thread_id, order, body, offer.payment if offer else None)
     texts = legal_texts.archive_current_texts(tx, context, context.member_id, order.request.get("language", ""))
     body |= legal_texts.build_event_fields(texts)
     try:

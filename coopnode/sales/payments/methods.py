@@ -156,13 +156,24 @@ def list_staff_methods(tx: Transaction) -> list[PaymentMethodSettings]:
     return [*methods, *(method for method in DEFAULT_METHODS if method.kind not in kinds)][:MAX_PAYMENT_METHODS]
 
 
-def build_quote_fields(mailbox: MessageBox, thread_id: bytes, order: OrderState, quote: QuoteBody) -> QuoteBody:
+def list_offer_methods(tx: Transaction) -> list[PaymentMethodSettings]:
+    """Return the methods that a negotiated offer can name."""
+    methods = load_payment_methods(tx)
+    return [*methods, *(method for method in list_staff_methods(tx) if method not in methods)]
+
+
+def build_quote_fields(
+    mailbox: MessageBox, thread_id: bytes, order: OrderState, quote: QuoteBody, agreed: QuotedPayment | None = None
+) -> QuoteBody:
     """Return the payment methods and reference to add to a quote; none if it goes on the monthly statement."""
     if quote.get("on_statement") and not order.buyer[-1]:
         return {}
     tx, context, account = mailbox.tx, mailbox.context, find_order_terms(mailbox, order)
+    methods = list_staff_methods(tx) if is_entered_by_seller(order) else load_payment_methods(tx) or DEFAULT_METHODS
+    if agreed:
+        methods = [method for method in list_offer_methods(tx) if method.name == agreed["name"]] or methods
     methods = filter_methods(
-        list_staff_methods(tx) if is_entered_by_seller(order) else load_payment_methods(tx) or DEFAULT_METHODS,
+        methods,
         quote["currency"],
         is_guest=bool(order.buyer[-1]),
         can_collect=any(method["kind"] == ShippingKind.PICKUP for method in quote["shipping_methods"]),
@@ -171,6 +182,8 @@ def build_quote_fields(mailbox: MessageBox, thread_id: bytes, order: OrderState,
     if account is not None and offers and offers[0]["name"] == ON_ACCOUNT:
         offers[0] |= {"on_account": True, "due_days": account.payment_days}
         offers[0] |= {"monthly_invoice": True} if account.is_invoiced_monthly else {}
+    if agreed and offers and offers[0]["kind"] == agreed["kind"] == PaymentKind.INVOICE:
+        offers[0]["due_days"] = agreed["due_days"]
     fields: QuoteBody = {"payment_reference": references.derive_payment_reference(thread_id)}
     if context.config.smtp_server and is_through_other_site(order):
         fields["emails_payment_details"] = True

@@ -392,13 +392,17 @@ class RoomReducer:
         self.comments.append(change["text"])
 
     def apply_propose(self, change: dict[str, Any]) -> None:
-        self.require_open()
         require(self.current["id"] not in self.proposals, "limit_exceeded")
+        if self.closed and self.closed["id"] in self.current["seen"]:
+            self.closed["next"].append(self.current["id"])
         self.proposals[self.current["id"]] = {"signatures": set(), "adopted": False}
         if self.current["author"] in self.signers:
             self.sign(self.current["id"])
 
     def sign(self, proposal: bytes) -> None:
+        if self.closed and proposal in self.closed["next"] and self.current["author"] == self.buyer:
+            self.proposals = {key: self.proposals[key] for key in self.closed["next"]}
+            self.closed = self.terms = None
         for candidate in self.proposals.values():
             if not candidate["adopted"]:
                 candidate["signatures"].discard(self.current["author"])
@@ -410,7 +414,8 @@ class RoomReducer:
         return proposal_id
 
     def apply_agree(self, change: dict[str, Any]) -> None:
-        self.require_open()
+        if self.closed and change["proposal"] not in self.closed["next"]:
+            self.require_open()
         proposal = self.find_proposal(change)
         require(self.current["author"] in self.signers, "not_entitled")
         self.sign(proposal)
@@ -423,7 +428,7 @@ class RoomReducer:
     def apply_close(self, change: dict[str, Any]) -> None:
         self.require_buyer()
         self.require_open()
-        self.closed = {"id": self.current["id"], "result": change["result"]}
+        self.closed = {"id": self.current["id"], "result": change["result"], "next": []}
 
     def apply_handover(self, change: dict[str, Any]) -> None:
         self.require_open()

@@ -487,6 +487,18 @@ def build_room_state_vectors() -> list[Vector]:
     )
     testimonial = {"type": "testimonial", "party": BERT, "testimonial": make_bytes("testimonial", 32) * 3}
     add_case("testimonial change", "its content is not validated here", closed.append(ANNA, testimonial))
+    next_goal = {"type": "propose", "terms": OTHER_TERMS}
+    suggested = closed.append(BERT, next_goal)
+    add_case("next goal from a seller", "the room stays closed", suggested)
+    approval = {"type": "agree", "proposal": suggested.last_id}
+    add_case("next goal approved", "the room reopens with these terms", suggested.append(ANNA, approval))
+    ended = proposed.append(BERT, agree).append(ANNA, CLOSE)
+    reopened = ended.append(ANNA, next_goal)
+    add_case("next goal from the buyer", "the room reopens without terms", reopened)
+    add_rejected("old goal signed after closing", "it is no next goal", "invalid_transition", ended.append(ANNA, agree))
+    add_rejected(
+        "old goal signed after reopening", "it no longer exists", "quote_mismatch", reopened.append(BERT, agree)
+    )
 
     # Visibility.
     quiet = (

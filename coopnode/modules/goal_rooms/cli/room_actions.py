@@ -53,11 +53,11 @@ def _add_command(
 ) -> None:
     """Define the command `room PATH ROOM ...`. *result* is the message to print, or prints part of the room."""
 
-    def run(state: CliContext, /, room: str, **fields: ActionValue | None) -> None:
+    def run(state: CliContext, /, room: str, user: str, **fields: ActionValue | None) -> None:
         if fields.get("key") == "":  # An edit would otherwise add a new item.
             raise click.UsageError("The key must not be empty.")
         response = state.execute_and_broadcast(
-            PerformRoomAction(room, action, drop_unset_options(fields | fixed_fields))
+            PerformRoomAction(room, action, drop_unset_options(fields | fixed_fields), user=user)
         )
         output.exit_if_json(response)
         if isinstance(result, str):
@@ -68,7 +68,7 @@ def _add_command(
     run.__doc__ = help_text
     function: Callable[..., None] = pass_state(run)
     usage = f"coopnode room {path} energy {example}".rstrip()
-    decorators: list[Decorator] = [click.argument("room"), *parameters, json_option, with_examples(usage)]
+    decorators: list[Decorator] = [click.argument("room"), *parameters, _USER, json_option, with_examples(usage)]
     for decorate in reversed(decorators):
         function = decorate(function)
     group_name, _, name = path.rpartition(" ")
@@ -106,6 +106,7 @@ def _print_scenario(response: RoomActionResponse) -> None:
     room_output.print_scenarios(response, response.key)
 
 
+_USER = click.option("--as", "user", default="", metavar="USER", help="Act as this user, if they are in the room.")
 _KEY = click.argument("key")
 _REASON = click.option("--reason", help="Reason shown to everyone in the room.")
 _TEXT = click.option("--text", help="Description.")
@@ -243,6 +244,8 @@ _add_command(
     print_offers,
     click.argument("lines", nargs=-1, required=True),
     click.option("--shipping", help="Shipping fee. Default: nothing is shipped."),
+    click.option("--payment", metavar="METHOD", help="A payment method. Default: your first other than pickup."),
+    click.option("--days", "payment_days", help="Days to pay the invoice. Default: your usual terms."),
     click.option("--expires", metavar="DATE", help="Last valid day. Default: in 30 days."),
     _TEXT,
 )
@@ -258,7 +261,7 @@ _add_command(
 _add_command(
     "hand-over",
     "hand_over",
-    "Hand the customer over to PARTICIPANT, with the goal, its metrics and your side's commitments.",
+    "Hand the customer over to PARTICIPANT or a user, with the goal, its metrics and your side's commitments.",
     "'Customer success' --text 'They bake at night.'",
     print_handovers,
     click.argument("participant"),
@@ -307,7 +310,7 @@ _add_command(
     "close",
     "Close ROOM with a result and a REASON (buyer only).",
     "reached 'The bill is 48 % of what it was.'",
-    "The room is closed.",
+    "The room is closed. Propose a next goal to the same people with `coopnode room propose`.",
     click.argument("result", type=click.Choice(("reached", "partly", "not-reached"))),
     click.argument("reason"),
 )

@@ -36,10 +36,11 @@ def format_day(at_ms: int | None) -> str:
 def print_room(room: RoomResponse, max_messages: int) -> None:
     """Print the whole goal room."""
     output.print_line(f"{room.title} (room {room.room[:KEY_LENGTH]}), opened on {format_day(room.created_ms)}")
-    if room.outcome:
-        _print_text(
-            f"Closed on {format_day(room.outcome.at_ms)}, {room.outcome.result.replace('_', ' ')}", room.outcome.reason
-        )
+    for outcome in filter(None, (*room.earlier_outcomes, room.outcome)):
+        label = "Closed" if outcome is room.outcome else f"Earlier goal '{outcome.goal}' closed"
+        _print_text(f"{label} on {format_day(outcome.at_ms)}, {outcome.result.replace('_', ' ')}", outcome.reason)
+    if room.status == "closed":
+        output.print_line("Propose a next goal to the same people with `coopnode room propose`.")
     if not room.is_active:
         output.print_line("You are no longer in this room. It is shown as it was when you left.")
     for kind in room.pending_actions:
@@ -121,6 +122,7 @@ def print_offers(room: RoomResponse) -> None:
             (">quantity", "item", ">with tax"),
             [*rows, ("", "Total", offer.total.text)],
         )
+        _print_text("Payment terms", offer.payment_terms)
         output.print_line(
             f"Order {offer.order_number}: {offer.order_status}."
             if offer.order_status

@@ -151,7 +151,7 @@ def get_file(state: CliContext, room: str, key: str, target: Path) -> None:
 def invite_participant(
     state: CliContext, room: str, member: str, guest: str, role: str | None, email: str, *, hide_chat_history: bool
 ) -> None:
-    """Invite MEMBER or a guest to your side of ROOM. Only the buyer can invite sellers."""
+    """Invite MEMBER, one of your users or a guest to your side of ROOM. Only the buyer can invite sellers."""
     response = state.execute_and_broadcast(InviteToRoom(room, member, guest, role or "", email, hide_chat_history))
     output.exit_if_json(response)
     print_participants(response)

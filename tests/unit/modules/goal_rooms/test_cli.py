@@ -116,3 +116,20 @@ def test_guide_documents_every_action() -> None:
     assert {name: set(re.findall(r"`(\w+)`", fields)) for name, fields in documented} == {
         name: set(action.fields) for name, action in ROOM_ACTIONS.items()
     }
+
+
+def test_order_from_an_offer_adds_up_and_a_user_takes_over(room_env: RoomEnvironment) -> None:
+    room_env.add_product("solar", "crm", 1_190_000)
+    room = room_env.open_room("bakery", "solar", goal=GOAL)
+    room_env.perform("solar", room, "agree")
+    offer = room_env.perform("solar", room, "add_offer", {"lines": ["crm: 9000 EUR", "Training: 2 x 1.5k EUR + 19%"]})
+    room_env.perform("bakery", room, "accept_offer", {"key": offer["key"], "total": "12570 EUR"})
+    number = room_env.view_room("bakery", room)["offers"][0]["order_number"]
+    solar = open_offline_cli(room_env, "solar")
+    text = run_ok(solar, "order", "show", number)
+    assert "Tax on net prices: 570.00 EUR\nTotal 12570.00 EUR" in text
+    assert "due in 14 days" in text
+    run_ok(solar, "user", "add", "ben", "--role", "manager")
+    run_ok(solar, "room", "hand-over", room, "ben")
+    assert "to ben (acknowledged)" in run_ok(solar, "room", "acknowledge", room, "--as", "ben")
+    assert "due in 30 days" in run_ok(solar, "room", "offer", "add", room, "Care: 5 EUR", "--days", "30", "--as", "ben")

@@ -6,15 +6,19 @@ from typing import Any
 
 import pytest
 
+from coopnode.accounts.rpc_schemas import AddUser
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.modules.goal_rooms import handlers, offers, service
-from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom
+from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom, ListRoomGuests, ListRooms, PerformRoomAction
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.cart import checkout
 from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
+from coopnode.sales.payments.methods import save_payment_methods
+from coopnode.sales.payments.rpc_schemas import PaymentMethodSettings
 from coopnode.storage.tables.orders import OrderFilter
 from tests.support.rpc import rpc
 from tests.unit.modules.goal_rooms.room_environment import GOAL, RoomEnvironment
+from tests.unit.treasury.test_reports import set_policy
 
 PROSPECT = 1
 
@@ -171,3 +175,89 @@ def test_member_invited_by_a_seller_gets_a_history_that_arrives_in_pieces(
     assert room_env.count_undelivered("solar") == room_env.count_undelivered("expert") == 0
     room_env.perform("bakery", room, "remove_participant", {"participant": "solar"})
     assert room_env.view_room("expert", room)["status"] == "left"
+
+
+def act_as_ben(room_env: RoomEnvironment, room: str, action: str, **data: Any) -> Any:
+    return room_env.post.execute("solar", rpc(PerformRoomAction), room=room, action=action, data=data, user="ben")
+
+
+def test_staff_take_over_and_make_offers_under_their_own_name(room_env: RoomEnvironment) -> None:
+    room = room_env.open_room("bakery", "solar", goal=GOAL)
+    for username, role in (("ben", "manager"), ("pia", "fulfillment")):
+        room_env.post.execute("solar", rpc(AddUser), username=username, role=role)
+    room_env.perform("solar", room, "agree")
+    room_env.perform("solar", room, "save_task", {"title": "Train", "assignee": "solar"})
+    with pytest.raises(NodeError, match="No participant"):
+        room_env.perform("solar", room, "hand_over", {"participant": "pia"})
+    room_env.perform("solar", room, "hand_over", {"participant": "Ben"})
+    assert room_env.net.run_operation("solar", rpc(ListRooms))["rooms"][0]["pending_actions"] == ["handover"]
+    assert room_env.net.run_operation("solar", rpc(ListRoomGuests))["guests"] == []
+    act_as_ben(room_env, room, "acknowledge")
+    withdrawn, key = (act_as_ben(room_env, room, "add_offer", lines=["Advice: 100 EUR"])["key"] for _ in range(2))
+    room_env.perform("solar", room, "remove_item", {"key": withdrawn})
+    view = room_env.perform("bakery", room, "accept_offer", {"key": key, "total": "100 EUR"})
+    assert ([offer["author"] for offer in view["offers"]], view["tasks"][0]["assignee"]) == (["ben"], "ben")
+    assert get_sale(room_env, room)["status"] == "accepted"
+    room_env.perform("bakery", room, "propose", {"goal": "More"})
+    assert act_as_ben(room_env, room, "agree")["terms"]["goal"] == "More"
+
+
+def test_other_member_cannot_seat_staff_and_guests_cannot_find_them(room_env: RoomEnvironment) -> None:
+    room = open_for_prospect(room_env)
+    room_env.post.execute("solar", rpc(AddUser), username="ben", role="manager")
+    with pytest.raises(NodeError, match="No member"):
+        room_env.invite("solar", room, member="ben", seat=PROSPECT)
+    room = room_env.open_room("bakery", "solar")
+    invitation = {"type": "invite", "name": "ben", "role": "colleague", "history_access": "all"}
+    room_env.write_changes("bakery", room, {**invitation, "party": room_env.net["solar"].member_id + b"\x80"})
+    assert act_as_ben(room_env, room, "comment", text="Hello")["messages"][0]["author"] == "solar"
+
+
+@pytest.mark.parametrize(
+    ("is_prepaid", "fields", "text", "terms"),
+    [
+        (False, {}, "Invoice, due in 14 days", ("invoice", 14)),
+        (False, {"payment_days": "0"}, "Invoice", ("invoice", 0)),
+        (False, {"payment": "pickup"}, "Pay at pickup", ("pickup", None)),
+        (True, {}, "Bank transfer in advance, due in 7 days", ("transfer", 7)),
+        (True, {"payment_days": "45"}, "Invoice, due in 45 days", ("invoice", 45)),
+    ],
+)
+def test_order_has_the_payment_terms_of_the_offer(
+    room_env: RoomEnvironment, *, is_prepaid: bool, fields: dict[str, str], text: str, terms: tuple[str, int | None]
+) -> None:
+    if is_prepaid:
+        transfer = PaymentMethodSettings("transfer", "transfer", 7, iban="DE89370400440532013000")
+        room_env.post.execute("solar", lambda tx, context: save_payment_methods(tx, context, [transfer]))
+    room = open_for_prospect(room_env)
+    form = make_offer(room_env, room, "Advice: 100 EUR", **fields) | {"name": "Gil", "email": "gil@example.org"}
+    assert room_env.perform("solar", room, "accept_offer", form, seat=PROSPECT)["offers"][0]["payment_terms"] == text
+    method = get_sale(room_env, room)["payment"]["method"]
+    assert (method["kind"], method["due_days"]) == terms
+
+
+def test_payment_terms_that_cannot_apply_are_refused(room_env: RoomEnvironment) -> None:
+    room = room_env.open_room("bakery", "solar")
+    for fields in ({"payment": "gold"}, {"payment_days": "366"}, {"payment": "pickup", "shipping": "5"}):
+        with pytest.raises(InvalidInputError, match="payment"):
+            make_offer(room_env, room, "Advice: 100 EUR", **fields)
+    set_policy(room_env.net, "central_billing", "yes")
+    with pytest.raises(InvalidInputError, match="monthly statement"):
+        make_offer(room_env, room, "Advice: 100 EUR", payment_days="30")
+    view = room_env.perform("bakery", room, "accept_offer", make_offer(room_env, room, "Advice: 100 EUR"))
+    assert view["offers"][0]["payment_terms"] == "Monthly statement"
+    assert get_sale(room_env, room)["on_statement"]
+
+
+@pytest.mark.parametrize(("first", "second", "status"), [("bakery", "solar", "open"), ("solar", "bakery", "closed")])
+def test_next_goal_keeps_the_people(room_env: RoomEnvironment, first: str, second: str, status: str) -> None:
+    room = room_env.open_room("bakery", "solar", goal=GOAL)
+    seat = room_env.invite("solar", room, guest="Fitter")["seat"]
+    room_env.perform("solar", room, "agree")
+    room_env.perform("bakery", room, "close", {"result": "reached", "reason": "Halved"})
+    assert room_env.perform(first, room, "propose", {"goal": "Save water"})["status"] == status
+    assert room_env.view_room(second, room)["pending_actions"] == ["sign"]
+    room_env.perform(second, room, "agree")
+    view = room_env.perform("solar", room, "save_task", {"title": "Measure"}, seat=seat)
+    assert (view["terms"]["goal"], view["terms"]["budget"], view["metrics"]) == ("Save water", None, [])
+    assert [(old["goal"], old["result"]) for old in view["earlier_outcomes"]] == [(GOAL["goal"], "reached")]

@@ -402,7 +402,7 @@ def test_closed_room_rejects_changes_from_those_who_saw_it_close() -> None:
     offline = copy_replica(replica)
     assert replica.apply_change(BUYER, "close", result="partly", reason="A cold winter") is None
     assert replica.put_item(SELLER, TASK, title="Measure again") is RejectionReason.INVALID_TRANSITION
-    assert replica.apply_change(SELLER, "propose", terms=THIRD_TERMS) is RejectionReason.INVALID_TRANSITION
+    assert replica.apply_change(SELLER, "propose", terms=THIRD_TERMS) is None, "a next goal, which reopens nothing"
     assert replica.apply_change(BUYER, "agree", proposal=proposal) is RejectionReason.INVALID_TRANSITION
     assert replica.apply_change(BUYER, "close", result="reached", reason="Or so") is RejectionReason.INVALID_TRANSITION
     assert replica.apply_change(SELLER, "comment", text="Good luck") is None
