@@ -36,7 +36,9 @@ def invoke_as(room_env: RoomEnvironment, name: str, *args: str) -> Result:
 
     with pytest.MonkeyPatch.context() as patched:
         patched.setattr(CliContext, "execute", execute)
-        result = CliRunner().invoke(group, args, obj=CliContext(room_env.net.get_data_dir(name)))
+        result = CliRunner().invoke(
+            group, args, obj=CliContext(room_env.net.get_data_dir(name)), help_option_names=["-h", "--help"]
+        )
     assert result.exit_code == 0, result.output
     return result
 
