@@ -19,6 +19,7 @@ from coopnode.catalog.rpc_schemas import SearchListings
 from coopnode.catalog.schemas import ListingSearchResponse
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.cli import output
+from coopnode.common.config import update_setting
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
@@ -87,7 +88,9 @@ class LocalRpcClient:
         from coopnode.governance.members import keys
 
         member_names = asyncio.run(fetch_chain(self.context, request.invitation))
-        return self.context.write(keys.recover_keys, self.context, request, member_names)
+        identity = self.context.write(keys.recover_keys, self.context, request, member_names)
+        update_setting(self.context.data_dir.config, "name", identity.name)  # or the next start renames the shop
+        return identity
 
     def _run_in_transaction(self, request: RpcRequest[Any]) -> Any:
         operation = registry.find_operation(get_operation_name(type(request)))

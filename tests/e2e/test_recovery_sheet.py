@@ -34,7 +34,7 @@ def test_recovery_key_from_sheet_restores_member(start_shop: Callable[[str], Sho
         sheet_html = sheet.read_text("utf-8")
         (key,) = re.findall(r'class="key">([^<]+)<', sheet_html)
         assert f"recover INVITATION {member} --recovery" in sheet_html
-        operator.invoke(*INIT)
+        operator.invoke(*INIT, "--name", "Placeholder")
         anna.write_settings(discovery="false")
         invitation = others[0].rpc("coop.invite")["invitation"]
         result = operator.invoke(
@@ -46,6 +46,7 @@ def test_recovery_key_from_sheet_restores_member(start_shop: Callable[[str], Sho
         anna.rpc("stock.add", sku="2", listing={"title": "Rolls"})
         assert [listing["sku"] for listing in anna.rpc("stock.list")["listings"]] == ["1", "2"]
         assert anna.rpc("status")["member"] == member
+        assert anna.rpc("status")["name"] != "Placeholder"
         wait_for_sync([anna, *others])
         (new_key,) = re.findall(r'class="key">([^<]+)<', next_sheet.read_text("utf-8"))
         assert anna.rpc("key.recovery_sheet", recovery_key=new_key)["member"] == member
