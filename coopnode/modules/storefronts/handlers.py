@@ -6,7 +6,6 @@ from itertools import takewhile
 
 from coopnode.modules.storefronts.tables import CommissionRow, LicenseRequestRow, LicenseRequestStatus, StorefrontTable
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
-from coopnode.protocol import validation
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
@@ -119,22 +118,15 @@ def _handle_commission_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     )
 
 
-def _validate_dispute(message: DirectMessage, first: DirectMessage | None) -> None:
-    """Reject a dispute that is not in the thread of its author, its recipient and its order."""
-    fields = {"order": validation.binary(messages.THREAD_ID_BYTES), "reason": validation.text(0, 2_000)}
-    validation.check_fields(dict(message.body), fields, allow_extra=True)
-    parties = message.member_id, get_party_member_id(message.recipients[0])
-    if message.thread_id != messages.make_thread_id(COMMISSION_DISPUTE, *parties, message.body["order"]):
-        raise ProtocolError(RejectionReason.NOT_A_PARTY, "only the storefront can dispute its commission")
-
-
 def _handle_dispute_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     for sent in filter(None, mailbox.load_thread(thread_id).by_author.values()):
         mailbox.tx.table(StorefrontTable).save_dispute(thread_id, sent[-1].body["reason"])
 
 
 HANDLERS = {
-    COMMISSION_DISPUTE: MessageHandler(_validate_dispute, _handle_dispute_thread, lambda _: None, lambda _: True),
+    COMMISSION_DISPUTE: MessageHandler(
+        commissions.check_dispute, _handle_dispute_thread, lambda _: None, lambda _: True
+    ),
     LICENSE: MessageHandler(_validate_license_message, _handle_license_thread, lambda _: None, lambda _: True),
     COMMISSION: MessageHandler(
         _validate_commission_message,

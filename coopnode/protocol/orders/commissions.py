@@ -19,7 +19,13 @@ from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.decimals import round_half_up
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_KEY_BYTES, MAX_PRICE_MINOR, MAX_TEXT_BYTES
-from coopnode.protocol.messaging.messages import THREAD_ID_BYTES, hash_thread_subject, make_thread_id
+from coopnode.protocol.messaging.messages import (
+    THREAD_ID_BYTES,
+    DirectMessage,
+    get_party_member_id,
+    hash_thread_subject,
+    make_thread_id,
+)
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
 
@@ -125,6 +131,15 @@ def check_commission(body: LicenseRule, thread_id: bytes) -> None:
         raise ProtocolError(
             RejectionReason.OUT_OF_RANGE, "a commission must be reported in its order's commission thread"
         )
+
+
+def check_dispute(message: DirectMessage, _first: DirectMessage | None = None) -> None:
+    """Reject a dispute that is not in the thread of its author, its recipient and its order."""
+    fields = {"order": validation.binary(THREAD_ID_BYTES), "reason": validation.text(0, 2_000)}
+    validation.check_fields(dict(message.body), fields, allow_extra=True)
+    parties = message.member_id, get_party_member_id(message.recipients[0])
+    if message.thread_id != make_thread_id(COMMISSION_DISPUTE, *parties, message.body["order"]):
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "only the storefront can dispute its commission")
 
 
 _COMMISSION_FIELDS: dict[str, validation.FieldValidator] = {

@@ -6,7 +6,7 @@ from coopnode.protocol import allocation
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import envelopes, messages
-from coopnode.protocol.orders import price_lists, trade_accounts
+from coopnode.protocol.orders import commissions, price_lists, trade_accounts
 from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.group_buys import ProductCost, divide_product
 from coopnode.protocol.orders.models import OrderState
@@ -30,6 +30,11 @@ def op_direct_message_verify(inputs: VectorInput) -> VectorOutput:
 
 def op_direct_message_thread(inputs: VectorInput) -> VectorOutput:
     messages.check_thread_id(messages.decode_direct_message(unhex(inputs["data"])))
+    return {}
+
+
+def op_commission_dispute(inputs: VectorInput) -> VectorOutput:
+    commissions.check_dispute(messages.decode_direct_message(unhex(inputs["data"])))
     return {}
 
 

@@ -162,6 +162,15 @@ def op_direct_message_thread(inputs: VectorInput) -> VectorOutput:
     return {}
 
 
+def op_commission_dispute(inputs: VectorInput) -> VectorOutput:
+    message = parse_message(unhex(inputs["data"]))
+    fields = {"order": binary(16), "reason": text_field(0, 2000)}
+    check_fields({name: value for name, value in message["body"].items() if name in fields}, fields)
+    thread = compute_thread(sha256(message["body"]["order"])[:8], message["author"], message["to"][0], message["kind"])
+    require(message["thread"] == thread, "not_a_party")
+    return {}
+
+
 def op_direct_message_verify(inputs: VectorInput) -> VectorOutput:
     data = unhex(inputs["data"])
     message = parse_message(data)

@@ -120,6 +120,17 @@ def build_direct_message_vectors() -> list[Vector]:
         "two recipients", "a thread has two members", "not_a_party", ANNA, BERT, to=[BERT, b"\xff" * 21], read=[0, 0]
     )
 
+    for name, description, expect, (keeper, seller), body in (
+        ("raised", "unknown fields are allowed", "ok", (ANNA, BERT), {"reason": "Paid cash", "more": 1}),
+        ("withdrawn", "the reason is empty", "ok", (ANNA, BERT), {"reason": ""}),
+        ("withdrawn by the seller", "only its starter writes", "not_a_party", (BERT, ANNA), {"reason": ""}),
+        ("other order", "each has its own thread", "not_a_party", (ANNA, BERT), {"reason": "", "order": b"x" * 16}),
+        ("no reason", "it is required", "wrong_shape", (ANNA, BERT), {}),
+    ):
+        thread = make_thread_id("commission_dispute", keeper[:20], seller[:20], bytes(16))
+        dispute = make_message(kind="commission_dispute", thread=thread, body={"order": bytes(16), **body})
+        vectors.append(make_vector(f"dispute: {name}", description, "commission_dispute", expect, data=dispute.hex()))
+
     def add_content(name: str, description: str, value: Any, expect: str = "ok") -> None:
         vectors.append(make_vector(name, description, "direct_message_plaintext", expect, data=encode(value).hex()))
 
