@@ -606,7 +606,8 @@ CREATE TABLE price_limits (
     shipping_method TEXT NOT NULL,
     private TEXT NOT NULL,
     collector_id BLOB,
-    payment_method TEXT NOT NULL
+    payment_method TEXT NOT NULL,
+    min_payment_days INTEGER NOT NULL
 ) STRICT;
 
 -- Offers at negotiated prices that this member has made.

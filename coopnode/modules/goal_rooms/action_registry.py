@@ -39,7 +39,7 @@ ROOM_ACTIONS: Mapping[str, RoomAction] = {
     "save_commitment": RoomAction(actions.save_commitment, ("text", "assignee", "due", "key")),
     "answer_commitment": RoomAction(actions.answer_commitment, ("key", "response", "reason")),
     "add_offer": RoomAction(offers.add_offer, ("text", "lines", "shipping", "expires", "payment", "payment_days")),
-    "accept_offer": RoomAction(offers.accept_offer, ("key", "total", "name", "email", *offers.ADDRESS_FIELDS)),
+    "accept_offer": RoomAction(offers.accept_offer, ("key", "total", "terms", "name", "email", *offers.ADDRESS_FIELDS)),
     "hand_over": RoomAction(actions.hand_over, ("participant", "text")),
     "acknowledge": RoomAction(actions.acknowledge_handover, ()),
     "add_reading": RoomAction(actions.add_reading, ("metric", "value", "date", "text")),

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import logging
 import re
+from dataclasses import replace
 from itertools import count
 
 import msgspec
@@ -70,7 +71,9 @@ def add_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
             raise InvalidInputError("'{sku}' is taxed as in your catalog. Leave its tax rate empty.", sku=name)
         quantity = decode_decimal(parsing.parse_decimal(get_text(row, "quantity") or "1"))
         sku = name if listing is not None else f"offer-line-{len(items) + 1}"
-        items.append(OfferItem(sku, quantity, price_minor, name, tax_bp, tax_included=tax_bp is None))
+        items.append(
+            OfferItem(sku, quantity, price_minor, name, tax_bp, tax_bp is None, not get_text(form, "shipping"))
+        )
     fee_minor, fee_currency = parse_money(fee, currency) if (fee := get_text(form, "shipping")) else (None, currency)
     if fee_currency != currency:
         raise InvalidInputError("An offer needs exactly one currency. Make a separate offer for each.")
@@ -149,6 +152,8 @@ def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
         raise InvalidInputError(
             "The offer's total is {total}. Review it and accept it again.", total=format_minor(*total)
         )
+    if get_text(form, "terms") not in ("", describe_payment(offer)):
+        raise InvalidInputError("The payment terms have changed. Review the offer and accept it again.")
     customer: dict[str, object] = {name: get_line(form, name) for name in ("name", "email") if get_text(form, name)}
     if is_guest and len(customer) < 2:
         raise InvalidInputError("Enter your name and email address for the order.")
@@ -156,7 +161,8 @@ def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
         customer["shipping_address"] = address
     elif is_guest and offer.delivery is not None:
         raise InvalidInputError("This offer needs a shipping address.")
-    drafts = [checkout.SellerOrderDraft.from_offer(get_party_member_id(item.author), offer)]
+    draft = checkout.SellerOrderDraft.from_offer(get_party_member_id(item.author), offer)
+    drafts = [draft if offer.payment else replace(draft, payment_method="monthly statement")]  # rules out any other
     checkout.check_out(tx, context, token, drafts, customer, {}, seat=GUEST_SEAT if is_guest else MEMBER_SEAT)
     return []
 

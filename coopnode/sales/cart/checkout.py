@@ -39,7 +39,7 @@ from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders import views as order_views
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.offer_schemas import DELIVERY_METHOD_NAME, SellerOffer
-from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.sales.orders.quotes import NO_SHIPPING_METHOD_NAME, PICKUP_METHOD_NAME
 from coopnode.sales.orders.rpc_schemas import (
     OrderView,
 )
@@ -82,10 +82,11 @@ class SellerOrderDraft:
 
     @classmethod
     def from_offer(cls, seller: bytes, offer: SellerOffer, *, is_pickup: bool = False) -> SellerOrderDraft:
-        """Return the order that accepts an offer. It is placed automatically unless the quote exceeds its total."""
+        """Return the order that accepts an offer. It is placed automatically unless the quote has worse terms."""
         method = PICKUP_METHOD_NAME if is_pickup or offer.delivery is None else DELIVERY_METHOD_NAME
-        limit = PriceLimit(offer.compute_total(is_pickup=is_pickup).total_minor, offer.currency, method)
-        payment = offer.payment["kind"] if offer.payment else ""
+        method = NO_SHIPPING_METHOD_NAME if offer.is_intangible else method
+        payment, days = (offer.payment["kind"], offer.payment.get("due_days", 0)) if offer.payment else ("", 0)
+        limit = PriceLimit(offer.compute_total(is_pickup=is_pickup).total_minor, offer.currency, method, None, days)
         return cls(seller, offer.items, limit, payment_method=payment, offer_id=bytes.fromhex(offer.id))
 
 

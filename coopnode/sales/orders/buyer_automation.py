@@ -53,6 +53,7 @@ class PriceLimit:
     """Empty for the cheapest shipping method, or pickup if the seller does not ship."""
     collector_id: bytes | None = None
     """The member that collects the goods on a pickup route, if any."""
+    min_payment_days: int = 0
 
 
 def request_quote(
@@ -165,6 +166,7 @@ def save_authorization(
         private_json,
         price_limit.collector_id,
         payment_method,
+        price_limit.min_payment_days,
     )
     mailbox.tx.orders.save_price_limit(authorization)
     return authorization
@@ -215,12 +217,13 @@ def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> i
     if method_index is None or order.currency != authorization.currency:
         return None
     try:
-        _choose_payment_method(order.quote, {"shipping_method": method_index}, authorization)
+        choice = _choose_payment_method(order.quote, {"shipping_method": method_index}, authorization)
         delivery_days.choose_date(order, method_index)
     except InvalidInputError:
         return None
-    total_minor = compute_quote_total(order.quote, method_index).total_minor
-    return method_index if total_minor <= authorization.max_total_minor else None
+    days = order.quote["payment_methods"][choice["payment_method"]].get("due_days", 0) if choice else 0
+    is_within_limit = compute_quote_total(order.quote, method_index).total_minor <= authorization.max_total_minor
+    return method_index if is_within_limit and days >= authorization.min_payment_days else None
 
 
 def _choose_payment_method(quote: QuoteBody, placement: EventBody, authorization: PriceLimitRow | None) -> EventBody:

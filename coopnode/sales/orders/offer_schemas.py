@@ -26,6 +26,7 @@ class OfferItem(Struct, frozen=True, omit_defaults=True):
     """Required without a listing. Like the tax fields, it is ignored if there is one."""
     tax_bp: int | str | None = None
     tax_included: bool = True
+    is_service: bool = False
 
 
 class SellerOffer(Struct, frozen=True, omit_defaults=True):
@@ -42,6 +43,8 @@ class SellerOffer(Struct, frozen=True, omit_defaults=True):
     text: str = ""
     payment: QuotedPayment | None = None
     """The agreed method, without account or link. None leaves the choice to the buyer."""
+    is_intangible: bool = False
+    """Whether there is nothing to ship or collect."""
 
     @property
     def items(self) -> tuple[tuple[str, Quantity], ...]:

@@ -73,6 +73,8 @@ def create_offer(
     ]
     offer_id = context.env.random_bytes(events.OFFER_ID_BYTES)
     offer = SellerOffer(offer_id.hex(), currencies.pop(), lines, until_ms, shipping_fee_minor, text.strip(), payment)
+    if all(item.is_service for item in items) and not any(map(quotes.is_physical, lines)):
+        offer = msgspec.structs.replace(offer, is_intangible=payment is None or payment["kind"] != "pickup")
     validate_offer(offer)
     encoded = msgspec.json.encode(offer).decode()
     tx.offers.add(OfferRow(offer_id, encoded, until_ms, get_party_member_id(buyer), request_thread))
@@ -81,11 +83,7 @@ def create_offer(
 
 def validate_offer(offer: SellerOffer) -> None:
     """Raise InvalidInputError unless an offer makes a valid quote. Call it before showing another node's offer."""
-    pickup: QuotedShipping = {
-        "name": quotes.PICKUP_METHOD_NAME,
-        "kind": events.ShippingKind.PICKUP.value,
-        "fee_minor": 0,
-    }
+    pickup: QuotedShipping = {"name": quotes.PICKUP_METHOD_NAME, "kind": "pickup", "fee_minor": 0}
     draft = quotes.QuoteDraft(offer.currency, tuple(offer.lines), (), (offer.delivery or pickup,))
     try:
         body = draft.to_body(offer.until_ms, None) | build_quote_fields(offer)
@@ -121,6 +119,7 @@ def _build_listing(terms: SellerTerms, item: OfferItem) -> ListingRecord:
         "price_minor": item.unit_price_minor,
         "tax_included": item.tax_included,
     }
+    fields |= {"fulfillment": records.SERVICE} if item.is_service else {}
     return fields if item.tax_bp is None else fields | {"tax_bp": item.tax_bp}
 
 
@@ -203,7 +202,7 @@ def apply_offer(
         elif not is_deposit(line):  # the price may depend on the quantity, so a part is not quoted
             unavailable.append((sku, quotes.SOLD_OUT))
     lines += [line for line in draft.lines if line["sku"] not in offered]
-    methods = (offer.delivery, quotes.build_pickup_method(terms))
+    methods = (offer.delivery, quotes.NO_SHIPPING if offer.is_intangible else quotes.build_pickup_method(terms))
     return replace(
         draft,
         currency=offer.currency,

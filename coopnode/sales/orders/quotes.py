@@ -56,6 +56,7 @@ MINIMUM_QUANTITY = "minimum_quantity"
 OTHER_CURRENCY = "other_currency"
 QUANTITY_STEP = "quantity_step"
 """Reasons why a line differs from the request."""
+NO_SHIPPING: QuotedShipping = {"name": NO_SHIPPING_METHOD_NAME, "kind": ShippingKind.NONE.value, "fee_minor": 0}
 _COPIED_FIELDS = ("base_quantity", "fulfillment", "gtin", "pack_milli", "unit", "weight_g", "weight_tolerance_bp")
 _TAX_FIELDS = ("exemption_reason", "tax_bp", "tax_category", "tax_included")
 
@@ -225,7 +226,7 @@ def list_shipping_methods(
     if not lines:
         return []
     if not any(map(is_physical, lines)):
-        return [{"name": NO_SHIPPING_METHOD_NAME, "kind": ShippingKind.NONE.value, "fee_minor": 0}]
+        return [NO_SHIPPING.copy()]
     profile = terms.get_profile()
     distance = 0 if terms.is_for_staff else _get_distance_m(request.get("place"), profile.get("place"))
     methods = [

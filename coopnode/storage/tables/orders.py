@@ -145,6 +145,7 @@ class PriceLimitRow(Struct, frozen=True):
     """The member that picks up the goods, if not the buyer."""
     payment_method: str = ""
     """Name or kind of the payment method; empty for the seller's first."""
+    min_payment_days: int = 0
 
 
 class DeferredOrder(Struct, frozen=True):
@@ -404,7 +405,7 @@ class OrderTable(Table):
 
     def save_price_limit(self, price_limit: PriceLimitRow) -> None:
         """Insert or replace a buyer's price limit."""
-        self._execute("INSERT OR REPLACE INTO price_limits VALUES (?, ?, ?, ?, ?, ?, ?, ?)", astuple(price_limit))
+        self._execute("INSERT OR REPLACE INTO price_limits VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", astuple(price_limit))
 
     def get_price_limit(self, thread_id: bytes) -> PriceLimitRow | None:
         """Return the price limit that the buyer set for an order, or None."""

@@ -124,7 +124,7 @@ def print_offers(room: RoomResponse) -> None:
         )
         _print_text("Payment terms", offer.payment_terms)
         output.print_line(
-            f"Order {offer.order_number}: {offer.order_status}."
+            f"Order {offer.order_number or 'status'}: {offer.order_status}."
             if offer.order_status
             else f"Valid until {format_day(offer.expires_ms)}."
         )

@@ -10,9 +10,11 @@ from coopnode.accounts.rpc_schemas import AddUser
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.modules.goal_rooms import handlers, offers, service
 from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom, ListRoomGuests, ListRooms, PerformRoomAction
+from coopnode.modules.trade_accounts.rpc_schemas import SetCustomerTerms
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.cart import checkout
 from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
+from coopnode.sales.payments import methods
 from coopnode.sales.payments.methods import save_payment_methods
 from coopnode.sales.payments.rpc_schemas import PaymentMethodSettings
 from coopnode.storage.tables.orders import OrderFilter
@@ -261,3 +263,44 @@ def test_next_goal_keeps_the_people(room_env: RoomEnvironment, first: str, secon
     view = room_env.perform("solar", room, "save_task", {"title": "Measure"}, seat=seat)
     assert (view["terms"]["goal"], view["terms"]["budget"], view["metrics"]) == ("Save water", None, [])
     assert [(old["goal"], old["result"]) for old in view["earlier_outcomes"]] == [(GOAL["goal"], "reached")]
+
+
+@pytest.mark.parametrize(("line", "kind"), [("Advice: 100 EUR", "none"), ("panel: 100 EUR", "pickup")])
+def test_only_goods_are_picked_up(room_env: RoomEnvironment, line: str, kind: str) -> None:
+    room_env.add_product("solar", "panel", 40_000)
+    room = room_env.open_room("bakery", "solar")
+    room_env.perform("bakery", room, "accept_offer", make_offer(room_env, room, line, "Training: 5 EUR"))
+    assert get_sale(room_env, room)["shipping_method"]["kind"] == kind
+
+
+@pytest.mark.parametrize(("central_billing", "days"), [("no", 13), ("no", None), ("yes", 1)])
+def test_worse_payment_terms_wait_for_the_buyer(
+    room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch, central_billing: str, days: int | None
+) -> None:
+    set_policy(room_env.net, "central_billing", central_billing)
+    room = room_env.open_room("bakery", "solar")
+    form = make_offer(room_env, room, "Advice: 100 EUR")
+    with pytest.raises(InvalidInputError, match="terms have changed"):
+        room_env.perform("bakery", room, "accept_offer", form | {"terms": "Invoice, due in 60 days"})
+    set_policy(room_env.net, "central_billing", "no")
+    fields = {"payment_methods": [{"name": "invoice", "kind": "invoice", "due_days": days}]} if days else {}
+    monkeypatch.setattr(methods, "build_quote_fields", lambda *_: fields)
+    room_env.perform("bakery", room, "accept_offer", form)
+    room_env.converge(11)
+    assert room_env.view_room("bakery", room)["offers"][0]["order_status"] == "quoted"
+
+
+@pytest.mark.parametrize(
+    ("limit", "typed", "days", "status"),
+    [("500", "", 21, "accepted"), ("500", "60", 60, "accepted"), ("50", "60", 60, "ordered")],
+)
+def test_offer_keeps_to_a_trade_account(
+    room_env: RoomEnvironment, limit: str, typed: str, days: int, status: str
+) -> None:
+    terms = {"status": "approved", "credit_limit": limit, "payment_days": 21}
+    room_env.post.execute("solar", rpc(SetCustomerTerms), customer="bakery", **terms)
+    room = room_env.open_room("bakery", "solar")
+    room_env.perform("bakery", room, "accept_offer", make_offer(room_env, room, "Advice: 100 EUR", payment_days=typed))
+    room_env.converge(11)
+    [offer] = room_env.view_room("bakery", room)["offers"]
+    assert (offer["order_status"], f"{days} days" in offer["payment_terms"]) == (status, True)
