@@ -17,6 +17,7 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, parse_member_id, query
 from coopnode.governance.operations import find_proposal
+from coopnode.governance.proposal_builder import resolve_member
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
@@ -92,11 +93,11 @@ def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
 
 def _check_new_rebate(tx: Transaction, context: NodeContext, rebate: journal.JournalEntry) -> None:
     def describe(entry: journal.JournalEntry) -> object:
-        texts = [entry.record.get(name, "").casefold().split() for name in ("name", "description")]
-        return entry.kind, entry.member_id, entry.amount_minor, entry.currency, entry.accounting_month // 100, texts
+        texts = [re.sub(r"\W", "", entry.record.get(name, "").casefold()) for name in ("name", "description")]
+        return entry.kind, entry.member_id, entry.amount_minor, entry.currency, texts
 
     for entry in reports.load_journal(tx, context).valid_entries:
-        if describe(entry) == describe(rebate):
+        if describe(entry) == describe(rebate) and abs(entry.at_ms - rebate.at_ms) < 365 * DAY_MS:
             raise InvalidInputError(
                 "This rebate is already recorded as {id}. If it is another one, give it its own description.",
                 id=entry.entry_id.hex(),
@@ -157,7 +158,8 @@ def get_statement(tx: Transaction, context: NodeContext, request: GetStatement) 
     # Rather than an empty statement, show the oldest unsettled one of the past year, or the open month's.
     ledger = LedgerSnapshot(tx, context.require_membership()).add_unpublished_sales(context.member_id)
     fees = ledger.reconcile(AccountingPeriod(period.last - 100, to_month(context.env.now_ms()))).fees
-    for month in sorted({key[0] for key in fees}):
+    divisions = filter(None, (entry.division for entry in reports.load_journal(tx, context).valid_entries))
+    for month in sorted({key[0] for key in fees} | {to_month(division.at_ms) for division in divisions}):
         other = billing_statements.build_statement_report(tx, context, AccountingPeriod(month, month), member_id)
         if any(row.outstanding.minor for row in other.statements):
             return other
@@ -177,11 +179,12 @@ def mark_statement_paid(tx: Transaction, context: NodeContext, request: MarkStat
     if period.first != period.last:
         raise InvalidInputError("A statement covers one month. Specify it like 2026-12.")
     currency = _resolve_currency(context, request.currency)
-    statement = billing_statements.load_statements(tx, context, period).statements.get(
-        (member_id, currency), MemberStatement()
-    )
+    run = billing_statements.load_statements(tx, context, period)
+    statement = run.statements.get((member_id, currency), MemberStatement())
     if not statement.get_settlement_entries():
         raise InvalidInputError("This statement has no outstanding balance.")
+    if run.is_reopened(member_id, currency):
+        raise InvalidInputError("This statement has a payment and a discrepancy. Record any further payment by hand.")
     if request.expected_minor not in (None, statement.outstanding_minor):
         raise InvalidInputError(
             "This statement has changed since you viewed it. Nothing was recorded; review it and try again."
@@ -278,7 +281,7 @@ def _build_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
     record["amount_minor"] = parse_price_input(request.amount, currency, "amount")
     record |= {name: text.strip() for name, text in texts.items() if text.strip()}
     if member := request.member.strip():
-        record["member"] = parse_member_id(member)
+        record["member"] = resolve_member(tx, context, member)
     elif request.kind in PER_MEMBER_KINDS:
         raise InvalidInputError("Select a member. Fees, patronage refunds and statements are recorded per member.")
     if request.period.strip():

@@ -68,17 +68,20 @@ def compute_refunds(
                 policy[name] = [change.value for change in history if change.since_ms <= first.at_ms][-1]
     if (basis := parameters.get_choice_parameter(policy, "refund_basis")) == "none":
         return {}
-    ledger, members = LedgerSnapshot(tx, membership).apply_audits(), membership.roster.current
+    ledger, members = LedgerSnapshot(tx, membership).apply_audits(), set(membership.roster.current)
     summary = journal.summarize_journal(entries, currency, period.first, period.last)
     unpaid = {
         member_id: totals.fee_minor - summary.fees_paid[member_id]
         for (member_id, code), totals in ledger.reconcile(period).totals.items()
         if code == currency
     }
+    if first:  # Joining or leaving later must not distribute the same surplus again.
+        members -= {key for key in members - unpaid.keys() if membership.roster.members[key].since_ms > first.at_ms}
+        members |= {row.member_id for row in paid if row.member_id and period.contains(row.accounting_month)}
     by_kind = summary.totals_by_kind
     other_minor = by_kind[JournalEntryKind.CONTRIBUTION] + by_kind[JournalEntryKind.REBATE]
-    other_minor += sum(minor for member_id, minor in summary.fees_paid.items() if member_id not in members)
     accounts = ledger.get_accounts(AccountingPeriod(period.first, last_month))
+    other_minor += sum(summary.fees_paid[payer] for payer in summary.fees_paid.keys() - accounts.keys() - members)
     return refunds.allocate_surplus(
         refunds.compute_patronage(accounts, year, currency, unpaid),
         other_minor - by_kind[JournalEntryKind.EXPENSE],

@@ -63,10 +63,9 @@ class LedgerSnapshot:
         self._discrepancies: dict[TradeKey, bool] = {}
         published_roots = tx.catalogs.get_collection_roots(ACCOUNT_COLLECTION)
         stored_roots = tx.treasury_totals.get_roots()
-        # Exclude former members, because a node that joins later never receives their accounts.
-        published_roots = {
-            member_id: root for member_id, root in published_roots.items() if membership.roster.is_member(member_id)
-        }
+        # A former member's account is final. After a restore, only the stored copy of it is left.
+        published_roots |= {member: root for member, root in stored_roots.items() if not self._roster.is_member(member)}
+        self._reporters = published_roots.keys()
         stale = sorted(
             member_id
             for member_id in published_roots.keys() | stored_roots.keys()
@@ -101,7 +100,7 @@ class LedgerSnapshot:
     def list_disputed_trades(self, period: AccountingPeriod) -> list[TradeKey]:
         """Return the trades in a period whose two reports differ, sorted.
 
-        A former member's reports are always absent. That matters only to an organizer who bought from them.
+        A node may never have received a former member's reports. That is no dispute, except for an organizer's goods.
         """
         trades = {*self._tx.treasury_totals.list_discrepancies(period.first, period.last)}
         for trade, is_mismatch in self._discrepancies.items():
@@ -110,7 +109,8 @@ class LedgerSnapshot:
         return sorted(
             trade
             for trade in trades
-            if all(map(self._roster.is_member, trade[2:])) or self._get_reports(trade)[1].group_buy_fees.goods_minor
+            if all(side in self._reporters or self._roster.is_member(side) for side in trade[2:])
+            or self._get_reports(trade)[1].group_buy_fees.goods_minor
         )
 
     def is_disputed(self, trade: TradeKey) -> bool:

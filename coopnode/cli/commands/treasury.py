@@ -36,7 +36,7 @@ def _format_report(amount: PriceSchema | None) -> str:
 )
 @click.argument("amount")
 @click.option("--currency", default="", type=CURRENCY, help="Currency. Default: the configured currency.")
-@click.option("--member", default="", help="Member ID of the payer or payee.")
+@click.option("--member", default="", help="Name or ID of the member who pays or is paid.")
 @click.option("--name", default="", help="Name of the payer or payee, if not a member.")
 @click.option(
     "--period", default="", help="Month of a fee or statement, or year of a patronage refund: 2026-12 or 2026."

@@ -58,7 +58,7 @@ def _list_figures(report: CurrencyReportView) -> list[AnnualFigure]:
     totals = Counter({kind: amount.minor for kind, amount in report.totals_by_kind.items()})
     rebates_minor = sum(row.amount.minor for row in report.entries if row.kind == "rebate" and row.reversal is None)
     figures = (
-        ("trade", Message("Sales of current members"), sum(row.sold.minor for row in report.members)),
+        ("trade", Message("Sales"), sum(row.sold.minor for row in report.members)),
         ("divided_rebates", Message("Rebates divided among members"), rebates_minor - totals["rebate"]),
         ("fees", Message("Fees received"), totals["fee"] - totals["fee_refund"]),
         ("contributions", Message("Contributions"), totals["contribution"]),

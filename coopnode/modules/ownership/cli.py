@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TextIO
+from pathlib import Path
 
 import click
 
@@ -10,6 +10,7 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.common.i18n import format_month
+from coopnode.inventory.importers.encodings import detect_encoding
 from coopnode.modules.ownership import rpc_schemas as schemas
 
 
@@ -24,11 +25,12 @@ def ownership() -> None:
 
 @add_command(ownership, "divide", "3f2a9c1e purchases.csv --total 60000")
 @click.argument("rebate")
-@click.argument("file", type=click.File(encoding="utf-8", errors="replace"))
+@click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
 @click.option("--total", required=True, help="All members' purchases, as the supplier states them.")
-def divide_rebate(state: CliContext, rebate: str, file: TextIO, *, total: str) -> None:
+def divide_rebate(state: CliContext, rebate: str, file: Path, *, total: str) -> None:
     """Divide a rebate by a CSV FILE of members and their purchases (treasurer only)."""
-    result = state.execute(schemas.DivideRebate(rebate, file.read(), total))
+    data = file.read_bytes()
+    result = state.execute(schemas.DivideRebate(rebate, data.decode(detect_encoding(file, data), "replace"), total))
     output.exit_if_json(result)
     _print_rebate(result)
 

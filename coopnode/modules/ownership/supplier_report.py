@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import csv
+import unicodedata
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 
@@ -68,4 +69,4 @@ def _read_rows(text: str) -> list[tuple[int, str, str]]:
 
 
 def _normalize(name: str) -> str:
-    return " ".join(name.casefold().split())
+    return " ".join(unicodedata.normalize("NFKC", name).casefold().split())

@@ -113,6 +113,14 @@ class StatementRun:
     coop_fees: Mapping[str, int]
     """The co-op's fees by currency. Together with all balances they sum to the divided rebates."""
 
+    def is_reopened(self, member_id: bytes, currency: str) -> bool:
+        """Return whether settling a statement could undo a payment, only because one report of a trade is missing."""
+        statement = self.statements[member_id, currency]
+        return bool(statement.net_paid_minor) and any(
+            (row.seller if statement.outstanding_minor < 0 else row.buyer, row.currency) == (member_id, currency)
+            for row in self.discrepancies
+        )
+
 
 def is_central_billing_enabled(policy: Mapping[str, PolicyValue]) -> bool:
     """Return whether new orders between members are paid through the co-op's monthly billing statements."""

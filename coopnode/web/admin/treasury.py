@@ -40,6 +40,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             own_cost = next(filter(None, (totals.node_costs.own for totals in report.currencies)), None)
+            payees = node.context.require_membership().roster.members if report.is_treasurer else ()
             return {
                 **asdict(report),
                 "fee": PublicGovernanceView(tx, node.context, catalog).get_policy("fee_bp"),
@@ -52,7 +53,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     if row.member == member_hex
                 ],
                 "kinds": [kind.value for kind in JournalEntryKind],
-                "members": catalog.list_members(include_hidden=True) if report.is_treasurer else [],
+                "members": sorted((catalog.get_member_name(member_id), member_id.hex()) for member_id in payees),
                 "form": {"currency": node.context.config.currency, **form},
                 "own_cost": own_cost,
                 "own_cost_amount": format_amount(own_cost.minor, own_cost.currency) if own_cost else "",

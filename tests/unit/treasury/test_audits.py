@@ -9,7 +9,9 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
+from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.inventory.rpc_schemas import AddListing
+from coopnode.modules.bank.direct_debits.rpc_schemas import GetCollectionPlan
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.messaging.messages import make_party_id, make_thread_id
@@ -18,9 +20,10 @@ from coopnode.sales.orders import buyer_automation, treasury_reporting
 from coopnode.sales.orders.buyer_automation import GUEST_SEAT, PriceLimit
 from coopnode.sales.orders.rpc_schemas import BuyItems, GetOrder, SubmitOrderAction
 from coopnode.storage import Transaction
-from coopnode.treasury.rpc_schemas import GetStatement, GetTreasuryReport, RequestProof
+from coopnode.treasury.rpc_schemas import GetStatement, GetTreasuryReport, MarkStatementPaid, RequestProof
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
+from tests.support.voting import advance_time
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 from tests.unit.treasury.test_reports import appoint_treasurer, publish_all_accounts, set_policy
 
@@ -201,3 +204,44 @@ def test_orders_are_disclosed_only_to_a_treasurer_and_only_in_a_dispute(transpor
     assert count_responses(b"3" * 16) == 0
     with pytest.raises(NodeError, match="Only the treasurer"):
         request_proof(transport)
+
+
+def leave(transport: FakeTransport, name: str, treasurer: str = "cara") -> None:
+    transport.execute(name, rpc(LeaveCoop))
+    transport.net.clock.tick(15 * DAY_MINUTES)
+    advance_time(transport.net, 10)
+    appoint_treasurer(transport.net, treasurer)
+
+
+def list_outstanding(transport: FakeTransport) -> list[int]:
+    [summary] = transport.net.run_operation("cara", rpc(GetStatement), period=MONTH)["currencies"]
+    return [row["outstanding"]["minor"] for row in summary["members"]]
+
+
+@pytest.mark.parametrize("name", ["anna", "bert"])
+def test_leaving_cancels_no_debt(transport: FakeTransport, name: str) -> None:
+    set_policy(transport.net, "central_billing", "yes")
+    buy_anvil(transport, "shipment", "complete")
+    publish_all_accounts(transport)
+    leave(transport, name)
+    assert list_outstanding(transport) == [118_000, -119_000]
+
+
+def test_withdrawing_a_paid_purchase_and_leaving_brings_nothing_back(transport: FakeTransport) -> None:
+    set_policy(transport.net, "central_billing", "yes")
+    buy_anvil(transport, "shipment", "complete")
+    publish_all_accounts(transport)
+    members = [transport.net[name].member_id.hex() for name in ("anna", "bert")]
+    for member in members:
+        transport.execute("cara", rpc(MarkStatementPaid), member=member, period=MONTH)
+    row = "account", f"202701/EUR/{members[0]}".encode(), None
+    transport.net.run_operation("bert", lambda tx, context: own_records.publish_records(tx, context, [row]))
+    publish_all_accounts(transport)
+    leave(transport, "bert")
+    for member in members:
+        with pytest.raises(InvalidInputError, match="discrepancy"):
+            transport.execute("cara", rpc(MarkStatementPaid), member=member, period=MONTH)
+    assert transport.execute("cara", rpc(GetCollectionPlan), period=MONTH)["lines"] == []
+    request_proof(transport)
+    pass_days(transport, 8)
+    assert list_outstanding(transport) == [0, 0]

@@ -108,18 +108,16 @@ def test_stored_totals_match_full_recomputation(database: Database) -> None:
     database.read(assert_totals_match, membership, expected_accounts)
 
 
-def test_former_members_account_is_ignored(database: Database) -> None:
+def test_former_members_account_outlasts_their_catalog(database: Database) -> None:
     anna, bert = MEMBERS[:2]
     sold = AccountEntry(SalesTotal(1_000, 20, 1, bytes(32)))
     bought = AccountEntry(SalesTotal(), SalesTotal(1_000, 20, 1, bytes(32)))
     database.write(write_account, anna, {AccountKey(202612, "EUR", bert): sold, AccountKey(202612, "EUR", anna): sold})
     database.write(write_account, bert, {AccountKey(202612, "EUR", anna): bought})
     database.write(totals.update_stored_totals, SimpleNamespace(membership=fake_membership()), 9)  # type: ignore[arg-type]
+    database.write(write_account, anna, {AccountKey(202612, "EUR", other): None for other in (anna, bert)})
     actual = database.read(lambda tx: LedgerSnapshot(tx, fake_membership(anna)).reconcile(YEAR))
-    assert (actual.totals, actual.discrepancies) == (
-        {(bert, "EUR"): sales_reports.MemberTotals(bought_minor=1_000)},
-        (),
-    )
+    assert (actual.totals[anna, "EUR"].fee_minor, actual.discrepancies) == (40, ())
 
 
 def test_overflowing_account_is_ignored(database: Database) -> None:

@@ -94,8 +94,9 @@ def get_collection_plan(tx: Transaction, context: NodeContext, request: GetColle
     if period.first != period.last:
         raise InvalidInputError("A statement covers one month. Specify it like 2026-12.")
     catalog, lines = CatalogReader(tx, context), []
-    for (member_id, currency), statement in billing_statements.load_statements(tx, context, period).statements.items():
-        if currency == CURRENCY and statement.outstanding_minor < 0:
+    run = billing_statements.load_statements(tx, context, period)
+    for (member_id, currency), statement in run.statements.items():
+        if currency == CURRENCY and statement.outstanding_minor < 0 and not run.is_reopened(member_id, currency):
             status = _get_status(load_mandate(mailbox, context.member_id, member_id), period.last)
             amount = PriceSchema.from_minor(-statement.outstanding_minor, CURRENCY)
             lines.append(

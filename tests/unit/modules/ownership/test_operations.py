@@ -8,16 +8,22 @@ import subprocess
 import pytest
 
 from coopnode.common.errors import NodeError
-from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.governance.proposal_builder import build_draft
 from coopnode.governance.rpc_schemas import CreateProposal, SetPolicyEffect
 from coopnode.modules.ownership.rpc_schemas import DivideRebate, GetAnnualReport, GetShareRegister, ListRebates
-from coopnode.treasury.rpc_schemas import ExportJournal, GetStatement, MarkStatementPaid, ReverseJournalEntry
+from coopnode.treasury.rpc_schemas import (
+    ExportJournal,
+    GetStatement,
+    MarkStatementPaid,
+    RecordJournalEntry,
+    ReverseJournalEntry,
+)
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
-from tests.support.voting import advance_time, run_poll
+from tests.support.voting import run_poll
 from tests.unit.governance.test_member_names import rename
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
+from tests.unit.treasury.test_audits import leave
 from tests.unit.treasury.test_payouts import MONTH, get_figure, get_report, list_items, record
 from tests.unit.treasury.test_reports import appoint_treasurer, set_policy
 
@@ -61,6 +67,7 @@ def test_rebate_reaches_the_statements_and_leaves_the_surplus(coop: FakeTranspor
     divide(coop, rebate)
     assert get_parts(coop) == {"mill": 42_857, "tools": 85_714, "blog": 171_429}
     assert get_figure(coop, "blog", "patronage_refund") == 0
+    assert coop.net.run_operation("blog", rpc(GetStatement))["statements"]
     assert list_items(coop, "blog") == [("rebates", "", "", 171_429)]
     coop.execute("mill", rpc(MarkStatementPaid), member=coop.net["blog"].member_id.hex(), period=MONTH)
     assert get_finances(coop) == {"divided_rebates": 300_000, "held": 128_571, "balance": 128_571}
@@ -89,7 +96,7 @@ def test_bad_reports_and_repetitions_change_nothing(coop: FakeTransport) -> None
     with pytest.raises(NodeError, match="already divided"):
         divide(coop, rebate)
     with pytest.raises(NodeError, match="already recorded"):
-        record(coop, "rebate", "3000.00", name="flour works")
+        record(coop, "rebate", "3000.00", name="flour-works.")
     second = record(coop, "rebate", "3000", name="Flour Works", description="Second half")
     record(coop, "patronage_refund", "1000", "blog", period="2027", allow_excess=True)
     with pytest.raises(NodeError, match="already been refunded"):
@@ -103,12 +110,9 @@ def test_share_is_paid_once_and_repaid_after_leaving(coop: FakeTransport) -> Non
     for kind, due in (("share_payment", "50.00"), ("share_repayment", "0.00")):
         with pytest.raises(NodeError, match=f"Only {due} EUR"):
             record(coop, kind, "51", "blog")
-    coop.execute("blog", rpc(LeaveCoop))
-    coop.net.clock.tick(15 * 24 * 60)
-    advance_time(coop.net, 10)
-    appoint_treasurer(coop.net, "mill")
+    leave(coop, "blog", "mill")
     assert get_share(coop, "blog") == [0, 20_000, 0, -20_000]
-    record(coop, "share_repayment", "200", "blog")
+    coop.execute("mill", rpc(RecordJournalEntry), kind="share_repayment", amount="200", member="blog")
     assert get_share(coop, "blog") == [0, 20_000, 20_000, 0]
     divide(coop, record(coop, "rebate", "7", name="Flour Works"))
     assert get_parts(coop) == {"mill": 100, "tools": 200, "blog": 400}
@@ -147,12 +151,16 @@ def test_hledger_agrees_with_the_annual_report(coop: FakeTransport) -> None:
 
 
 def test_taking_a_former_members_name_does_not_take_their_rebate(coop: FakeTransport) -> None:
-    coop.execute("blog", rpc(LeaveCoop))
-    coop.net.clock.tick(15 * 24 * 60)
-    advance_time(coop.net, 10)
-    appoint_treasurer(coop.net, "mill")
+    leave(coop, "blog", "mill")
     rename(coop.net, "tools", "blog")
     rebate = record(coop, "rebate", "3000", name="Flour Works")
     with pytest.raises(NodeError, match="no single member is named 'blog'"):
         divide(coop, rebate, "blog;6000\nmill;1000")
     divide(coop, rebate, f"{coop.net['blog'].member_id.hex()};6000\nmill;1000")
+
+
+def test_leaving_with_a_refund_does_not_raise_the_others(coop: FakeTransport) -> None:
+    record(coop, "contribution", "3000", name="Bank")
+    record(coop, "patronage_refund", "1000", "blog", period="2027", allow_excess=True)
+    leave(coop, "blog", "mill")
+    assert get_figure(coop, "tools", "patronage_refund") == 100_000
