@@ -1,14 +1,15 @@
 """What plans buy for real list lines from whole real catalogs: `python -m benchmarks.list_purchases DIRECTORY`.
 
-The directory holds these files, the first three from GitHub:
+The directory holds these files, all but the last from GitHub:
 
 - `rewe.csv`: `data/schleswig-holstein.csv` of L480/rewe-price-data
 - `aldi.csv`: `data/processed/aldi_products_detailed.csv` of stiles/aldi
 - `produits.csv`, `categories.csv`, `supermarket_products.csv`: the Leclerc `dataFolder` of Minifixio/coemplettes
+- `wholefoods.csv`, `aldi_products.csv`: from atehe/stores_scraper. The latter is the non-food range of ALDI UK.
 - `train.csv`: as for `benchmarks.home_depot`. It has no prices, so they are derived from the product numbers.
 
-The lines are random samples of KitchenOwl's item names, Cookstr's recipe lines and Home Depot's queries. All of ALDI is
-held out, and so is every line whose SHA-256 starts with an odd byte.
+The development lines are random samples of KitchenOwl's item names, Cookstr's recipe lines and Home Depot's queries.
+The held-out lines are other samples, of Bring's item names and of recipe lines. Only they use Whole Foods and ALDI UK.
 """
 
 from __future__ import annotations
@@ -19,7 +20,6 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
@@ -27,7 +27,14 @@ from benchmarks.matching import open_shop
 from coopnode.catalog.search.tokenizer import fold_text
 from coopnode.modules.shopping.match_models import LineMatch
 
-CATALOG_LANGUAGES = {"rewe": "de", "leclerc": "fr", "home_depot": "en", "aldi": "en"}
+CATALOG_LANGUAGES = {
+    "rewe": "de",
+    "leclerc": "fr",
+    "home_depot": "en",
+    "aldi": "en",
+    "whole_foods": "en",
+    "aldi_uk": "en",
+}
 _ALDI_PROMOTIONS = ("Featured", "Mother's Day", "BBQ & Picnic", "Healthy Living")
 
 
@@ -47,10 +54,10 @@ class JudgedLine:
 
 def load_lines(catalog: str, *, held_out: bool) -> list[JudgedLine]:
     """Return a catalog's development lines or its held-out lines."""
-    text = (Path(__file__).parent / "datasets" / "list_lines.txt").read_text("utf-8")
+    name = "list_lines_held_out.txt" if held_out else "list_lines.txt"
+    text = (Path(__file__).parent / "datasets" / name).read_text("utf-8")
     rows = text.partition(f"[{catalog}]\n")[2].partition("\n[")[0].splitlines()
-    lines = [JudgedLine(*row.split(";")) for row in rows]
-    return [line for line in lines if (catalog == "aldi" or sha256(line.text.encode()).digest()[0] % 2) == held_out]
+    return [JudgedLine(*row.split(";")) for row in rows]
 
 
 def load_listings(directory: Path, catalog: str) -> list[dict[str, Any]]:
@@ -65,7 +72,7 @@ def load_listings(directory: Path, catalog: str) -> list[dict[str, Any]]:
             "language": CATALOG_LANGUAGES[catalog],
         }
         listings.setdefault(title, {name: value for name, value in fields.items() if value})
-    return list(listings.values())
+    return [listing for listing in listings.values() if "title" in listing]
 
 
 def _iter_products(directory: Path, catalog: str) -> Iterator[tuple[str, str, list[str], str]]:
@@ -79,6 +86,13 @@ def _iter_products(directory: Path, catalog: str) -> Iterator[tuple[str, str, li
         rows = [(row, [row["mainCategoryName"], row["categoryName"]]) for row in read("aldi")]
         for row, path in sorted(rows, key=lambda pair: (pair[1][0] in _ALDI_PROMOTIONS, -len(set(pair[1])))):
             yield row["name"], row["brandName"], path, row["formattedPrice"]
+    elif catalog == "whole_foods":
+        for row in read("wholefoods"):
+            yield row["name"], row["brand"], [row["category"], row["subcategory"]], row["regular_price"]
+    elif catalog == "aldi_uk":
+        for row in read("aldi_products"):
+            if row["Category Shopping Group"] == "Shop by Category" and "Wine" not in row["Subcategory"]:
+                yield row["Name"], "", [row["Subcategory"]], row["Price"].partition(" ")[0]
     elif catalog == "leclerc":
         names = {row["ID"]: row["Nom"] for row in read("categories", ";")}
         prices = {row["ID"]: row["Prix"] for row in read("supermarket_products", ";")}
