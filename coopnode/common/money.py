@@ -45,6 +45,8 @@ _CURRENCY_SYMBOLS: dict[str, tuple[str, ...]] = {
     "₴": ("UAH",),
     "₪": ("ILS",),
     "₽": ("RUB",),
+    "руб": ("RUB", "BYN"),
+    "грн": ("UAH",),
     "₦": ("NGN",),
     "fr": ("CHF", "XAF", "XOF", "XPF"),
     "sfr": ("CHF",),

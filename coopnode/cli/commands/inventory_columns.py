@@ -54,7 +54,7 @@ def choose_column_mapping(data_dir: DataDirectory, file: Path, changes: Sequence
 
 def _apply_change(mapping: dict[str, str], change: str) -> None:
     """Apply one column mapping, such as "VK=price" (column=field). The field's previous column is then ignored."""
-    from coopnode.inventory.importers.column_mapping import ATTRIBUTE_FIELD, FIELD_LABELS, IGNORED, UNDECIDED
+    from coopnode.inventory.importers.column_mapping import FIELD_LABELS, IGNORED, REPEATABLE_FIELDS, UNDECIDED
 
     name, equals, field = change.rpartition("=")
     column, field = " ".join(name.split()).casefold(), field.strip().casefold()
@@ -68,7 +68,7 @@ def _apply_change(mapping: dict[str, str], change: str) -> None:
             field=field[:40],
             choices=", ".join(FIELD_LABELS),
         )
-    if field != ATTRIBUTE_FIELD:
+    if field not in REPEATABLE_FIELDS:
         for other, other_field in mapping.items():
             if other_field.removesuffix(UNDECIDED) == field:
                 mapping[other] = IGNORED

@@ -1,4 +1,4 @@
-"""What the name of a column says about its values, in English, German and French."""
+"""What the name of a column says about its values."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ NOT_SELLING_PRICE = re.compile(
     r"|\b(l?ek|ekp|hek|uvp|evp|alt|alter)\b|\bek(preis|netto|brutto)|einkauf|einstand|bezug|kosten|empf|unverbindl"
     r"|streich|marge|spanne|aufschlag|(?<!mehr)wert|summe|gesamt|versand|lieferant|handler|grosshandel|mindest"
     r"|achat|revient|\b(cout|pa|paht|pmp|pamp|pvc|ppc|gros|barre)\b|conseill|recommand|ancien|fournisseur|valeur"
-    r"|compra|acquisto|inkoop|advies|zakup|(tax|vat) amount|(steuer|mwst |ust )betrag|montant (de la )?tva"
+    r"|compra|acquisto|inkoop|advies|zakup|закуп|进货|(tax|vat) amount|(steuer|mwst |ust )betrag|montant (de la )?tva"
 )
 """Amounts that a buyer does not pay: costs, recommended and former prices, margins and totals."""
 NOT_STOCK = re.compile(
@@ -25,14 +25,15 @@ NOT_STOCK = re.compile(
     r"|seuil|reappro|command|vendu|colis|prevu|securite|conditionn|\blot\b|price|preis|prix|cost|value|wert|valeur"
 )
 """Quantities that are not on hand: reorder levels, order limits, case sizes and goods in transit."""
+STOCK_NAME = re.compile(r"sto[ck]|hand|store|invent|availab|bestand|lager|vorrat|dispo|exist|giacen|остат|налич|库存")
 _NET = re.compile(
     r"netto|\b(net|nett|ht|puht|pvht|htva|excl?|exkl|excluding|excluded|zzgl)\b|hors t"
     r"|\b(ex|without|before|plus|ohne|sans) (vat|tax|gst|mwst|ust|mehrwert|steuer|tva)"
-    r"|\b(neto|esclusa|(sin|senza|sem) iva|(ex|zonder) btw)\b"
+    r"|\b(neto|esclusa|(s|sin|senza|sem) iva|exgst|(ex|zonder) btw)\b"
 )
 _GROSS = re.compile(
     r"brutto|\b(gross|ttc|pvttc|puttc|tvac|incl?|inkl|including|included)\b|\b(with|mit|avec) (vat|tax|mwst|ust|tva)"
-    r"|\b(bruto|lordo|inclusa|incluido|co[nm] iva|met btw)\b"
+    r"|\b(bruto|lordo|inclusa|incluido|(c|co[nm]) iva|incgst|met btw)\b"
 )
 _CURRENCY = re.compile(r"\b(eur|usd|gbp|chf|cad|aud|nzd|jpy|sek|nok|dkk|pln|czk|huf|ron|inr|zar|mxn|brl|cny)\b")
 _MINOR_UNITS = re.compile(r"\b(cents?|centimes|pence|rappen)\b")
@@ -53,7 +54,7 @@ class PriceColumn(Struct, frozen=True):
 def normalize_name(name: str) -> str:
     """Return a column name as lowercase words without accents: "Prix d'achat (HT)" gives "prix d achat ht"."""
     spaced = re.sub(r"(?<=[a-z])(?=[A-Z][a-z])", " ", name[:200]).replace("Mw St", "MwSt")
-    return " ".join(re.findall(r"[a-z]+|\d+", units.normalize_word(spaced)))
+    return " ".join(re.findall(r"[^\W\d_]+|\d+", units.normalize_word(spaced)))
 
 
 def describe_price_column(name: str, default_currency: str = "") -> PriceColumn:
@@ -61,7 +62,9 @@ def describe_price_column(name: str, default_currency: str = "") -> PriceColumn:
     words = normalize_name(name)
     is_net, is_gross = bool(_NET.search(words)), bool(_GROSS.search(words))
     code = _CURRENCY.search(words)
-    symbols = re.findall(r"(?:\b[A-Z]{1,2})?\$|[^\w\s]|\b(?:zł|Kč|Rs|kr)\b|(?<=[(\[])[A-Z]{3}(?=[)\]])", name[:200])
+    symbols = re.findall(
+        r"(?:\b[A-Z]{1,2})?\$|[^\w\s]|\b(?:zł|Kč|Rs|kr|руб|грн)\b|(?<=[(\[])[A-Z]{3}(?=[)\]])", name[:200]
+    )
     codes = next(filter(None, map(find_currencies, symbols)), ("",))
     currency = "" if len(codes) > 1 and default_currency in codes else codes[0]
     per = _PRICE_UNIT.search(units.normalize_word(name[:200]))

@@ -1,7 +1,7 @@
 """Read HTML and SpreadsheetML tables, which many POS systems and older shops export as "Excel" files.
 
-Only row and cell tags are interpreted. The header must be recognized, so that a login page is reported as an error
-instead of being read as a table.
+Only row and cell tags are interpreted. The header must be recognized or wide, so that a login page is reported as an
+error instead of being read as a table.
 """
 
 from __future__ import annotations
@@ -31,6 +31,7 @@ MAX_SKIPPED_CELLS = 1_000
 """The most cells that an `ss:Index` attribute may skip."""
 MAX_COLUMNS = 16_384
 """Excel's column limit. Without a limit, every 20 bytes of input could expand to 1000 cells."""
+_MIN_UNKNOWN_COLUMNS = 4
 _SIGNATURE = re.compile(rb"<(?:html|table)\b|urn:schemas-microsoft-com:office:spreadsheet", re.IGNORECASE)
 _SIGNATURE_BYTES = 2_048
 _ROW = re.compile(r"<(?:tr|(?:ss:)?Row)\b[^<>]*>", re.IGNORECASE)
@@ -53,7 +54,7 @@ class HtmlTable(TableSource):
 
 
 def open_html_table(path: Path, head: bytes, is_known_header: HeaderPredicate) -> HtmlTable | None:
-    """Open an HTML or SpreadsheetML table with a recognized header, or return None."""
+    """Open an HTML or SpreadsheetML table with a recognized or wide header, or return None."""
     if not _SIGNATURE.search(head[:_SIGNATURE_BYTES].replace(b"\0", b"")):
         return None
     if path.stat().st_size > MAX_BYTES:
@@ -62,7 +63,9 @@ def open_html_table(path: Path, head: bytes, is_known_header: HeaderPredicate) -
         )
     encoding = detect_encoding(path, head)
     header = find_header(list(islice(_iter_rows(path, encoding), MAX_HEADER_ROW)), is_known_header)
-    if header is None or not is_known_header(frozenset(header.columns)):
+    if header is None or not (
+        is_known_header(frozenset(header.columns)) or len(header.columns) >= _MIN_UNKNOWN_COLUMNS
+    ):
         return None
     return HtmlTable(path, header, encoding)
 

@@ -158,6 +158,10 @@ class ReadContext:
     """Applies to prices without a currency."""
     country: str = ""
     """ISO 3166-1 code, if known."""
+    noted_currency: str = ""
+    tax_included: bool | None = None
+    """What the notes around a table say about its prices. A column's name or a cell overrides both."""
+    applied_notes: list[str] = field(default_factory=list)
     unread: dict[str, UnreadColumn] = field(default_factory=dict)
     doubts: dict[str, Message] = field(default_factory=dict)
     notes: dict[str, None] = field(default_factory=dict)

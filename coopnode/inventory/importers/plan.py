@@ -24,7 +24,7 @@ from coopnode.inventory.hooks import find_stock_source
 from coopnode.inventory.importers import patches
 from coopnode.inventory.importers.diff import ImportDiff, RecordDiff, decode_stock
 from coopnode.inventory.importers.patch_merging import apply_patch
-from coopnode.inventory.importers.sku_index import CompactIndex, normalize_sku
+from coopnode.inventory.importers.sku_index import CompactIndex, normalize_sku, seek_similar_skus
 from coopnode.inventory.price_schedules import find_next_change_ms
 from coopnode.inventory.product_states import ProductChange, ProductState, Visibility, load_products
 from coopnode.inventory.rpc_schemas import ImportPreview
@@ -46,6 +46,8 @@ BLOCKS_PER_BATCH, MAX_BLOCK_BYTES = 4, 200_000
 """Changes are stored in smaller blocks, because a sale has to decode the one with its product."""
 STOCK_REFRESH_MS = 24 * 60 * 60 * 1000
 """The age after which an import republishes an unchanged quantity, so that buyers see that it is current."""
+_ROWS_PER_SEEK, _MIN_SEEKS = 1_000, 50
+"""Seeking for similar SKUs gives way to a scan before it has cost as much, and is not tried in a small range."""
 MAX_UNKNOWN_EXAMPLES = 10
 MAX_EXAMPLES = 50
 """The number of example listings reported for each kind of change. All are counted."""
@@ -136,7 +138,13 @@ class ImportPlanner:
     def report_similar_skus(self, diff: ImportDiff) -> None:
         """Report the products that the draft has only under another spelling. Call it after comparing the draft."""
         if self._matched_count < self._product_count and len(self._new_skus):
-            for key in self._tx.inventory.iter_published_keys():
+            inventory, new = self._tx.inventory, self._new_skus.list_keys()
+            max_seeks = self._product_count // _ROWS_PER_SEEK
+            similar = (
+                seek_similar_skus(new, inventory.find_next_sku, max_seeks) if new and max_seeks > _MIN_SEEKS else None
+            )
+            published = (key for key, entry in inventory.find_entries(similar or ()).items() if entry.is_published)
+            for key in inventory.iter_published_keys() if similar is None else published:
                 if self._new_skus.get(normalize_sku(key)) is not None:
                     diff.add_similar_sku(key)
 

@@ -17,6 +17,8 @@ from dataclasses import dataclass
 from functools import lru_cache, partial
 from typing import Any
 
+from msgspec.structs import replace
+
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_quantity
@@ -101,6 +103,8 @@ class ProductRowParser:
         self._price_column = PriceColumn(rules.tax_included)
         if not rules.is_export:
             self._price_column = describe_price_column(names.get("price", ""), context.currency)
+            if self._price_column.tax_included is None:
+                self._price_column = replace(self._price_column, tax_included=context.tax_included)
         self._prices = RowPriceParser(
             self._price_column, names, context, decimal, is_export=rules.is_export, may_round=rules.is_mapped
         )

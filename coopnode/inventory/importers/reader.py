@@ -8,6 +8,7 @@ written here. Modules add formats as `import_formats` providers.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
 from functools import reduce
 from itertools import chain
 from pathlib import Path
@@ -20,7 +21,7 @@ from coopnode.inventory.importers.archives import ArchiveSource
 from coopnode.inventory.importers.column_mapping import (
     ColumnMapping,
     MappingLookup,
-    number_columns,
+    load_adviser,
 )
 from coopnode.inventory.importers.file_type import ImportSource, open_source, reject_multiple_files
 from coopnode.inventory.importers.formats import native_csv, ndjson
@@ -80,11 +81,30 @@ def open_import_file(
             mapping = propose(source)
     context = ReadContext(currency, country)
     if mapping is not None and isinstance(source, TableSource):
+        context = _apply_notes(source, context)
         name, rows = native_csv.FORMAT.name, native_csv.read_mapped(source, mapping, context)
     else:
         import_format = _detect_format(source) if format_name == "auto" else _require_format(format_name, source)
+        if import_format is native_csv.FORMAT and isinstance(source, TableSource):
+            context = _apply_notes(source, context)
         name, rows = import_format.name, import_format.read(source, context)
     return ImportFile(name, source, rows, context, mapping)
+
+
+def _apply_notes(table: TableSource, context: ReadContext) -> ReadContext:
+    """Take the currency and tax basis from the notes around a table, unless they contradict each other."""
+    terms = {note: load_adviser().read_note(note, context.currency) for note in table.find_outer_notes()}
+    currencies = {term.currency for term in terms.values()} - {""}
+    bases = {term.tax_included for term in terms.values()} - {None}
+    if len(currencies) > 1 or len(bases) > 1:
+        return context
+    return replace(
+        context,
+        currency=next(iter(currencies), context.currency),
+        noted_currency="".join(currencies),
+        tax_included=next(iter(bases), None),
+        applied_notes=[note for note, term in terms.items() if term.currency or term.tax_included is not None],
+    )
 
 
 def open_table(path: Path, lookup_mapping: MappingLookup = lambda _: None) -> TableSource:
@@ -110,7 +130,9 @@ def _open_file(path: Path, lookup_mapping: MappingLookup) -> ImportSource:
         )
 
     source = open_source(path, is_known_header)
-    return number_columns(source) if isinstance(source, TableSource) and not is_known_header(source.names) else source
+    if isinstance(source, TableSource) and not is_known_header(source.names):
+        return load_adviser().number_columns(source)
+    return source
 
 
 def _table_formats() -> Iterator[ImportFormat]:

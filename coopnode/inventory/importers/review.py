@@ -20,7 +20,12 @@ from coopnode.common import money, units
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers import pipeline, reader
-from coopnode.inventory.importers.column_mapping import propose_mapping
+from coopnode.inventory.importers.column_mapping import (
+    SIZE_PRICE_FIELD,
+    get_native_mapping,
+    load_adviser,
+    propose_mapping,
+)
 from coopnode.inventory.importers.models import (
     PRICE_FIELDS,
     ImportedListing,
@@ -36,6 +41,11 @@ from coopnode.inventory.rpc_schemas import ImportReport, ImportSample
 MAX_UNREAD_COLUMNS = 200
 MAX_SAVED_ANSWERS = 10_000
 _SAMPLE_POSITIONS = frozenset({1, 2, 3, 20, 100})
+_TAX_BASES = {
+    True: Message("including tax"),
+    False: Message("plus tax"),
+    None: Message("including tax, unless the product already has a net price"),
+}
 _DATE_OR_TIME = re.compile(r"\d{1,4}([-./])\d\d?\1\d{1,4}|\d\d?(:\d\d)+")
 
 
@@ -74,7 +84,8 @@ class FileReading:
         # A program's export has as many numbered columns as its products need.
         columns = [name for name in columns if self._is_plain or not re.search(r"\d", name)]
         mapping = sorted(pair for pair in (self._file.mapping or {}).items() if pair[1])
-        self.layout_id = _hash(self.format_name, columns, mapping)
+        terms = (self._context.noted_currency, self._context.tax_included) if self._context.applied_notes else ()
+        self.layout_id = _hash(self.format_name, columns, mapping, *terms)
         is_own_export = self.format_name == "ndjson" or "image_hashes" in columns
         rows = self._watch(datetime.fromtimestamp(now_ms / 1_000, UTC).date(), options.allow_free or is_own_export)
         self.records = pipeline.iter_valid_records(rows, report, now_ms, self._context)
@@ -119,6 +130,10 @@ class FileReading:
         if self._table:
             self._table.report_surroundings(context)
             questions += self._ask_about_layout(self._table, [column.name for column in unread if self._is_plain])
+            if questions and self._is_plain:
+                mapping = self._file.mapping or get_native_mapping(self._table)
+                for doubt in load_adviser().find_doubts(self._table, mapping, context):
+                    questions.append(with_key(Message("Check this: {doubt}", doubt=doubt), self.layout_id))
         for remark, row, count in context.remarks.values():
             first = describe_row_position(row, None)
             counted = Message(
@@ -135,7 +150,7 @@ class FileReading:
             yield with_key(
                 Message("This layout is new. Its columns are read as: {columns}.", columns=_join(pairs)), self.layout_id
             )
-            if "title" in mapping.values() and "price" not in mapping.values():
+            if "title" in mapping.values() and {"price", SIZE_PRICE_FIELD}.isdisjoint(mapping.values()):
                 yield with_key(Message("No column is read as the price."), self.layout_id)
         examples = _find_examples(table, [name for name in unread if _hash(self.layout_id, name) not in self._answers])
         if names := sorted(filter(self._is_new, examples)):
@@ -143,8 +158,17 @@ class FileReading:
             yield with_key(
                 Message("These columns have values, but are not read: {columns}.", columns=columns), _hash(names)
             )
+        if (applied := self._context.applied_notes) and self._is_new(wording := _DATE_OR_TIME.sub("", _join(applied))):
+            question = Message(
+                "Because of the note “{note}”, prices are read as {currency}, {basis}. The price column can "
+                "override that.",
+                note=_join(applied),
+                currency=self._context.currency,
+                basis=_TAX_BASES[self._context.tax_included],
+            )
+            yield with_key(question, _hash(wording))
         notes = {_DATE_OR_TIME.sub("", note): note for note in self._context.notes}
-        if new := [note for note in notes if self._is_new(f"note {note}")]:
+        if new := [note for note in notes if notes[note] not in applied and self._is_new(f"note {note}")]:
             text = _join(f"“{notes[note]}”" for note in new)
             yield with_key(
                 Message(
@@ -198,11 +222,7 @@ def _describe_offer(row: ImportedListing) -> Iterator[Message]:
         amount, unit = money.format_milli(listing.get("pack_milli", 1_000)), listing.get("unit", "C62")
         symbol = units.get_unit_symbol(unit) or (Message("pc.") if unit in ("C62", "H87") else unit)
         yield Message("{price} for {amount} {unit}", price=price, amount=amount, unit=symbol)
-        yield {
-            True: Message("including tax"),
-            False: Message("plus tax"),
-            None: Message("including tax, unless the product already has a net price"),
-        }[listing.get("tax_included")]
+        yield _TAX_BASES[listing.get("tax_included")]
     else:
         yield Message("no price in the file")
     for dated in (row.dated_prices or ())[:3]:

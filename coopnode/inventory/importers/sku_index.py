@@ -10,11 +10,14 @@ import re
 from array import array
 from bisect import bisect_left
 from collections import defaultdict
+from collections.abc import Callable, Iterable
+from itertools import count
 
 MAX_PLAIN_KEYS = 20_000
 """So many keys are kept in a dict, which is several times faster."""
 _SHARD_COUNT = 2_048
 """Keeps each sorted array short enough to insert into."""
+_NO_SEPARATORS = str.maketrans("", "", "-_ ./")
 _SEPARATOR = re.compile(rb"[-_ ./](?:(?!\d)|(?<!\d.))")
 """Between two digits, a separator matters: 1-11 is not 11-1."""
 
@@ -27,6 +30,32 @@ def normalize_sku(key: bytes) -> bytes:
     return _SEPARATOR.sub(b"", folded.removesuffix(b".0")).lstrip(b"0")
 
 
+def seek_similar_skus(
+    keys: Iterable[bytes], find_next: Callable[[str], str | None], max_seeks: int
+) -> list[bytes] | None:
+    """Return a superset of the stored SKUs that normalize to one of `keys`, or None if that takes too many seeks.
+
+    A skip scan: it jumps over each range of SKUs whose common prefix rules them out.
+    """
+
+    def fold(text: str) -> str:
+        return text.casefold().translate(_NO_SEPARATORS).lstrip("0")
+
+    prefixes = {text[:end] for key in keys for text in [fold(key.decode()) + "0"] for end in range(len(text) + 1)}
+    candidates, start = list[bytes](), ""
+    for _ in range(max_seeks):
+        if (sku := find_next(start)) is None:
+            return candidates
+        end = next((end for end in range(len(sku)) if fold(sku[: end + 1]) not in prefixes), None)
+        if end is None or sku[end] in "\ud7ff\U0010ffff":  # these have no successor
+            candidates.append(sku.encode())
+            start = sku + "\1"
+        else:
+            later = (sku[:end] + chr(code) for code in count(ord(sku[end]) + 1))
+            start = next(text for text in later if not text[-1].isascii() or fold(text) in prefixes)
+    return None
+
+
 class CompactIndex:
     """A map from strings to non-negative integers."""
 
@@ -37,6 +66,10 @@ class CompactIndex:
 
     def __len__(self) -> int:
         return len(self._plain) + sum(len(hashes) for hashes, _ in self._shards.values())
+
+    def list_keys(self) -> list[bytes] | None:
+        """Return the keys that are bytes, or None if only hashes are left of some."""
+        return None if self._shards else [key for key in self._plain if isinstance(key, bytes)]
 
     def get(self, name: str | bytes) -> int | None:
         """Return the value for `name`, or None."""

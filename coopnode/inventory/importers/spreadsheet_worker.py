@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 MAX_CPU_SECONDS = 60
 """The worker's CPU time limit: several times what the largest supported file needs."""
 MAX_SHEETS = 100
+MAX_COMMENTS = 200
 MAX_ROW_BYTES = 1024 * 1024
 _BUILT_IN_FORMATS = {
     **dict.fromkeys(("1", "3", "5", "6", "37", "38", "41", "42"), "0"),
@@ -63,6 +64,7 @@ class _Appearance:
     hidden_columns: set[int] = field(default_factory=set)
     formats: dict[int, dict[int, str]] = field(default_factory=dict)
     """Row -> column -> number format."""
+    comments: list[str] = field(default_factory=list)
 
 
 def extract_sheets(path: Path, directory: Path, remaining_bytes: int) -> WorkerExitCode:
@@ -80,6 +82,7 @@ def extract_sheets(path: Path, directory: Path, remaining_bytes: int) -> WorkerE
         is_hidden, partial_file = metadata.visible != SheetVisibleEnum.Visible, directory / "partial"
         appearance = appearances.get(metadata.name, _Appearance())
         summary = {"name": metadata.name, "is_hidden": is_hidden, "hidden_rows": [], "hidden_columns": {}}
+        summary["comments"] = [text[:300] for text in appearance.comments[:MAX_COMMENTS]]
         try:
             with partial_file.open("wb") as file:
                 for line in () if is_hidden else _encode_rows(workbook.get_sheet_by_index(number), appearance, summary):
@@ -176,7 +179,7 @@ def _read_xls(path: Path) -> Iterator[tuple[str, _Appearance]]:
     for sheet in book.sheets():
         rows, columns = ({n for n in infos if infos[n].hidden} for infos in (sheet.rowinfo_map, sheet.colinfo_map))
         formats = {n: dict(enumerate(codes[cell.xf_index] or "" for cell in row)) for n, row in enumerate(sheet)}
-        yield sheet.name, _Appearance(rows, columns, formats)
+        yield sheet.name, _Appearance(rows, columns, formats, [note.text for note in sheet.cell_note_map.values()])
 
 
 def _read_xlsx(archive: zipfile.ZipFile) -> Iterator[tuple[str, _Appearance]]:
@@ -205,6 +208,12 @@ def _read_xlsx(archive: zipfile.ZipFile) -> Iterator[tuple[str, _Appearance]]:
                     if len(cell) and (code := styles.get(cell.get("s", "0"))):
                         appearance.formats.setdefault(row, {})[column - 1] = code
                 element.clear()
+        for _, link in _iter_elements(archive, f"xl/worksheets/_rels/{Path(target).name}.rels"):
+            if link.get("Type", "").endswith("/comments"):
+                parts = _iter_elements(archive, "xl/" + link.attrib["Target"].lstrip("./").removeprefix("xl/"))
+                appearance.comments += (
+                    f"{part.get('ref')}: {''.join(part.itertext())}" for tag, part in parts if tag == "comment"
+                )
         yield sheet.attrib["name"], appearance
 
 
@@ -220,6 +229,8 @@ def _read_ods(archive: zipfile.ZipFile) -> Iterator[tuple[str, _Appearance]]:
             if _ODF_VALUE in element.attrib and (shown := element.find("{*}p")) is not None:
                 formats |= dict.fromkeys(range(cell, cell + count), _infer_format("".join(shown.itertext())))
             cell += count
+        elif tag == "annotation":
+            appearance.comments.append(" ".join("".join(part.itertext()) for part in element.findall("{*}p")))
         elif tag == "table-row":
             appearance.hidden_rows.update(range(row, row + hidden_count))
             appearance.formats |= dict.fromkeys(range(row, row + count) if formats else (), formats)

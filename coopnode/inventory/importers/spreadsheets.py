@@ -47,6 +47,7 @@ class Sheet(msgspec.Struct):
     hidden_rows: set[int]
     hidden_columns: dict[int, str]
     """The first value in each."""
+    comments: list[str]
     header: TableHeader | None = None
 
 
@@ -74,11 +75,16 @@ class SpreadsheetTable(TableSource):
                     number = row if index == first else row + index * SHEET_ROWS
                     yield RawRow(number, number, number, [cells[position] for position in order])
 
+    def find_outer_notes(self) -> list[str]:
+        return super().find_outer_notes() if len(self.used) == 1 else []  # A note concerns only its own sheet.
+
     def report_surroundings(self, context: ReadContext) -> None:
         for index, sheet in enumerate(self.sheets):
             if header := self.used.get(index):
                 for row, cells in _iter_rows(self.directory, index, sheet):
                     context.report_note(cells if row < header.row else cells[len(header.columns) :])
+                for comment in sheet.comments:
+                    context.report_note([comment])
                 if len(self.sheets) > 1:
                     context.report_remark(Message("Sheet '{sheet}' was read.", sheet=sheet.name))
                 context.omissions.extend(_describe_hidden_parts(sheet))

@@ -6,9 +6,11 @@ continues.
 
 from __future__ import annotations
 
+import re
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import islice, takewhile
 from pathlib import Path
 
 from msgspec import Struct
@@ -27,6 +29,8 @@ UNREAD = "\0"
 """Precedes the names of columns that hold no field, so that they cannot be mistaken for one."""
 MAX_HEADER_ROW = 30
 """How far to search for the header. A shop name, date or address may precede it."""
+_MAX_FOOTER_ROW = 300
+_AMOUNT = re.compile(r"\D{0,4}\d[\d.,' ]{0,20}\D{0,4}")
 HeaderPredicate = Callable[[frozenset[str]], bool]
 """Returns whether a set of column names is a recognized header."""
 
@@ -113,6 +117,16 @@ class TableSource(ABC):
                 break
             context.report_note(cell for cell in row.cells if not cell.casefold().startswith("sep="))
 
+    def find_outer_notes(self) -> list[str]:
+        """Return the text above the table, and below it if it is short. Text between products may concern only some."""
+        TableSource.report_surroundings(self, context := ReadContext(""))
+        rows = list(islice(self.iter_raw_rows(), _MAX_FOOTER_ROW))
+        for row in reversed(rows) if len(rows) < _MAX_FOOTER_ROW else ():
+            if isinstance(row, BadRow) or _count_non_empty(row.cells) > 1:
+                break
+            context.report_note(row.cells)
+        return list(context.notes)
+
     def iter_rows(self) -> Iterator[TableRow | BadRow]:
         """Yield the non-empty rows below the header. Each call starts from the beginning."""
         header_row, columns = self.header_row, self.columns[::-1]  # Of two for the same field, the first wins.
@@ -162,7 +176,7 @@ class TableSource(ABC):
 
 
 def find_header(rows: Sequence[tuple[int, list[str]]], is_known_header: HeaderPredicate) -> TableHeader | None:
-    """Return the first recognized header in `rows`, or else the first row over half as wide as the widest."""
+    """Return the first recognized header in `rows`, or else the widest row of words above the first amounts."""
     non_empty_rows = [(number, cells) for number, cells in rows if any(cell.strip() for cell in cells)]
     for number, cells in non_empty_rows:
         header = _build_header(number, cells)
@@ -171,9 +185,10 @@ def find_header(rows: Sequence[tuple[int, list[str]]], is_known_header: HeaderPr
     if not non_empty_rows:
         return None
     widest = max(_count_non_empty(cells) for _, cells in non_empty_rows)
-    return next(
-        _build_header(number, cells) for number, cells in non_empty_rows if 2 * _count_non_empty(cells) > widest
-    )
+    wide = [row for row in non_empty_rows if 2 * _count_non_empty(row[1]) > widest]
+    worded = list(takewhile(lambda row: not any(map(_AMOUNT.fullmatch, row[1])), wide))
+    candidates = worded if 0 < len(worded) < len(wide) else wide[:1]
+    return _build_header(*max(candidates, key=lambda row: _count_non_empty(row[1])))
 
 
 def _build_header(number: int, cells: list[str]) -> TableHeader:

@@ -9,6 +9,7 @@ MODULE = Module(
     description=Message("Import and export the product files of other shop and wholesale systems."),
     providers={
         "import_formats": {"vendors": "importers.registry:FORMATS"},
+        "layout_advisers": {"rules": "layouts.adviser:ADVISER"},
         "export_formats": {"vendors": "exporters.registry:FORMATS"},
     },
 )

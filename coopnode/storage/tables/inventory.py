@@ -172,6 +172,11 @@ class InventoryTable(Table):
         """Yield the listing keys of the products on sale."""
         return (row[0].encode() for row in self._execute("SELECT sku FROM inventory_index WHERE is_published = 1"))
 
+    def find_next_sku(self, start: str) -> str | None:
+        """Return the first SKU from *start* on. It may not be on sale."""
+        sql = f"SELECT sku FROM inventory_index WHERE {_IN_EVERY_PART} AND sku >= ? ORDER BY sku LIMIT 1"
+        return self._get(str, sql, (start,))
+
     def find_entries(self, keys: Collection[bytes]) -> dict[bytes, IndexEntry]:
         """Return the entries for those of the listing keys that have a listing or stock at the default location."""
         if not keys or not self._exists("SELECT 1 FROM inventory_index LIMIT 1"):

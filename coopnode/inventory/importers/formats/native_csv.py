@@ -9,18 +9,25 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import replace
 
+from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
+from coopnode.common.text import slugify
+from coopnode.inventory.importers.column_names import describe_price_column
 from coopnode.inventory.importers.models import ImportedListing, ImportFormat, ReadContext, RowResult
 from coopnode.inventory.importers.product_rows import RowRules
-from coopnode.inventory.importers.table_formats import FieldTable, TableFormat
-from coopnode.inventory.importers.tables import UNREAD, TableSource, UnknownColumnsError
+from coopnode.inventory.importers.sizes import parse_size
+from coopnode.inventory.importers.sku_index import CompactIndex
+from coopnode.inventory.importers.table_formats import FieldTable, PreparedRow, TableFormat
+from coopnode.inventory.importers.tables import UNREAD, TableRow, TableSource, UnknownColumnsError
 
 REQUIRED_FIELDS = ("sku", "title")
 NO_VALUE = r"(?i:null|nan|#?n/a|\\N)"
 """What databases and formulas write for an empty cell."""
 ATTRIBUTE_PREFIX = "attribute:"
+_VARIANT_PRICE = ":variant_price"
 ALIASES: dict[str, tuple[str, ...]] = {
     "sku": (
         "article number",
@@ -190,7 +197,7 @@ def read_listings(table: TableSource, context: ReadContext) -> Iterator[RowResul
                 second=column,
             )
         columns[name] = column
-    return _read_fields(_TABLE.open(table, context))
+    return _read_fields(named := _TABLE.open(table, context), named)
 
 
 def read_mapped(table: TableSource, mapping: Mapping[str, str], context: ReadContext) -> Iterator[RowResult]:
@@ -200,15 +207,60 @@ def read_mapped(table: TableSource, mapping: Mapping[str, str], context: ReadCon
         field = mapping.get(column, "")
         if field == "attribute":
             field = ATTRIBUTE_PREFIX + (name[len(ATTRIBUTE_PREFIX) :] if column.startswith(ATTRIBUTE_PREFIX) else name)
+        elif field == "variant_price":
+            field = f"{name}{_VARIANT_PRICE}"
         elif field not in ALIASES:
             context.report_unread(name)
             field = UNREAD + column
         fields.append(field)
-    return _read_fields(FieldTable(_MAPPED_TABLE, table, tuple(fields), context))
+    named = FieldTable(_MAPPED_TABLE, table, tuple(fields), context)
+    # With a stock level, a repeated row may be a second batch.
+    rows: Iterable[PreparedRow] = named if "quantity" in fields or "sku" in fields else _skip_repeats(named)
+    if variants := {field: name for field, name in named.names.items() if field.endswith(_VARIANT_PRICE)}:
+        terms = {(term.currency, term.tax_included) for term in map(describe_price_column, variants.values())}
+        if len(terms) > 1:
+            raise UnknownColumnsError("The price columns differ in currency or tax basis. Choose one of them.")
+        first = next(iter(variants.values()))
+        named.names["price"] = first.replace(find_variant_name(first), "", first != find_variant_name(first))
+        rows = (variant for row in rows for variant in _split_variants(row, variants, context))
+    return _read_fields(named, rows)
 
 
-def _read_fields(table: FieldTable) -> Iterator[RowResult]:
-    results = table.parse(table)
+def find_variant_name(column: str) -> str:
+    """Return the size in the name of a price column such as "Price 500 g (CHF)", or else the whole name."""
+    return match[0] if (match := re.search(r"\d[\d.,/x]{0,12} ?[^\W\d_]+", column)) else column
+
+
+def _skip_repeats(rows: Iterable[PreparedRow]) -> Iterator[PreparedRow]:
+    seen = CompactIndex()
+    for row in rows:
+        if isinstance(row, TableRow) and seen.add("\0".join(row.cells.values()), 0) is not None:
+            yield row.to_skipped_row(Message("a repeated row"))
+        else:
+            yield row
+
+
+def _split_variants(row: PreparedRow, columns: Mapping[str, str], context: ReadContext) -> Iterator[PreparedRow]:
+    """Yield a row for each variant that has a price."""
+    if not isinstance(row, TableRow) or not (
+        priced := [field for field in columns if row.get(field).strip("-") not in ("", columns[field])]
+    ):
+        yield row
+        return
+    if row.cells.pop("quantity", ""):
+        context.report_doubt("shared", Message("Variants cannot share one stock level, so it is not imported."))
+    parent = row.get("sku") or slugify(row.get("title"), row.get("variant_name"))
+    for field in priced:
+        name = find_variant_name(columns[field])
+        cells = row.cells | {"price": row.get(field), "sku": slugify(parent, name), "variant_of": parent, "gtin": ""}
+        cells["variant_name"] = ", ".join(filter(None, (row.get("variant_name"), name)))
+        with suppress(ParseError):
+            cells |= {"unit": name, "pack": ""} if "pack_milli" in parse_size(name, context) else {}
+        yield replace(row, cells=cells)
+
+
+def _read_fields(table: FieldTable, rows: Iterable[PreparedRow]) -> Iterator[RowResult]:
+    results = table.parse(rows)
     if "title" not in table.names:
         results = filter(_states_anything, results)
     is_described = "title" in table.names or "price" in table.names

@@ -187,7 +187,7 @@ def test_non_tabular_file_has_no_columns_to_map() -> None:
 
 def test_every_native_csv_field_can_be_mapped() -> None:
     """Otherwise, confirming the suggested mapping of a native export would drop columns."""
-    assert set(FIELD_LABELS) == {*ALIASES, "attribute"}
+    assert set(FIELD_LABELS) == {*ALIASES, "attribute", "variant_price"}
 
 
 @pytest.mark.parametrize(

@@ -6,9 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.inventory.importers import runner
+from coopnode.inventory.importers import plan, runner
 from coopnode.inventory.importers.spreadsheet_worker import format_cell
 from coopnode.inventory.importers.tables import UnknownColumnsError
+from coopnode.storage.tables.inventory import InventoryTable
 from tests.support.import_files import read_listings
 from tests.support.members import InMemoryCoop
 from tests.unit.inventory.importers.importing_shop import ImportingShop
@@ -83,6 +84,17 @@ def test_table_without_header_is_always_confirmed(shop: ImportingShop) -> None:
         ("名称,进货价,销售价\n绿 茶,3.08,4.00", ["4.00 EUR for 1 pc."]),
         ("Name,Price,weight_unit\nShirt,2286.144,lb", ["2286.14 EUR for 1 pc."]),
         ("Name,Price\nCake,on request\nTea,2\nMilk,1", ["no price in the file"]),
+        ("CHF zzgl. MwSt.\nsku;title;price\nA;Tee;4,20", ["4.20 CHF for 1 pc.", "plus tax"]),
+        ("Name;VK;Lager\nTee;4,20;1\nPreise inkl. 7 % MwSt. zzgl. Versand", ["including tax"]),
+        ("Prix HT en CHF\nsku;title;Prix TTC\nA;Thé;4,20 €", ["4.20 EUR for 1 pc.", "including tax"]),
+        ("Versand 5 CHF\nsku;title;price\nA;Tee;4,20", ["4.20 EUR for 1 pc."]),
+        ("Prices in CHF\nPrices in USD\nsku;title;price\nA;Tee;4,20", ["4.20 EUR for 1 pc."]),
+        ("Hof Linde;Dorfstraße\nName;Preis;Abgabe\nTee;4,20;kg", ["4.20 EUR for 1 kg"]),
+        ("Green tea,1.50,100,g\nOat milk,2.10,500,ml", ["1.50 EUR for 100 g"]),
+        ("Name,RRP ex GST,RRP inc GST\nBasin,350,385", ["385.00 EUR for 1 pc.", "including tax"]),
+        ("Name,Price,Qty\nTea,2,4\nJam,3,\nOil,5,", ["no stock in the file"]),
+        ("Name,VK1,VK2\n" + "".join(f"Tea {n},{n}.90,{n}.10\n" for n in range(4, 9)), ["4.90 EUR for 1 pc."]),
+        ("Name,VAT,VK1,VK2\n" + "".join(f"Tea {n},10,{n}0,{n}{n}\n" for n in range(4, 9)), ["44.00 EUR for 1 pc."]),
         ("sku,title,price,quantity\nA,Tea,$4.00,3 pcs", ["4.00 USD for 1 pc.", "stock: 3"]),
     ],
 )
@@ -105,6 +117,65 @@ def test_name_is_only_replaced_by_a_column_that_says_so(shop: ImportingShop) -> 
 def test_price_is_not_guessed_among_many_unnamed_numbers(shop: ImportingShop) -> None:
     with pytest.raises(UnknownColumnsError):
         shop.import_text("Green tea,1.04,900,80,7\nOat milk,1.04,300,20,5\n", confirm=True)
+
+
+@pytest.mark.parametrize(
+    ("text", "doubt"),
+    [
+        ("Name,Hinta\nTea,2.50", "'Hinta' is read as the selling price"),
+        ("Name,Price\nTea,2", "No currency"),
+        ("Name,Price\nTea,2", "No tax basis"),
+        ("Name,Price,Qty\nTea,2,6", "'Qty' is read as the stock"),
+        ("Name,Price,Pack\nTea,2,6", "Prices are read as for one whole 'Pack'"),
+        ("sku,title,price,Tarjous\nA,Tea,2,1.80", "'Price' may be in a column that is not read: Tarjous"),
+        ("Name,Price,Koko\nTea,2,500 g", "'Unit' may be"),
+        ("Name,Price,ALV\nTea,2,14%", "'Tax rate' may be"),
+        ("Name,Price,Varasto\nTea,2,40", "'Stock quantity' may be"),
+    ],
+)
+def test_doubtful_proposal_is_pointed_out_once(shop: ImportingShop, text: str, doubt: str) -> None:
+    assert f"Check this: {doubt}" in ask(shop, text)
+    shop.import_text(text, confirm=True)
+    assert not ask(shop, text + "\n")
+
+
+def test_explicit_layout_raises_no_doubt(shop: ImportingShop) -> None:
+    assert "Check this" not in ask(shop, "Name,Net price CHF,Cost,On hand\nTea,2.00,1.50,4")
+
+
+def test_changed_note_is_confirmed_again(shop: ImportingShop) -> None:
+    text = "Preise netto\nsku;title;price\nA;Tee;4,20\n"
+    shop.import_text(text, confirm=True)
+    assert not ask(shop, text + "B;Reis;2,00\n")
+    assert "read as EUR, including tax" in ask(shop, text.replace("netto", "brutto"))
+
+
+@pytest.mark.parametrize("extension", ["xlsx", "ods"])
+def test_cell_comment_is_shown(shop: ImportingShop, extension: str) -> None:
+    path = Path(__file__).with_name("workbooks") / f"comment.{extension}"
+    outcome = runner.run_import(shop.execute, shop.context.data_dir, path, runner.ImportOptions("EUR"), bool)
+    assert "per dozen" in str(outcome.questions[0])
+    assert shop.get_listings()["A"]["price_minor"] == 400
+
+
+def test_price_per_size_gives_variants(shop: ImportingShop) -> None:
+    shop.import_text("Name,Price 250 g (CHF),Price 1 kg (CHF)\nTea,4,14\nRice,-,3\nTea,4,14\n", confirm=True)
+    fields = ("price_minor", "currency", "unit", "variant_of")
+    assert {sku: tuple(map(listing.get, fields)) for sku, listing in shop.get_listings().items()} == {
+        "tea-250-g": (400, "CHF", "GRM", "tea"),
+        "tea-1-kg": (1400, "CHF", "KGM", "tea"),
+        "rice-1-kg": (300, "CHF", "KGM", "rice"),
+    }
+    with pytest.raises(UnknownColumnsError):
+        shop.import_text("Name,250 g CHF,1 kg EUR\nTea,4,14\n")
+
+
+def test_large_range_is_not_scanned_for_similar_skus(shop: ImportingShop, monkeypatch: pytest.MonkeyPatch) -> None:
+    skus = ["00123", "äb-1", "7.0", "Maß_2", "1-11", *(f"X-{number}" for number in range(200))]
+    shop.import_text("sku,title\n" + "".join(f"{sku},Jam\n" for sku in skus))
+    monkeypatch.setattr(plan, "_ROWS_PER_SEEK", 3)
+    monkeypatch.delattr(InventoryTable, "iter_published_keys")
+    assert "affected: 5," in ask(shop, "sku,quantity\n123,1\nÄB 1,1\n7,1\nMASS2,1\n11-1,1\nx15,1\n")
 
 
 def test_zero_price_needs_a_decision(shop: ImportingShop) -> None:

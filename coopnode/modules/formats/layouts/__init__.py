@@ -1,0 +1,1 @@
+"""Make sense of tables in no known format."""
