@@ -10,7 +10,7 @@ import re
 from array import array
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection
 from itertools import count
 
 MAX_PLAIN_KEYS = 20_000
@@ -31,7 +31,7 @@ def normalize_sku(key: bytes) -> bytes:
 
 
 def seek_similar_skus(
-    keys: Iterable[bytes], find_next: Callable[[str], str | None], max_seeks: int
+    keys: Collection[bytes], find_next: Callable[[str], str | None], max_seeks: int
 ) -> list[bytes] | None:
     """Return a superset of the stored SKUs that normalize to one of `keys`, or None if that takes too many seeks.
 
@@ -41,6 +41,8 @@ def seek_similar_skus(
     def fold(text: str) -> str:
         return text.casefold().translate(_NO_SEPARATORS).lstrip("0")
 
+    if 4 * len({key[:-2] for key in keys}) > max_seeks:  # Each cluster of SKUs takes about four.
+        return None
     prefixes = {text[:end] for key in keys for text in [fold(key.decode()) + "0"] for end in range(len(text) + 1)}
     candidates, start = list[bytes](), ""
     for _ in range(max_seeks):

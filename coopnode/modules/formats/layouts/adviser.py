@@ -88,8 +88,15 @@ def _doubt_price(name: str, cells: list[str], fields: Collection[str], context: 
     words, column = normalize_name(name), describe_price_column(name)
     if "price" not in score_name(words) or not may_hold("price", words):
         yield Message("'{column}' is read as the selling price, but its name does not say so.", column=name)
-    if not (column.currency or context.noted_currency or "currency" in fields or any(map(find_currencies, cells))):
-        yield Message("No currency was recognized. Prices are read as {currency}.", currency=context.currency)
+    bare = next((cell for cell in cells if is_number(cell) and not find_currencies(cell)), "")
+    if bare and not (column.currency or context.noted_currency or "currency" in fields):
+        yield Message(
+            "No currency was recognized for prices such as {price}. They are read as {currency}.",
+            price=bare[:30],
+            currency=context.currency,
+        )
+    if "" in cells and {"title", "price"} <= set(fields):
+        yield Message("Some rows have nothing in '{column}'. They may be headings rather than products.", column=name)
     if column.tax_included is None and context.tax_included is None and "tax_included" not in fields:
         yield Message("No tax basis was recognized. Prices of new products are read as including tax.")
 
@@ -104,6 +111,8 @@ def _guess_field(name: str, cells: list[str], prices: list[str] | None, fields: 
         return "" if field == "quantity" and not may_hold(field, words) else field
     if matching_fraction(values, lambda cell: is_unit(cell) or is_size(cell)) > 0.5:
         return "unit"
+    if matching_fraction(values, lambda cell: len(cell) in (2, 3, 4) and cell.islower()) > 0.9 and not named:
+        return "unit"  # abbreviations in another language
     if not is_numeric or named:
         return ""
     if "%" in name + values[-1]:

@@ -99,7 +99,7 @@ def assign_fields(table: TableSource, cells: Sequence[Sequence[str]]) -> dict[in
     if all(field != "title" for field, _ in assignments.values()):  # an unnamed code is the only name there is
         for index in (index for index in assignments if assignments[index][1] is MappingReason.UNIQUE):
             assignments[index] = ("title", MappingReason.SHORT_TEXT) if "title" in scores[index] else assignments[index]
-    _find_variant_column(cells, assignments)
+    _find_variant_column(table.header, cells, assignments)
     return assignments
 
 
@@ -197,7 +197,7 @@ def _reinterpret_amounts(header: Sequence[str], cells: Sequence[Sequence[str]], 
             del assignments[index]  # Pieces are whole, and a stock count leaves few products out.
 
 
-def _find_variant_column(cells: Sequence[Sequence[str]], assignments: Assignments) -> None:
+def _find_variant_column(header: Sequence[str], cells: Sequence[Sequence[str]], assignments: Assignments) -> None:
     """If products repeat, name their variants after the column of short texts that tells most of them apart."""
     columns = {field: cells[index] for index, (field, _) in assignments.items()}
     if "title" not in columns or "variant_name" in columns or {"sku", "location"} <= columns.keys():
@@ -207,6 +207,7 @@ def _find_variant_column(cells: Sequence[Sequence[str]], assignments: Assignment
         index: len(set(zip(*keys, column, strict=True)))
         for index, column in enumerate(cells)
         if assignments.get(index, ("category",))[0] in ("category", "brand")
+        and {"price", "image_urls", "url"}.isdisjoint(score_name(normalize_name(header[index])))
         and max(map(len, column), default=0) <= 60
         and matching_fraction(list(filter(None, column)), is_number) < 0.9
     }

@@ -210,7 +210,8 @@ def test_implausible_change_needs_confirmation(
     ],
 )
 def test_doubtful_meaning_needs_confirmation(shop: ImportingShop, text: str, question: str) -> None:
-    assert [question in str(asked) for asked in shop.import_text(text).questions] == [True]
+    questions = map(str, shop.import_text(text).questions)
+    assert [question in asked for asked in questions if not asked.startswith("Check this")] == [True]
 
 
 def test_same_size_in_another_unit_needs_no_confirmation(shop: ImportingShop) -> None:
