@@ -137,9 +137,14 @@ class LayoutAdviser(Struct, frozen=True):
 
 
 def load_adviser() -> LayoutAdviser:
-    """Return the installed adviser, or one that proposes nothing."""
+    """Return the installed adviser, or one that knows only our own column names."""
     adviser = Providers[LayoutAdviser]("layout_advisers").find("rules")
-    return adviser or LayoutAdviser(lambda table: table, lambda *_: {}, lambda *_: PriceColumn(), lambda *_: ())
+    return adviser or LayoutAdviser(lambda table: table, _assign_native_fields, lambda *_: PriceColumn(), lambda *_: ())
+
+
+def _assign_native_fields(table: TableSource, _cells: list[list[str]]) -> Assignments:
+    fields = enumerate(get_native_mapping(table).values())
+    return {index: (field, MappingReason.NAME) for index, field in fields if field}
 
 
 def sample_columns(table: TableSource) -> list[list[str]]:

@@ -178,6 +178,15 @@ def test_failed_restore_keeps_old_node(pair: InMemoryCoop, monkeypatch: pytest.M
     assert pair.start("anna").get_titles() == {"1": "Later"}
 
 
+def test_confirmed_import_layouts_are_restored(pair: InMemoryCoop) -> None:
+    (layouts := pair.get_data_dir("anna").layouts).write_text("confirmed")
+    file = create_backup(pair)
+    pair.stop("anna")
+    layouts.unlink()
+    restore_backup(pair, file)
+    assert layouts.read_text() == "confirmed"
+
+
 def test_restore_keeps_images_added_after_backup(pair: InMemoryCoop) -> None:
     """Peers return the newer listings, but only this node has their images."""
     file = create_backup(pair)

@@ -142,6 +142,7 @@ async def test_sheet_restores_every_table_and_image_but_no_other_catalog(shop: B
         await anna.node.write(lambda tx, sql: tx.connection.execute(sql), sql)
         await shop.back_up()
     await anna.add_listing("3", "Rolls")
+    anna.data_dir.layouts.write_text("confirmed")
     image = os.urandom(600_000)
     name = ImageStore(anna.data_dir.images).add_encoded_image(image).hex()
     await shop.save(b"second secret")
@@ -151,6 +152,7 @@ async def test_sheet_restores_every_table_and_image_but_no_other_catalog(shop: B
     assert (await shop.restore()).problems == []
 
     assert (shop.get_restored_note(), ImageStore(shop.target.images).get_own_image(name)) == (b"second secret", image)
+    assert shop.target.layouts.read_text() == "confirmed"
     with open_read_only(shop.target.database) as tx:
         assert tx.connection.execute("SELECT * FROM new").fetchall() == [(3, "x")]
         assert tx.connection.execute("SELECT DISTINCT member_id FROM streams").fetchall() == [(anna.context.member_id,)]

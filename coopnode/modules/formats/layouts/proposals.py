@@ -177,6 +177,7 @@ def _reinterpret_amounts(header: Sequence[str], cells: Sequence[Sequence[str]], 
     """Nobody sells by the single gram or milliliter, so a quantity beside such a unit is the pack size."""
     fields = {index: field for index, (field, _) in assignments.items()}
     units = {cell.casefold() for index in fields if fields[index] == "unit" for cell in cells[index]}
+    is_update = "price" not in fields.values() or native_csv.matches_format(frozenset(map(str.casefold, header)))
     column = find_amount_column(header, fields)
     for index in (index - 1 for index in fields if fields[index] == "unit" and "pack" not in fields.values()):
         if (
@@ -192,7 +193,7 @@ def _reinterpret_amounts(header: Sequence[str], cells: Sequence[Sequence[str]], 
         is_fractional = (
             matching_fraction(list(cells[index]), lambda cell: bool(re.search(r"[.,]\d?[1-9]0?$", cell))) > 0.4
         )
-        is_order_form = 0 < 2 * sum(map(bool, cells[index])) < len(cells[index]) and "price" in fields.values()
+        is_order_form = 0 < 2 * sum(map(bool, cells[index])) < len(cells[index]) and not is_update
         if (is_fractional or is_order_form) and not PREFERRED_NAMES["quantity"].search(header[index].casefold()):
             del assignments[index]  # Pieces are whole, and a stock count leaves few products out.
 

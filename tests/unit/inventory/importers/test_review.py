@@ -92,6 +92,7 @@ def test_table_without_header_is_always_confirmed(shop: ImportingShop) -> None:
         ("Hof Linde;Dorfstraße\nName;Preis;Abgabe\nTee;4,20;kg", ["4.20 EUR for 1 kg"]),
         ("Green tea,1.50,100,g\nOat milk,2.10,500,ml", ["1.50 EUR for 100 g"]),
         ("Name,RRP ex GST,RRP inc GST\nBasin,350,385", ["385.00 EUR for 1 pc.", "including tax"]),
+        ("sku,price,quantity,Bem\nA,2,4,x\nB,3,,\nC,5,,", ["stock: 4"]),
         ("Name,Price,Qty\nTea,2,4\nJam,3,\nOil,5,", ["no stock in the file"]),
         ("Name,VK1,VK2\n" + "".join(f"Tea {n},{n}.90,{n}.10\n" for n in range(4, 9)), ["4.90 EUR for 1 pc."]),
         ("Name,VAT,VK1,VK2\n" + "".join(f"Tea {n},10,{n}0,{n}{n}\n" for n in range(4, 9)), ["44.00 EUR for 1 pc."]),
