@@ -42,7 +42,7 @@ from coopnode.catalog.seller_share import get_seller_share, share_first_page
 from coopnode.common.errors import NodeError
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 
-INDEX_FORMAT = "11"
+INDEX_FORMAT = "12"
 """Increment whenever an older index would give wrong results, such as after a schema or normalization change."""
 
 WRITER_HEAP_BYTES = 30_000_000

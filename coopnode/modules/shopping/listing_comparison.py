@@ -15,7 +15,7 @@ from itertools import groupby, pairwise
 from msgspec import Struct
 from rapidfuzz.distance import OSA
 
-from coopnode.catalog.categories.classifier import LIST_SEPARATOR
+from coopnode.catalog.categories.classifier import LIST_SEPARATOR, classify_category
 from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.search import tokenizer
 from coopnode.catalog.search.measures import parse_measure
@@ -74,7 +74,7 @@ class _WordAlignment:
         self._language = language = listing.get("language", "")[:2].lower()
         self._line = analyze_text(text, None, language)
         self._title = analyze_text(_remove_brand(listing, text), language)
-        self._category = tokenizer.tokenize("".join(listing.get("category", ())[-1:]))
+        self._category = _split_category("".join(listing.get("category", ())[-1:]))
         self._links: list[set[int]] = [set() for _ in self._line.words]
         """For each word of the line, the indexes of its counterparts in the title."""
         self._synonyms: list[str] = []
@@ -95,6 +95,7 @@ class _WordAlignment:
         is_category = bool(self._linked) and any(
             is_same_word(line.words[line.head or 0].text, tokenizer.fold_text(name), self._language)
             for name in self._listing.get("category", ())
+            if classify_category((name,)) != ("food",)
         )
         if not head_links and self._linked and line.head is not None and not is_category:
             missing = list(dict.fromkeys([*missing, line.words[line.head]]))
@@ -116,6 +117,8 @@ class _WordAlignment:
                 "variety": self._has_variety or (self._language in LANGUAGES and self._is_false_friend(head_links)),
                 # A word with several meanings is easily mistranslated: "pepper".
                 "synonym": bool(self._synonyms) * (3 if len(line.head_concepts) > 1 else 1),
+                "near_synonym": bool(self._synonyms)
+                and any(name.language == self._language for name in line.words[line.head or 0].phrase.names),
                 "outside_name": not any(title.words[at].role is WordRole.MAIN for at in head_links) and not is_category,
                 "complement": any(
                     word.role is WordRole.MAIN and {title.words[at].role for at in links} == {WordRole.WITH}
@@ -158,23 +161,23 @@ class _WordAlignment:
             0.5 if word.phrase.is_qualifier else word.role is not WordRole.DETAIL or word.is_noun
             for word in extras.values()
         )
-        is_shelved = any(self._names_category(title.words[at]) for at in head_links)
+        shelves = {part for at in head_links for part in self._find_in_category(title.words[at])}
         return {
             "uncertain_head": bool(rivals),
-            "other_category": not is_shelved and any(map(self._names_category, extras.values())),
+            "unknown_head": self._language != "de" and bool(rivals) and not any(word.is_noun for word in rivals),
+            "named_category": bool(shelves) and not self._synonyms,
+            "other_category": any(self._find_in_category(word) - shelves for word in extras.values()),
+            "general": len(subtypes) > len(line.head_concepts) + 2 and bool(foreign or self._synonyms),
             "mixed": any(
                 word.is_food
                 and word.role in (WordRole.WITH, WordRole.DETAIL)
                 and word.phrase.concepts.isdisjoint(subtypes)
                 for word in extras.values()
             ),
-            "vague": len(line.words) == 1
-            and not line.head_concepts
-            and any(not word.phrase.is_qualifier for word in foreign),
             "purpose": any(word.role is WordRole.FOR for word in extras.values()),
             "processed": any(word.phrase.concepts & _get_processes() for word in extras.values()),
             "singular": self._language == "en"
-            and bool(foreign)
+            and any(word.is_noun for word in foreign)
             and any(f"{title.words[at].text}s" == line.words[-1].text for at in head_links if title.words[at].is_food),
             "swapped_nouns": is_swapped and title.head_concepts.isdisjoint(subtypes),
             "subtype": not title.head_concepts.isdisjoint(subtypes - line.head_concepts),
@@ -191,11 +194,10 @@ class _WordAlignment:
             ),
         }
 
-    def _names_category(self, word: ProductWord) -> bool:
-        """Return whether the seller's category is named after a word of the title."""
-        return not word.phrase.is_qualifier and any(
-            is_same_word(word.text, other, self._language) for other in self._category if other[0] == word.text[0]
-        )
+    def _find_in_category(self, word: ProductWord) -> set[str]:
+        """Return the parts of the seller's category that are named after a word of the title."""
+        alike = (entry for entry in self._category if entry[0][0] == word.text[0] and not word.phrase.is_qualifier)
+        return {part for other, part in alike if is_same_word(word.text, other, self._language)}
 
     def _weigh_german(self, links: set[int], before: ProductWord | None, after: list[ProductWord]) -> dict[str, float]:
         """German joins a noun to its modifiers. After a space, a food has its variety or flavor: "Apfel Elstar"."""
@@ -273,6 +275,10 @@ class _WordAlignment:
             for name in word.phrase.names
             if name.concept in wanted and (is_bare or len(name.words) >= len(indexes) or position not in literal)
         }
+        if self._language == "de":  # "Soja Drink"
+            for spelling, positions in _iter_spellings(self._title):
+                if len(positions) > 1 and wanted & _get_word_concepts(spelling):
+                    names |= dict.fromkeys(positions, load_thesaurus().segment((spelling,))[0].names[0])
         if names:
             self._synonyms.append(next(iter(names.values())).text)
             own_names = [name for name in self._line.words[indexes[0]].phrase.names if name.concept in concepts]
@@ -442,6 +448,12 @@ def is_same_word(word: str, other: str, language: str) -> bool:
     )
 
 
+@lru_cache(maxsize=1_024)
+def _split_category(name: str) -> list[tuple[str, str]]:
+    """Return the words of a category such as "Pasta & brown rice", each with the part that it is in."""
+    return [(word, part) for part in LIST_SEPARATOR.split(name) for word in tokenizer.tokenize(part)]
+
+
 def _remove_brand(listing: ListingView, text: str) -> str:
     """Return the title without the brand, unless the line asks for that. "Honey Farm" makes nothing honey."""
     title, brand = listing["title"], listing.get("brand", "")
@@ -462,7 +474,9 @@ def _iter_spellings(text: ProductText) -> Iterator[tuple[str, tuple[int, ...]]]:
 @cache
 def _get_processes() -> frozenset[int]:
     """Return the qualifiers for how a food has been preserved or cut."""
-    return load_thesaurus().get_exclusive_qualifiers(_get_word_concepts("fresh") | _get_word_concepts("ground"))
+    return load_thesaurus().get_exclusive_qualifiers(
+        _get_word_concepts("fresh") | _get_word_concepts("ground") | _get_word_concepts("sliced")
+    )
 
 
 def _get_opposites(word: ProductWord) -> frozenset[int]:

@@ -19,18 +19,20 @@ CONFIDENCE_WEIGHTS = {
     "intercept": 3.0,
     "conflict": -6.0,
     "missing_words": -4.0,
-    "neutral_words": -0.5,
-    "extra_nouns": -0.8,  # "garlic butter" for "butter"; a food counts twice
-    "extra_words": -0.4,
+    "neutral_words": -0.8,
+    "extra_nouns": -0.7,  # "garlic butter" for "butter"; a food counts twice
+    "extra_words": -0.5,
     "uncertain_head": -2.8,  # "drill holster" for "drill"
     "outside_name": -3.0,  # only a remark, the brand or the category has the noun
     "swapped_nouns": -3.5,  # "chocolate milk" for "milk chocolate"
     "complement": -1.0,  # "adapter with plug" for "plug adapter"
-    "flavor": -0.9,  # "Haferfleks Honig" for "Honig"
+    "flavor": -0.7,  # "Haferfleks Honig" for "Honig"
     "compound": -0.5,  # "Ostereier" for "Eier"
-    "other_category": -1.5,  # "Cashew bar" in the category "Bars" for "cashews"
+    "other_category": -1.3,  # "Cashew bar" in the category "Bars" for "cashews"
     "mixed": -0.8,  # "dates in bacon" for "dates"
-    "vague": -0.6,  # "moringa powder" for "powder", which is no known product
+    "unknown_head": 1.2,  # "ginger root" for "ginger": among its own kind of food, an unknown word is no accessory
+    "named_category": 0.8,
+    "general": -0.5,  # for "vegetables", the buyer has some in mind
     "purpose": -1.0,  # "ladder for pools" for "ladder"
     "processed": -0.6,  # "shredded lettuce" for "lettuce"
     "singular": -1.0,  # "milk hazelnut" for "hazelnuts"
@@ -39,16 +41,19 @@ CONFIDENCE_WEIGHTS = {
     "variety": -3.0,  # "Roquefort" for "Gorgonzola"
     "typo": -0.9,
     "synonym": -0.6,
-    "later_reading": -0.8,
+    "near_synonym": -0.5,  # a seller in the buyer's language has chosen another word
+    "later_reading": -1.0,
     "right_aisle": 1.0,
     "other_aisle": -0.5,
     "wrong_aisle": -2.0,
     "wrong_unit": -3.0,
-    "rare_category": -1.0,
+    "rare_category": -2.0,
 }
-"""Log-odds of each piece of evidence, set on the development lines of `benchmarks.list_purchases`."""
+"""Log-odds of each piece of evidence, set after a logistic regression on the lines of `benchmarks.list_purchases`."""
 MIN_CONFIDENCE = 75
 """Below this, the buyer is asked."""
+MIN_CONFIDENCE_AMONG_MANY, _MANY_LISTINGS = 92, 6
+"""The same if this many of a seller's listings have all the words. The best of many guesses is often only lucky."""
 EQUIVALENCE_MARGIN = 0.35
 """Listings whose log-odds differ by less fit equally well."""
 
@@ -62,6 +67,11 @@ class MatchScore:
     by_code: bool = False
     """Whether the line is the listing's GTIN, SKU or manufacturer part number."""
 
+    is_misplaced: bool = False
+    """Whether its category is not where the product is expected, so that a better match may be elsewhere."""
+
+    min_confidence: int = MIN_CONFIDENCE
+
     @property
     def is_plausible(self) -> bool:
         """Whether the listing can be what the line asks for. Otherwise it is at best a substitute."""
@@ -70,7 +80,7 @@ class MatchScore:
     @property
     def is_certain(self) -> bool:
         """Whether the listing may be bought without asking. No other evidence makes up for a missing word."""
-        return self.by_code or (self.confidence >= MIN_CONFIDENCE and not self.comparison.doubts["missing_words"])
+        return self.by_code or (self.confidence >= self.min_confidence and not self.comparison.doubts["missing_words"])
 
     @property
     def confidence(self) -> int:
@@ -85,10 +95,11 @@ def score_listing(readings: Sequence[str], listing: ListingView) -> MatchScore:
         comparison = compare_listing(text, listing)
         features = comparison.doubts | weigh_kind(text, listing)
         features |= {"intercept": 1, "conflict": comparison.has_conflict, "later_reading": index > 0}
-        if " " in text and not any(comparison.doubts.values()):
+        if " " in text and not comparison.doubts.get("extra_words"):
             features["wrong_aisle"] = False  # A whole name of several words is no flavor: "cheese puffs".
+        features["unknown_head"] = features.pop("food_aisle") and features.get("unknown_head", 0)
         log_odds = sum(CONFIDENCE_WEIGHTS[name] * value for name, value in features.items())
-        scores.append(MatchScore(comparison, math.inf if by_code else log_odds, by_code))
+        scores.append(MatchScore(comparison, math.inf if by_code else log_odds, by_code, bool(features["other_aisle"])))
     return max(scores, key=lambda score: score.log_odds)
 
 
@@ -106,9 +117,16 @@ def rank_listings(listings: Sequence[ListingView], scores: Sequence[MatchScore])
     )
     largest = {shelf[0]: count for shelf, count in reversed(counts.most_common())}
     rarities = (1 - (counts[shelf] + 1) / (largest.get(shelf[0], 0) + 1) for shelf in shelves)
+    matches = Counter(
+        shelf[0] for shelf, score in zip(shelves, scores, strict=True) if not score.comparison.doubts["missing_words"]
+    )
     scores = [
-        replace(score, log_odds=score.log_odds + CONFIDENCE_WEIGHTS["rare_category"] * rarity)
-        for score, rarity in zip(scores, rarities, strict=True)
+        replace(
+            score,
+            log_odds=score.log_odds + CONFIDENCE_WEIGHTS["rare_category"] * rarity,
+            min_confidence=MIN_CONFIDENCE if matches[shelf[0]] < _MANY_LISTINGS else MIN_CONFIDENCE_AMONG_MANY,
+        )
+        for score, rarity, shelf in zip(scores, rarities, shelves, strict=True)
     ]
     return sorted(enumerate(scores), key=lambda item: -item[1].log_odds)
 

@@ -110,7 +110,7 @@ class ShoppingListMatcher:
             for product in self._search(tx, query):
                 if product.product_id not in hits and (hit := _score_offer(catalog, readings, product, product.offer)):
                     hits[product.product_id] = hit
-            if any(hit.score.is_certain for hit in hits.values()):
+            if any(hit.score.is_certain and not hit.score.is_misplaced for hit in hits.values()):
                 return _rank_hits(list(hits.values()))
         # The offer that represents a product in search need not be the one that fits the line.
         for product in [hit.product for hit in _rank_hits(list(hits.values()))[:MAX_RECHECKED_PRODUCTS]]:
@@ -380,7 +380,7 @@ def _is_equivalent(candidate: tuple[MatchedProduct, MatchScore], best: tuple[Mat
         and all(
             best_score.comparison.doubts.get(name)
             for name, value in score.comparison.doubts.items()
-            if value and name != "synonym"
+            if value and name not in ("synonym", "named_category")
         )
     )
 

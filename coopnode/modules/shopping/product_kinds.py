@@ -35,6 +35,7 @@ def weigh_kind(text: str, listing: ListingView) -> dict[str, float]:
         "right_aisle": is_right and _get_understood_share(category),
         "other_aisle": bool(expected and category) and not is_right and ("food",) not in list_category_paths(category),
         "wrong_aisle": is_simple and bool(expected and aisles - _MIXED_AISLES) and expected.isdisjoint(aisles),
+        "food_aisle": is_right and _NON_FOOD not in expected,
         "wrong_unit": bool(expected and is_liquid),
     }
 

@@ -14,7 +14,7 @@ KNOWN_FAILURES = {
     "synonyms_3.tsv": set[str](),
 }
 """Lines that match incorrectly. Each corpus was written before its lines were first tried."""
-ASKED = {"Apfelsaft", "Thunfisch", "thon", "3 Stangen Lauch", "black bin liners", "chèvre", "dried pasta", "raisins"}
+ASKED = {"Apfelsaft", "3 Stangen Lauch", "black bin liners", "chèvre", "dried pasta", "raisins"}
 """Lines whose product is the first choice of a question."""
 
 
