@@ -64,6 +64,7 @@ SLOW_PATHS = (
     "unit/modules/group_buys/test_admin.py",
     "unit/modules/group_buys/test_cli.py",
     "unit/modules/group_buys/test_service.py",
+    "unit/modules/group_buys/test_suppliers.py",
     "unit/modules/guides/brands/test_operations.py",
     "unit/modules/guides/test_cli.py",
     "unit/modules/guides/test_operations.py",

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from pathlib import Path
 
 import pytest
@@ -54,9 +54,9 @@ async def reload_until(page: Page, locator: Locator, count: int = 1) -> None:
     pytest.fail(f"{locator} did not appear in: {await page.locator('main').inner_text()}")
 
 
-async def set_share(page: Page, pieces: dict[str, int], button: str) -> None:
+async def set_share(page: Page, pieces: Mapping[str, object], button: str) -> None:
     for title, count in pieces.items():
-        await page.get_by_label(title, exact=True).fill(str(count))
+        await page.get_by_label(re.compile(f"^(1.10 of )?{re.escape(title)}$")).fill(str(count))
     async with page.expect_navigation():
         await page.get_by_role("button", name=button).click()
 
@@ -68,7 +68,7 @@ async def test_five_members_buy_ten_products_with_a_short_delivery(browser: Brow
         await page.goto(f"{node.url}/admin/{'orders' if page is supplier else 'group-buys'}")
 
     await organizer.get_by_label("Seller").select_option(label="Wholesale")
-    await organizer.get_by_role("button", name="Choose products").click()
+    await organizer.get_by_role("button", name="Continue").click()
     await reload_until(organizer, organizer.get_by_label("Units per case"), len(PRODUCTS))
     for title in PRODUCTS:
         group = organizer.get_by_role("group", name=title, exact=True)
@@ -86,8 +86,8 @@ async def test_five_members_buy_ten_products_with_a_short_delivery(browser: Brow
     bakery = participants[0]
     await set_share(bakery, {"Olive oil": 6}, "Update share")  # fills the second case
     await check_page(bakery, "group-buy-open")
-    await reload_until(organizer, organizer.get_by_text("20 units claimed"))
-    await expect(organizer.get_by_text("10 units claimed")).to_have_count(9)
+    await reload_until(organizer, organizer.get_by_text("20 claimed"))
+    await expect(organizer.get_by_text("10 claimed")).to_have_count(9)
     await organizer.get_by_role("button", name="Close and order now").click()
 
     # The goods cost 560.00 and the pallet 11.20, which adds 2 %. Two pieces of all but the oil cost 108.00.

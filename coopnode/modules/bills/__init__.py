@@ -10,7 +10,7 @@ MODULE = Module(
     operations={"operations": ["bill"]},
     commands={"bill": Command("cli:bill", "Governance", "Issue and download invoices for fees and commissions.")},
     messages={"handlers": ["bill"]},
-    providers={"attachment": {"bill": "service:load_attachment"}},
+    providers={"attachment": {"bill": "service:list_attachments"}},
     admin_routes={"admin": ["/admin/bills"]},
     entry_panels=["statement_links"],
 )

@@ -163,3 +163,8 @@ def load_attachment(
         return None
     kind = DocumentKind.CREDIT_NOTE if message.body["credits"] else DocumentKind.INVOICE
     return files.get_filename(kind, "", message.body["number"], file_format), content
+
+
+def list_attachments(mailbox: MessageBox, thread_id: bytes) -> list[tuple[str, bytes]]:
+    """Return the files for a document's email."""
+    return [file] if (file := load_attachment(mailbox, thread_id)) else []

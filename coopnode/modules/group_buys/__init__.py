@@ -21,7 +21,7 @@ FULL_MESSAGE = Message("Not enough units are left in this group buy. Request few
 LARGE_SHARE_MESSAGE = Message(
     "This is more than one member may take. Request fewer units, or ask the organizer for a trade account."
 )
-INVALID_SHARE_MESSAGE = Message("Only members can join, and only for whole units of a single group buy.")
+INVALID_SHARE_MESSAGE = Message("Only members can join, and only for the quantities and prices offered.")
 NOT_A_MEMBER_MESSAGE = Message("Only current members of the co-op can join a group buy.")
 SHORTAGE_MESSAGE = Message("There was not enough stock for your share. You owe nothing.")
 DIVIDED_AGAIN_MESSAGE = Message("The supplier changed the delivery, so the group buy was divided again.")
@@ -44,6 +44,7 @@ MODULE = Module(
         "hooks": ["advance_order", "check_order_event", "list_obligations", "order_changed", "take_over_sale"],
         "jobs": ["run_maintenance"],
     },
+    providers={"attachment": {"purchase_order": "documents:list_attachments"}},
     collections=["group-buy"],
     order_fields=["group_buy", "buyer:for_group_buy"],
     order_texts=[

@@ -9,29 +9,41 @@ from aiohttp import web
 from coopnode.catalog.models import SearchQuery
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.money import parse_quantity_input
 from coopnode.common.permissions import Permission
-from coopnode.common.rpc import RequestT
+from coopnode.common.rpc import RequestT, parse_request
 from coopnode.common.schemas import Json
 from coopnode.modules.group_buys.rpc_schemas import (
+    MAX_CHOSEN_PRODUCTS,
+    PAGE_SIZE,
     CancelGroupBuy,
     CloseGroupBuy,
     CreateGroupBuy,
+    ExportGroupBuy,
     GetGroupBuy,
     GroupBuyProductDraft,
+    ImportSupplierList,
     JoinGroupBuy,
     LeaveGroupBuy,
     ListGroupBuys,
+    ListOutsideSuppliers,
+    ReceiveDelivery,
+    SendPurchaseOrder,
 )
-from coopnode.protocol.limits import MAX_GROUP_BUY_PRODUCTS
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.forms import parse_form, read_integer
+from coopnode.web.admin.forms import parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues, create_handler
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import flash
+from coopnode.web.rendering.flash import SAVED_PRIVATELY, flash
+from coopnode.web.rendering.headers import download_response
+from coopnode.web.request_bodies import read_posted_form
+from coopnode.web.services.uploads import read_upload
 
 PATH = "/admin/group-buys"
 SEARCH_RESULTS = 24
+MAX_UPLOAD_BYTES = 64 * 1024 * 1024
 _GROUP_BUY_JOINED = flash(
     "group_buy_joined", "You joined the group buy. You will be notified when the order is placed."
 )
@@ -47,23 +59,41 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         own_member = node.context.member_id.hex()
         return {row["member"]: row["name"] for row in catalog.list_members() if row["member"] != own_member}
 
-    async def list_group_buys(request: web.Request) -> web.StreamResponse:
+    async def load_list(request: web.Request, _form: Form) -> PageValues:
         """List group buys."""
         group_buys = (await admin.execute(request, ListGroupBuys())).group_buys
+        outside = [(name, name) for name in (await admin.execute(request, ListOutsideSuppliers())).names]
+        return lambda _tx, catalog: {"group_buys": group_buys, "sellers": [*outside, *list_sellers(catalog).items()]}
 
-        def build(_tx: Transaction, catalog: CatalogReader) -> Json:
-            return {"group_buys": group_buys, "sellers": list(list_sellers(catalog).items())}
+    async def import_price_list(request: web.Request, form: Form) -> web.StreamResponse:
+        """Import an outside supplier's price list, or show what has to be confirmed first."""
+        from coopnode.modules.group_buys.files import read_price_list
 
-        return await admin.render_page(request, "admin/group_buys.html", build)
+        if not isinstance(file := (await read_posted_form(request)).get_file("file"), web.FileField):
+            raise InvalidInputError("Choose a file first.")
+        defaults, day = await admin.execute(request, ListOutsideSuppliers()), form.get("day", "")
+        listings, questions = await read_upload(
+            file, lambda path: read_price_list(node.context.data_dir, path, defaults, day)
+        )
+        if questions and "confirmed" not in form:
+            return await overview.render(request, form, questions=questions)
+        imported = await admin.execute(request, parse_form(ImportSupplierList, form, listings=listings))
+        return await overview.render(request, {"member": form.get("supplier", "")}, imported=imported)
 
     async def load_group_buy(request: web.Request, form: Form) -> PageValues:
-        """Show the products and shares of `group_buy`."""
-        view = await admin.execute(request, GetGroupBuy((form or request.query).get("group_buy", "")))
-        return {"group_buy": view}
+        """Show the products and shares of `group_buy`, or download a `document` in a `format`."""
+        if "document" in request.query:
+            export = parse_request(ExportGroupBuy, dict(request.query))
+            content = (await admin.execute(request, export)).content
+            return download_response(content, f"{export.document}.{export.format}", "application/octet-stream")
+        shown = parse_form(GetGroupBuy, form or request.query)
+        return {"group_buy": await admin.execute(request, shown), "shown": shown, "page_size": PAGE_SIZE}
 
     async def load_new(request: web.Request, form: Form) -> PageValues:
         """Show the form for a group buy from `member`, with the product `sku` selected."""
         form = form or {"member": request.query.get("member", ""), f"selected:{request.query.get('sku', '')}": "1"}
+        if form.get("member") in (await admin.execute(request, ListOutsideSuppliers())).names:
+            return {"form": form, "listings": None, "seller_name": form["member"]}
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             values: Json = {"form": form, "listings": []}
@@ -73,7 +103,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             query = SearchQuery(form.get("q", ""), seller=seller, limit=SEARCH_RESULTS)
             products = SearchService(node.indexer, node.context).search(tx, query, merge_equivalent=False).products
             found = sorted(product.offer.sku for product in products)
-            skus = dict.fromkeys([*_list_skus(form, "selected")[:MAX_GROUP_BUY_PRODUCTS], *found])
+            skus = dict.fromkeys([*_list_skus(form, "selected")[:MAX_CHOSEN_PRODUCTS], *found])
             catalog.prefetch_listings((seller, sku) for sku in skus)
             listings = [row for sku in skus if (row := catalog.get_listing(seller, sku)) and row["price"]]
             return values | {"seller_name": name, "listings": listings}
@@ -94,7 +124,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         handler = create_handler(admin, request_type, PATH + "/view?group_buy={result.key}", done, parse)
         return admin.form_route(f"{PATH}/{action}", page.catch(handler), request_type)
 
-    yield admin.page_route(PATH, list_group_buys, ListGroupBuys)
+    overview = AdminPage(admin, PATH, "admin/group_buys.html", load_list)
+    yield overview.route(ListGroupBuys)
+    yield overview.form("/import", import_price_list, ImportSupplierList, max_bytes=MAX_UPLOAD_BYTES)
     page = AdminPage(admin, f"{PATH}/view", "admin/group_buy.html", load_group_buy)
     yield page.route(GetGroupBuy)
     editor = AdminPage(admin, f"{PATH}/new", "admin/group_buy_new.html", load_new, inputs=CreateGroupBuy)
@@ -103,6 +135,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield action_route("join", JoinGroupBuy, _GROUP_BUY_JOINED, _parse_share)
     yield action_route("leave", LeaveGroupBuy, flash("group_buy_left", "You left the group buy."))
     yield action_route("close", CloseGroupBuy, _GROUP_BUY_CLOSED)
+    yield action_route("send", SendPurchaseOrder, SAVED_PRIVATELY)
+    yield action_route("receive", ReceiveDelivery, SAVED_PRIVATELY, _parse_delivery)
     yield action_route("cancel", CancelGroupBuy, _GROUP_BUY_CLOSED)
 
 
@@ -111,9 +145,14 @@ def _list_skus(form: Form, field: str) -> list[str]:
 
 
 def _parse_share(form: Form) -> JoinGroupBuy:
-    return JoinGroupBuy(
-        form.get("group_buy", ""), {sku: read_integer(form, f"pieces:{sku}") or 0 for sku in _list_skus(form, "pieces")}
-    )
+    pieces = {sku: parse_quantity_input(form[f"pieces:{sku}"].strip() or "0") for sku in _list_skus(form, "pieces")}
+    return JoinGroupBuy(form.get("group_buy", ""), pieces)
+
+
+def _parse_delivery(form: Form) -> ReceiveDelivery:
+    pieces = {sku: parse_quantity_input(form[f"received:{sku}"]) for sku in _list_skus(form, "received")}
+    prices = {sku: form[f"price:{sku}"] for sku in _list_skus(form, "price")}
+    return parse_form(ReceiveDelivery, form, pieces=pieces, prices=prices)
 
 
 def _parse_form(form: Form) -> CreateGroupBuy:
@@ -121,5 +160,8 @@ def _parse_form(form: Form) -> CreateGroupBuy:
     products = []
     for sku in _list_skus(form, "selected"):
         fields = {name: form.get(f"{name}:{sku}", "") for name in GroupBuyProductDraft.__struct_fields__}
-        products.append(parse_form(GroupBuyProductDraft, fields, sku=sku))
+        pieces = {
+            name: parse_quantity_input(text) for name, text in fields.items() if text and name.endswith("_pieces")
+        }
+        products.append(parse_form(GroupBuyProductDraft, fields, sku=sku, **pieces))
     return parse_form(CreateGroupBuy, form, products=tuple(products))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 import click
@@ -9,18 +10,27 @@ import click
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.money import parse_quantity_input
+from coopnode.common.rpc import parse_request
 from coopnode.modules.group_buys.rpc_schemas import (
     CancelGroupBuy,
     CloseGroupBuy,
     CreateGroupBuy,
+    ExportGroupBuy,
     GetGroupBuy,
     GroupBuyList,
     GroupBuyProductDraft,
     GroupBuyView,
+    ImportSupplierList,
     JoinGroupBuy,
     LeaveGroupBuy,
     ListGroupBuys,
+    ListOutsideSuppliers,
+    ReceiveDelivery,
+    SendPurchaseOrder,
 )
+from coopnode.protocol.decimals import Quantity
 
 
 @click.group("group-buy")
@@ -36,7 +46,7 @@ def group_buy() -> None:
     "'Anna Mill' oil=12 flour=10 salt --title 'Spring order'",
 )
 @click.argument("member")
-@click.argument("products", nargs=-1, required=True, metavar="SKU[=PIECES]...")
+@click.argument("products", nargs=-1, metavar="[SKU[=PIECES]]...")
 @click.option("--title", default="", help="Name of the group buy and, if it has one product, of a single piece.")
 @click.option("--text", default="", help="Description.")
 @click.option(
@@ -44,19 +54,25 @@ def group_buy() -> None:
 )
 @click.option("--min-quantity", default=1, show_default=True, help="Minimum number of units of sale to order.")
 @click.option("--days", default=14, show_default=True, help="Days until it closes.")
-@click.option("--max-pieces", default=0, help="Limit on the pieces of a product. It closes early when all are claimed.")
-@click.option("--claim", "organizer_pieces", default=0, help="Pieces that you claim yourself.")
-@click.option("--max-extra-pieces", default=0, help="Extra pieces you take to fill the last unit or reach the minimum.")
+@click.option(
+    "--max-pieces", default="0", help="Limit on the pieces of a product. It closes early when all are claimed."
+)
+@click.option("--claim", "organizer_pieces", default="0", help="Pieces that you claim yourself.")
+@click.option(
+    "--max-extra-pieces", default="0", help="Extra pieces you take to fill the last unit or reach the minimum."
+)
 @click.option("--max-price", "max_piece_price", default="", help="Maximum price per piece. Default: the current price.")
 @click.option("--allow-withdrawal", "allows_withdrawal", is_flag=True, help="Allow members to leave until it closes.")
 @click.option("--pickup-location", default="", help="Where members collect their shares. Default: your address.")
+@click.option("--max-freight", default="", help="Percentage allowed for an outside supplier's freight and for fees.")
 def add_group_buy(state: CliContext, /, member: str, products: tuple[str, ...], **options: Any) -> None:
-    """Start a group buy for products of MEMBER.
+    """Start a group buy for products of MEMBER, or of an outside supplier of that name.
 
     The options on quantities and price apply to each product. When it closes, your node places the order and
-    distributes the shares.
+    distributes the shares. Without products, it offers an outside supplier's whole price list.
     """
     terms = {name: options.pop(name) for name in GroupBuyProductDraft.__struct_fields__[2:]}
+    terms |= {name: parse_quantity_input(text) for name, text in terms.items() if name.endswith("_pieces")}
     terms["title"] = options["title"] if len(products) == 1 else ""
     drafts = [
         GroupBuyProductDraft(sku, **terms | ({} if pieces is None else {"pieces_per_unit": pieces}))
@@ -79,14 +95,70 @@ def join_group_buy(state: CliContext, key: str, items: tuple[str, ...]) -> None:
 
     This is binding: your node orders automatically when the goods are bought.
     """
-    products, pieces = state.execute(GetGroupBuy(key)).products, {}
-    for item in items:
-        sku, count = _split_item(f"{products[0].sku}={item}" if len(products) == 1 and "=" not in item else item)
-        if count is None:
-            raise click.BadParameter(f"'{item}' is not a SKU with a whole number, such as {products[0].sku}=6.")
-        pieces[sku] = count
-    view = state.execute(JoinGroupBuy(key, pieces))
-    _print_result(view, _format_own_share(view))
+    if len(items) == 1 and "=" not in items[0] and len(products := state.execute(GetGroupBuy(key)).products) == 1:
+        items = (f"{products[0].sku}={items[0]}",)
+    view = state.execute(JoinGroupBuy(key, _parse_pieces(items)))
+    output.exit_if_json(view)
+    output.print_line(_format_own_share(view))
+
+
+@add_command(group_buy, "import", "'Outside Wholesale' PL.BNN --email orders@wholesale.example")
+@click.argument("supplier")
+@click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
+@click.option("--email", default="", help="Where purchase orders go.")
+@click.option("--tax", default="", help="Tax rate in percent for products that state none.")
+@click.option("--day", default="", help="Use the prices of this day, such as 2027-03-01. Default: today.")
+@click.option("--yes", is_flag=True, help="Import despite warnings.")
+def import_price_list(state: CliContext, /, file: Path, day: str, *, yes: bool, **fields: str) -> None:
+    """Import or replace an outside SUPPLIER's price list, which only members see."""
+    from coopnode.modules.group_buys.files import read_price_list
+
+    listings, questions = read_price_list(state.data_dir, file, state.execute(ListOutsideSuppliers()), day)
+    for question in questions:
+        output.print_note(str(question))
+    if questions and not yes:
+        raise InvalidInputError("Nothing was imported. To import despite these warnings, add --yes.")
+    result = state.execute(ImportSupplierList(listings=listings, **fields))
+    output.exit_if_json(result)
+    for line in (f"Imported {output.pluralize(result.count, 'product')}.", *result.notes):
+        output.print_line(line)
+
+
+@add_command(group_buy, "receive", "spring oil=12 gouda=8.6 --price gouda=19.50 --freight 12")
+@click.argument("key", metavar="GROUP_BUY")
+@click.argument("items", nargs=-1, metavar="[SKU=PIECES]...")
+@click.option("--price", "prices", multiple=True, metavar="SKU=PRICE", help="A price that differs from the price list.")
+@click.option("--freight", default="", help="Freight and fees, including tax.")
+def receive_delivery(
+    state: CliContext, key: str, items: tuple[str, ...], prices: tuple[str, ...], freight: str
+) -> None:
+    """Record or correct an outside supplier's delivery, and divide it. Name only what differs from the order."""
+    view = state.execute(ReceiveDelivery(key, _parse_pieces(items), _parse_pairs(prices), freight))
+    output.exit_if_json(view)
+    _print_group_buy(view)
+
+
+@add_command(group_buy, "export", "spring order order.pdf", "spring distribution list.csv")
+@click.argument("group_buy")
+@click.argument("document", type=click.Choice(("order", "distribution")))
+@click.argument("file", type=click.Path(path_type=Path, dir_okay=False, writable=True))
+def export_document(state: CliContext, /, file: Path, **fields: str) -> None:
+    """Write the purchase order or the distribution list to FILE: as CSV if it ends in .csv, or else as PDF."""
+    fields["format"] = "csv" if file.suffix.lower() == ".csv" else "pdf"
+    file.write_bytes(state.execute(parse_request(ExportGroupBuy, fields)).content)
+    output.exit_if_json({"file": str(file)})
+    output.print_line(f"Wrote {file}.")
+
+
+def _parse_pairs(items: tuple[str, ...]) -> dict[str, str]:
+    pairs = dict(item.rpartition("=")[::2] for item in items)
+    if "" in pairs or len(pairs) < len(items):
+        raise click.BadParameter("Give each SKU once and with a number, such as oil=6.")
+    return pairs
+
+
+def _parse_pieces(items: tuple[str, ...]) -> dict[str, Quantity]:
+    return {sku: parse_quantity_input(text) for sku, text in _parse_pairs(items).items()}
 
 
 def _print_group_buys(result: GroupBuyList) -> None:
@@ -118,30 +190,13 @@ def _print_group_buy(view: GroupBuyView) -> None:
         rows = [
             (
                 share.member_name,
-                _format_pieces(share.allotted or share.pieces),
+                _format_pieces(view, share.allotted or share.pieces),
                 share.status,
                 share.total.text if share.total else "",
             )
             for share in view.shares
         ]
         output.print_table(("member", "pieces", "status", ">total"), rows)
-
-
-def _print_left(view: GroupBuyView) -> None:
-    _print_result(view, f"You left the group buy: {view.title}")
-
-
-def _print_closed(view: GroupBuyView) -> None:
-    _print_result(view, view.summary)
-
-
-def _print_canceled(view: GroupBuyView) -> None:
-    _print_result(view, view.summary)
-
-
-def _print_result(view: GroupBuyView, message: str) -> None:
-    output.exit_if_json(view)
-    output.print_line(message)
 
 
 def _split_item(text: str) -> tuple[str, int | None]:
@@ -151,26 +206,48 @@ def _split_item(text: str) -> tuple[str, int | None]:
 
 def _print_products(view: GroupBuyView) -> None:
     rows = [
-        (row.sku, row.title, row.max_piece_price.text, row.claimed_pieces, row.missing_pieces, row.bought_pieces)
+        (
+            row.sku,
+            row.title,
+            row.unit,
+            row.max_piece_price.text,
+            row.claimed_pieces,
+            row.missing_pieces,
+            row.bought_pieces,
+        )
         for row in view.products
     ]
-    output.print_table(("sku", "piece", ">max. price", ">claimed", ">missing", ">bought"), rows)
+    output.print_table(("sku", "piece", "unit", ">max. price", ">claimed", ">missing", ">bought"), rows)
+    for row in view.products:
+        weight = [f"final weight up to {row.tolerance_bp / 100:g} % more"] if row.tolerance_bp else []
+        if hints := weight + row.hints:
+            output.print_line(f"{row.sku}: {'; '.join(hints)}")
+    if (view.match_count or 0) > len(rows):
+        output.print_line(f"{view.match_count} products in all. Use --search or --page.")
     output.print_line(view.summary)
 
 
-def _format_pieces(pieces: dict[str, int]) -> str:
-    return ", ".join(f"{count} x {sku}" for sku, count in pieces.items() if count) or "nothing"
+def _format_pieces(view: GroupBuyView, pieces: dict[str, Quantity]) -> str:
+    units = {row.sku: row.unit for row in view.products}
+    return ", ".join(f"{count} {units.get(sku) or 'x'} {sku}" for sku, count in pieces.items() if count) or "nothing"
 
 
 def _format_own_share(view: GroupBuyView) -> str:
     share = view.own_share
     if share is not None and share.total and share.allotted is not None:
-        return f"Your share: {_format_pieces(share.allotted)}, {share.total.text} ({share.status})."
-    return f"Your share: {_format_pieces({row.sku: row.own_pieces for row in view.products})}. This is binding."
+        return f"Your share: {_format_pieces(view, share.allotted)}, {share.total.text} ({share.status})."
+    pieces = share.pieces if share else {row.sku: row.own_pieces for row in view.products}
+    return f"Your share: {_format_pieces(view, pieces)}. This is binding."
 
 
 add_operation(group_buy, ListGroupBuys, _print_group_buys)
 add_operation(group_buy, GetGroupBuy, _print_group_buy, "olive")
-add_operation(group_buy, LeaveGroupBuy, _print_left, "olive")
-add_operation(group_buy, CloseGroupBuy, _print_closed, "olive")
-add_operation(group_buy, CancelGroupBuy, _print_canceled, "olive")
+add_operation(group_buy, LeaveGroupBuy, "You left the group buy: {result.title}", "olive")
+add_operation(group_buy, CloseGroupBuy, "{result.summary}", "olive")
+add_operation(group_buy, CancelGroupBuy, "{result.summary}", "olive")
+add_operation(group_buy, SendPurchaseOrder, "{result.summary}", "spring")
+add_operation(
+    group_buy,
+    ListOutsideSuppliers,
+    lambda result: output.print_table(("supplier",), zip(result.names), empty="None yet."),
+)

@@ -2,44 +2,64 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
+from decimal import Decimal
+from math import ceil
 
 from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.i18n import _, use_locale
+from coopnode.common.inputs import parse_percentage
 from coopnode.common.money import parse_price_input
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.modules.group_buys import labels, participation, queries, service
+from coopnode.modules.group_buys import documents, labels, participation, price_lists, queries, service, suppliers
 from coopnode.modules.group_buys.queries import GroupBuyEntry
 from coopnode.modules.group_buys.rpc_schemas import (
+    MAX_CHOSEN_PRODUCTS,
+    PAGE_SIZE,
     CancelGroupBuy,
     CloseGroupBuy,
     CreatedGroupBuy,
     CreateGroupBuy,
+    ExportGroupBuy,
     GetGroupBuy,
+    GroupBuyFile,
     GroupBuyList,
     GroupBuyProductDraft,
     GroupBuyProductView,
     GroupBuyShareView,
     GroupBuyView,
+    ImportSupplierList,
     JoinGroupBuy,
     LeaveGroupBuy,
     ListGroupBuys,
+    ListOutsideSuppliers,
+    ReceiveDelivery,
+    SendPurchaseOrder,
 )
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.limits import MAX_GROUP_BUY_PRODUCTS, MAX_GROUP_BUY_SHARES, MAX_VALUE_BYTES
+from coopnode.protocol.limits import (
+    MAX_TITLE_BYTES,
+)
 from coopnode.protocol.orders.bodies import RequestBody
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyProduct, GroupBuyStatus
 from coopnode.protocol.orders.models import compute_quote_total
+from coopnode.protocol.orders.totals import is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.guests import emails
+from coopnode.sales.guests.email_quotas import EmailPurpose
 from coopnode.sales.orders import customers, seller_automation
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.quotes import QuoteDraft, compute_quote
@@ -53,28 +73,41 @@ _CONTACT_FIELDS = ("name", "phone")
 
 
 def create_group_buy(tx: Transaction, context: NodeContext, request: CreateGroupBuy) -> CreatedGroupBuy:
-    """Start a group buy for some of another member's listings."""
+    """Start a group buy for some of another member's listings, or with an outside supplier."""
     context.require_member()
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
-    supplier = resolve_current_member(tx, context, request.member)
-    if supplier == context.member_id:
+    outside = price_lists.get_supplier(mailbox, request.member) or {}
+    try:
+        supplier = context.member_id if outside else resolve_current_member(tx, context, request.member)
+    except NotFoundError as error:
+        raise NotFoundError(
+            "{reason} For an outside supplier, import the price list first.", reason=error.message
+        ) from error
+    if supplier == context.member_id and not outside:
         raise InvalidInputError("You cannot open a group buy for your own product. Add price tiers instead.")
     if not 1 <= request.days <= MAX_OPEN_DAYS:
         raise InvalidInputError("A group buy must stay open for 1 to {limit} days.", limit=MAX_OPEN_DAYS)
-    if not 0 < len({row.sku for row in request.products}) == len(request.products) <= MAX_GROUP_BUY_PRODUCTS:
-        raise InvalidInputError("Choose 1 to {limit} different products.", limit=MAX_GROUP_BUY_PRODUCTS)
+    if (
+        not (0 if outside else 1)
+        <= len({row.sku for row in request.products})
+        == len(request.products)
+        <= MAX_CHOSEN_PRODUCTS
+    ):
+        raise InvalidInputError("Choose 1 to {limit} different products.", limit=MAX_CHOSEN_PRODUCTS)
     destination, customer = service.get_own_delivery_details(mailbox)
     address = customers.prepare_customer(mailbox, customer, is_guest=False).shipping_address
     if address is None:
         raise InvalidInputError("Add a delivery address to your shop profile first.")
     terms = SellerTerms(tx, context, supplier)
     terms.prefetch(row.sku for row in request.products)
-    products, currencies = zip(
-        *(_build_product(context, terms, row, destination) for row in request.products), strict=True
-    )
+    name, freight_bp = outside.get("name", ""), parse_percentage(request.max_freight or "0", "max_freight")
+    products = tuple(_build_product(mailbox, name or terms, row, destination, freight_bp) for row in request.products)
+    currencies = [product.listing["currency"] for product in products] or [outside["currency"]]
     if len(set(currencies)) > 1:
         raise InvalidInputError("All products of a group buy must be priced in the same currency.")
-    default_title = products[0].title if len(products) == 1 else catalog.get_member_name(supplier)
+    default_title = name or catalog.get_member_name(supplier)
+    if len(products) == 1:
+        default_title = products[0].title if request.products[0].title else products[0].listing["title"]
     group_buy = GroupBuy(
         title=" ".join(request.title.split()) or default_title,
         seller=supplier,
@@ -86,15 +119,11 @@ def create_group_buy(tx: Transaction, context: NodeContext, request: CreateGroup
         pickup_location=request.pickup_location.strip()
         or ", ".join(filter(None, (address.street, f"{address.postcode} {address.city}".strip()))),
         text=request.text.strip(),
+        supplier=name,
+        offers_price_list=not products,
+        max_freight_bp=freight_bp,
     )
     key = slugify(group_buy.title, context.env.random_bytes(2).hex())
-    # The record must still fit when all shares are taken and the counts have grown.
-    texts = (group_buy.title, group_buy.text, group_buy.pickup_location, *(row.sku + row.title for row in products))
-    if (
-        len("".join(texts).encode(errors="replace")) + 50 * len(products) + 10 * MAX_GROUP_BUY_SHARES + 300
-        > MAX_VALUE_BYTES
-    ):
-        raise InvalidInputError("This group buy is too large. Choose fewer products or shorten the texts.")
     queries.publish_group_buy(mailbox, key, group_buy)
     view = _build_view(mailbox, GroupBuyEntry(context.member_id, key, group_buy), catalog)
     return CreatedGroupBuy(get_publication_status(tx, context), view)
@@ -112,22 +141,32 @@ def list_group_buys(tx: Transaction, context: NodeContext, request: ListGroupBuy
             entry.key,
         ),
     )
-    return GroupBuyList([_build_view(mailbox, entry, catalog) for entry in entries])
+    return GroupBuyList([_build_view(mailbox, queries.load_products(tx, context, entry), catalog) for entry in entries])
 
 
 def get_group_buy(tx: Transaction, context: NodeContext, request: GetGroupBuy) -> GroupBuyView:
     """Return a group buy. The organizer also sees the participants."""
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
     entry = _find_group_buy(tx, context, request.group_buy)
-    view = _build_view(mailbox, entry, catalog)
+    is_offered = entry.group_buy.offers_price_list and entry.group_buy.status is GroupBuyStatus.OPEN
+    skus, start = (
+        price_lists.search(mailbox, entry, request.search) if is_offered else [],
+        max(0, request.page - 1) * PAGE_SIZE,
+    )
+    view = _build_view(mailbox, entry, catalog, skus[start : start + PAGE_SIZE])
+    if is_offered:
+        view.match_count = len(skus)
+        if request.search or start:  # otherwise, what has been requested comes first
+            view.products = [product for product in view.products if product.sku in skus[start : start + PAGE_SIZE]]
     if view.is_organizer:
+        view.supplier_email = (price_lists.get_supplier(mailbox, entry.group_buy.supplier) or {}).get("email", "")
         view.shares = [
             _build_share_view(mailbox, entry, row, catalog.get_named_member(row.member_id))
             for row in tx.orders.list_sales_by_cart(entry.checkout_id)
         ]
         for product in view.products if view.status == GroupBuyStatus.BOUGHT else ():
             allotted = sum((share.allotted or {}).get(product.sku, 0) for share in view.shares)
-            product.own_allotted = max(0, product.bought_pieces - allotted)
+            product.own_allotted = decode_decimal(max(0, product.bought_pieces - allotted))
     return view
 
 
@@ -135,7 +174,7 @@ def join_group_buy(tx: Transaction, context: NodeContext, request: JoinGroupBuy)
     """Commit to a share of a group buy, or change it."""
     context.require_member()
     mailbox, entry = MessageBox(tx, context), _find_group_buy(tx, context, request.group_buy)
-    _, customer = service.get_own_delivery_details(mailbox)
+    customer = service.get_own_delivery_details(mailbox)[1]
     contact = {name: customer[name] for name in _CONTACT_FIELDS if name in customer}
     if entry.organizer == context.member_id:
         seller_automation.require_synced(context)
@@ -156,7 +195,7 @@ def leave_group_buy(tx: Transaction, context: NodeContext, request: LeaveGroupBu
 def close_group_buy(tx: Transaction, context: NodeContext, request: CloseGroupBuy) -> GroupBuyView:
     """Close one of this member's group buys early and order the goods."""
     mailbox, entry = MessageBox(tx, context), _require_organized(tx, context, request.group_buy, GroupBuyStatus.OPEN)
-    if missing := min(row.missing_pieces for row in entry.group_buy.products):  # closing would cancel it
+    if missing := min((row.missing_pieces for row in entry.group_buy.products), default=1):  # would cancel it
         raise InvalidInputError(
             "The minimum has not been reached. Units still needed: {missing_pieces}.",
             missing_pieces=missing,
@@ -171,6 +210,55 @@ def cancel_group_buy(tx: Transaction, context: NodeContext, request: CancelGroup
     entry = _require_organized(tx, context, request.group_buy, GroupBuyStatus.OPEN, GroupBuyStatus.BUYING)
     service.cancel_group_buy(mailbox, entry.key, entry.group_buy, "by_organizer")
     return _reload_view(mailbox, entry)
+
+
+def send_purchase_order(tx: Transaction, context: NodeContext, request: SendPurchaseOrder) -> GroupBuyView:
+    """Email the purchase order. A person does this, since nobody has checked the members' quantities yet."""
+    mailbox, entry = MessageBox(tx, context), _require_purchase(tx, context, request.group_buy)
+    if not entry.group_buy.is_unsent:
+        raise InvalidInputError("This purchase order has already been sent.")
+    if not request.by_hand:
+        if not context.config.smtp_server:
+            raise InvalidInputError("Email is not set up. Download the purchase order and send it yourself.")
+        saved = price_lists.get_supplier(mailbox, entry.group_buy.supplier) or {}
+        address = parse_email(request.email or saved.get("email", ""), is_required=True)
+        with use_locale(language := context.config.language):
+            texts = f"{_('Purchase order')} {entry.key}", _("Please deliver the goods in the attached purchase order.")
+        email = emails.QueuedEmail(address, language, *texts, purpose=EmailPurpose.BILLING, event_id="purchase_order")
+        emails.queue_email(tx, context, email, key=f"purchase order {entry.key}", thread_id=entry.key.encode())
+    queries.publish_group_buy(mailbox, entry.key, replace(entry.group_buy, sent_ms=context.env.now_ms()))
+    return _reload_view(mailbox, entry)
+
+
+def receive_delivery(tx: Transaction, context: NodeContext, request: ReceiveDelivery) -> GroupBuyView:
+    """Record what an outside supplier has delivered and charged, and quote or amend the shares."""
+    mailbox, entry = MessageBox(tx, context), _require_purchase(tx, context, request.group_buy)
+    seller_automation.require_current_stock(mailbox)  # after a restore, shares may still be missing
+    group_buy = suppliers.apply_delivery(entry.group_buy, request)
+    queries.publish_group_buy(mailbox, entry.key, group_buy)
+    service.advance_group_buy(mailbox, entry.key, group_buy)
+    return get_group_buy(tx, context, GetGroupBuy(entry.key))
+
+
+def export_group_buy(tx: Transaction, context: NodeContext, request: ExportGroupBuy) -> GroupBuyFile:
+    """Render the purchase order or the distribution list."""
+    mailbox, entry = MessageBox(tx, context), _find_group_buy(tx, context, request.group_buy)
+    if request.document == "order":
+        _require_purchase(tx, context, entry.key)
+        return GroupBuyFile(documents.render_order(mailbox, entry.key, entry.group_buy, request.format))
+    view = get_group_buy(tx, context, GetGroupBuy(entry.key))
+    if not view.is_organizer or view.status != GroupBuyStatus.BOUGHT:
+        raise InvalidInputError("The organizer gets the distribution list once the goods are bought.")
+    return GroupBuyFile(documents.render_distribution(mailbox, entry.group_buy, view, request.format))
+
+
+def _require_purchase(tx: Transaction, context: NodeContext, text: str) -> GroupBuyEntry:
+    entry = _find_group_buy(tx, context, text)
+    is_closed = entry.group_buy.status in (GroupBuyStatus.BUYING, GroupBuyStatus.BOUGHT)
+    if not (entry.organizer == context.member_id and entry.group_buy.supplier and is_closed):
+        raise InvalidInputError("This needs a closed group buy of your own with an outside supplier.")
+    seller_automation.require_synced(context)
+    return entry
 
 
 def _require_organized(tx: Transaction, context: NodeContext, text: str, *statuses: GroupBuyStatus) -> GroupBuyEntry:
@@ -201,41 +289,57 @@ def _find_group_buy(
         raise InvalidInputError(
             "Several group buys start with '{text}'. Enter more characters.", text=truncate_input(text)
         )
-    return matches[0]
+    return queries.load_products(tx, context, matches[0])
 
 
 def _build_product(
-    context: NodeContext, terms: SellerTerms, draft: GroupBuyProductDraft, destination: RequestBody
-) -> tuple[GroupBuyProduct, str]:
-    """Return a product of a new group buy and its currency. Raises InvalidInputError or NotFoundError."""
-    listing = terms.get_listing(draft.sku) if context.require_membership().roster.can_sell(terms.member_id) else None
+    mailbox: MessageBox,
+    seller: SellerTerms | str,
+    draft: GroupBuyProductDraft,
+    destination: RequestBody,
+    freight_bp: int,
+) -> GroupBuyProduct:
+    """Return a product of a member, or of the outside supplier of that name. Raises NodeError."""
+    context = mailbox.context
+    if isinstance(seller, str):
+        listing = price_lists.get_listing(mailbox, context.member_id, seller, draft.sku)
+    else:
+        listing = (
+            seller.get_listing(draft.sku) if context.require_membership().roster.can_sell(seller.member_id) else None
+        )
     if listing is None or "price_minor" not in listing:
-        raise NotFoundError("This member has no product '{sku}' with a price.", sku=truncate_input(draft.sku))
+        raise NotFoundError("This supplier has no product '{sku}' with a price.", sku=truncate_input(draft.sku))
     optional = (draft.max_pieces, draft.max_extra_pieces, draft.organizer_pieces)
     if (
         min(draft.min_quantity, draft.pieces_per_unit) < 1
-        or min(optional) < 0
+        or not all(Decimal(pieces).is_finite() and pieces >= 0 for pieces in optional)
         or max(draft.min_quantity * draft.pieces_per_unit, *optional) > service.MAX_GROUP_BUY_PIECES
     ):
         raise InvalidInputError(
             "Quantities in a group buy must be between 1 and {limit}.", limit=service.MAX_GROUP_BUY_PIECES
         )
-    min_quantity = max(draft.min_quantity, listing.get("min_quantity", 1))
-    min_pieces = min_quantity * draft.pieces_per_unit
+    listing = listing | {"min_quantity": max(draft.min_quantity, listing.get("min_quantity", 1))}
+    product = price_lists.build_product(draft.sku, listing, draft.pieces_per_unit, freight_bp)
+    min_pieces, price_minor = product.min_pieces, product.max_piece_price_minor
+    if any(pieces % product.piece_step for pieces in optional):
+        raise InvalidInputError("Order '{title}' in multiples of {step}.", title=product.title, step=product.piece_step)
     if 0 < draft.max_pieces < max(min_pieces - draft.max_extra_pieces, draft.organizer_pieces):
         raise InvalidInputError("The maximum quantity is below the minimum needed to buy.")
     if draft.max_piece_price.strip():
         price_minor = parse_price_input(draft.max_piece_price, listing["currency"], "max_piece_price")
-    else:
-        request: RequestBody = {"items": [[draft.sku, min_quantity]], **destination}
-        buyer = terms.get_discount_buyer(context.member_id)
-        price_minor = _compute_piece_price(compute_quote(terms, request, lambda _: None, buyer), min_pieces)
-    title = " ".join(draft.title.split() or listing["title"].split())
-    terms_of_sale = draft.sku, title, price_minor, draft.pieces_per_unit, min_quantity
-    return GroupBuyProduct(*terms_of_sale, *optional, draft.organizer_pieces), listing["currency"]
+    elif not isinstance(seller, str):
+        request: RequestBody = {"items": [[draft.sku, product.min_quantity]], **destination}
+        buyer = seller.get_discount_buyer(context.member_id)
+        price_minor = _compute_piece_price(compute_quote(seller, request, lambda _sku: None, buyer), min_pieces)
+    title = product.title
+    if draft.pieces_per_unit > 1:
+        title = _("1/{number} of {title}", number=draft.pieces_per_unit, title=title)
+    title = " ".join(draft.title.split() or title.encode()[:MAX_TITLE_BYTES].decode(errors="ignore").split())
+    terms = draft.sku, title, price_minor, draft.pieces_per_unit, product.min_quantity
+    return GroupBuyProduct(*terms, *optional, draft.organizer_pieces, 0, product.piece_step, 0, product.listing)
 
 
-def _compute_piece_price(draft: QuoteDraft, pieces: int) -> int:
+def _compute_piece_price(draft: QuoteDraft, pieces: Quantity) -> int:
     """Return a quote's price per piece, rounded up, including shipping if the seller ships."""
     if not draft.shipping_methods:
         raise InvalidInputError("This shop does not deliver this order to your address, and offers no pickup.")
@@ -244,7 +348,7 @@ def _compute_piece_price(draft: QuoteDraft, pieces: int) -> int:
         range(len(draft.shipping_methods)),
         key=lambda index: draft.shipping_methods[index]["kind"] == ShippingKind.PICKUP,
     )
-    return -(-compute_quote_total(quote_body, method_index).total_minor // pieces)
+    return ceil(compute_quote_total(quote_body, method_index).total_minor / Decimal(pieces))
 
 
 def _reload_view(mailbox: MessageBox, entry: GroupBuyEntry) -> GroupBuyView:
@@ -255,7 +359,9 @@ def _reload_view(mailbox: MessageBox, entry: GroupBuyEntry) -> GroupBuyView:
     return _build_view(mailbox, entry, CatalogReader(mailbox.tx, mailbox.context))
 
 
-def _build_view(mailbox: MessageBox, entry: GroupBuyEntry, catalog: CatalogReader) -> GroupBuyView:
+def _build_view(
+    mailbox: MessageBox, entry: GroupBuyEntry, catalog: CatalogReader, skus: Sequence[str] = ()
+) -> GroupBuyView:
     group_buy, own_member_id = entry.group_buy, mailbox.context.member_id
     supplier, is_organizer = catalog.get_named_member(group_buy.seller), entry.organizer == own_member_id
     row = None if is_organizer else participation.find_own_share(mailbox.tx, entry)
@@ -263,6 +369,8 @@ def _build_view(mailbox: MessageBox, entry: GroupBuyEntry, catalog: CatalogReade
     pieces = {item.sku: item.organizer_pieces for item in group_buy.products if is_organizer} | (
         share.pieces if share else {}
     )
+    if group_buy.supplier:
+        supplier = NamedMember("", group_buy.supplier)
     return GroupBuyView(
         key=entry.key,
         title=group_buy.title,
@@ -286,14 +394,23 @@ def _build_view(mailbox: MessageBox, entry: GroupBuyEntry, catalog: CatalogReade
                 bought_pieces=product.bought_pieces,
                 own_pieces=pieces.get(product.sku, 0),
                 own_allotted=share.allotted.get(product.sku, 0) if share and share.allotted is not None else None,
+                unit=(unit := labels.describe_unit(price_lists.describe_piece(product))),
+                case_pieces=product.case_pieces,
+                ordered_pieces=product.order_quantity * product.pieces_per_unit,
+                tolerance_bp=product.tolerance_bp,
+                supplier_price=suppliers.get_price(group_buy, product),
+                tax_included=is_tax_included(product.listing),
+                hints=list(labels.iter_hints(group_buy, product, unit)),
             )
-            for product in group_buy.products
+            for product in price_lists.add_products(mailbox, entry, [*pieces, *skus]).products
         ],
         participant_count=len(group_buy.shares),
         closes_ms=group_buy.closes_ms,
         allows_withdrawal=group_buy.allows_withdrawal,
         pickup_location=group_buy.pickup_location,
         own_share=share,
+        is_unsent=group_buy.is_unsent,
+        freight=PriceSchema.from_minor(group_buy.freight_minor, group_buy.currency),
     )
 
 
@@ -302,7 +419,9 @@ def _build_share_view(
 ) -> GroupBuyShareView:
     order = service.load_order(mailbox, row.thread_id)
     latest, has_ended = queries.list_requests(order)[-1], order.status in (OrderStatus.REJECTED, OrderStatus.CANCELED)
-    allotted = {line.quoted["sku"]: int(order.get_billable_quantity(line)) for line in order.lines if not has_ended}
+    allotted = {} if has_ended else service.get_allotted(order)
+    is_quoted = order.status is OrderStatus.QUOTED  # the order's own total still lacks the shipping
+    total_minor = compute_quote_total(order.quote, 0).total_minor if order.quote and is_quoted else row.total_minor
     return GroupBuyShareView(
         member=participant.member,
         member_name=participant.member_name,
@@ -311,7 +430,7 @@ def _build_share_view(
         allotted=allotted if order.quote else None,
         status=row.status,
         is_enrolled=queries.derive_share_id(latest) in entry.group_buy.shares,
-        total=PriceSchema.from_minor(row.total_minor, row.currency) if row.currency else None,
+        total=PriceSchema.from_minor(total_minor, row.currency) if row.currency else None,
     )
 
 
@@ -323,4 +442,9 @@ OPERATIONS = (
     mutation(LeaveGroupBuy, leave_group_buy),
     mutation(CloseGroupBuy, close_group_buy),
     mutation(CancelGroupBuy, cancel_group_buy),
+    query(ListOutsideSuppliers, suppliers.list_suppliers),
+    mutation(ImportSupplierList, suppliers.import_price_list),
+    mutation(SendPurchaseOrder, send_purchase_order),
+    mutation(ReceiveDelivery, receive_delivery),
+    query(ExportGroupBuy, export_group_buy),
 )

@@ -6,23 +6,24 @@ so the organizer can rely on the share.
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError, truncate_input
-from coopnode.modules.group_buys import queries, service
-from coopnode.modules.group_buys.queries import GroupBuyEntry
+from coopnode.modules.group_buys import price_lists, queries, service
+from coopnode.modules.group_buys.queries import GroupBuyEntry, Pieces
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.decimals import Quantity, encode_decimal
+from coopnode.protocol.limits import MAX_GROUP_BUY_PRODUCTS
 from coopnode.protocol.messaging.messages import get_party_member_id
-from coopnode.protocol.orders.bodies import RequestBody
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
-from coopnode.protocol.orders.group_buys import GROUP_BUY, GroupBuyStatus
+from coopnode.protocol.orders.group_buys import GROUP_BUY, GroupBuy, GroupBuyStatus, get_price_limit_minor
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
+from coopnode.sales.orders.offers import check_quantity
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderRow
 
@@ -34,48 +35,59 @@ _ENDED_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELED)
 
 
 def set_share(
-    mailbox: MessageBox, entry: GroupBuyEntry, pieces: Mapping[str, int], customer: Mapping[str, Any]
+    mailbox: MessageBox, entry: GroupBuyEntry, pieces: Mapping[str, Quantity], customer: Mapping[str, Any]
 ) -> None:
     """Commit to *pieces* by SKU, keeping earlier requests for other products. Raises InvalidInputError."""
     group_buy, is_organizer = entry.group_buy, entry.organizer == mailbox.context.member_id
-    if group_buy.status is not GroupBuyStatus.OPEN or mailbox.context.env.now_ms() > group_buy.closes_ms:
+    is_open = group_buy.status is GroupBuyStatus.OPEN and mailbox.context.env.now_ms() <= group_buy.closes_ms
+    if not (is_open or (is_organizer and group_buy.is_unsent)):
         raise InvalidInputError("This group buy has closed.")
-    products = {product.sku: product for product in group_buy.products}
-    if unknown := sorted(pieces.keys() - products.keys()):
-        raise InvalidInputError("This group buy has no product '{sku}'.", sku=truncate_input(unknown[0]))
     row = None if is_organizer else find_own_share(mailbox.tx, entry)
     order = None if row is None else service.load_order(mailbox, row.thread_id)
     before = queries.get_pieces(queries.list_requests(order)[-1] if order else None)
     counted = queries.get_pieces(queries.find_counted_request(order, group_buy) if order else None)
+    group_buy = price_lists.add_products(mailbox, entry, [*before, *pieces])
+    products = {product.sku: product for product in group_buy.products}
+    if unknown := sorted(pieces.keys() - products.keys()):
+        raise InvalidInputError("This group buy has no product '{sku}'.", sku=truncate_input(unknown[0]))
     if is_organizer:
-        before = counted = Counter({sku: product.organizer_pieces for sku, product in products.items()})
-    after = Counter({sku: pieces.get(sku, before[sku]) for sku in products})
-    if after.total() < (not is_organizer) or min(after.values()) < 0:
-        raise InvalidInputError("The quantity must be at least 1.")
-    if not (after >= counted or group_buy.allows_withdrawal or is_organizer):
+        before = counted = Pieces(int, {sku: product.organizer_pieces for sku, product in products.items()})
+    after = Pieces(int, {sku: pieces.get(sku, before[sku]) for sku in products})
+    _check_pieces(group_buy, counted, after)
+    if not (items := [item for item in after.items() if item[1]]) and not is_organizer:
+        raise InvalidInputError("Enter a quantity for at least one product.")
+    if not (queries.covers(after, counted) or group_buy.allows_withdrawal or is_organizer):
         raise InvalidInputError("You can increase your share in this group buy, but not reduce it.")
-    for sku, product in products.items():
-        left = (product.max_pieces or service.MAX_GROUP_BUY_PIECES) - product.claimed_pieces + counted[sku]
-        if after[sku] > left:
-            raise InvalidInputError("Only {count} units of {title} are left.", count=left, title=product.title)
-    items = list((+after).items())
-    fields: RequestBody = {
-        GROUP_BUY: entry.key,
-        "max_prices": [products[sku].max_piece_price_minor for sku, _ in items],
-    }
+    fields = queries.build_share_terms(group_buy, dict(items))
+    fields |= {GROUP_BUY: entry.key, "items": [[sku, encode_decimal(quantity)] for sku, quantity in items]}
     if is_organizer:
         own = tuple(replace(product, organizer_pieces=after[sku]) for sku, product in products.items())
         service.update_claims(mailbox, entry.key, replace(group_buy, products=own), before, after)
     elif row is None or order is None:
-        limit = PriceLimit(sum(products[sku].max_piece_price_minor * count for sku, count in items), group_buy.currency)
+        limit = PriceLimit(get_price_limit_minor(fields, after), group_buy.currency)
         buyer_automation.request_quote(
             mailbox, entry.organizer, items, fields, customer, entry.checkout_id, price_limit=limit
         )
-    elif after != before:
+    elif (body := {**(order.request or {}), **fields}) != order.request:
         if len(queries.list_requests(order)) >= MAX_REQUESTS:
             raise InvalidInputError("This share has been changed too often. Contact the organizer.")
-        body = {**(order.request or {}), **fields, "items": [list(item) for item in items]}
         mailbox.send(ORDER_MESSAGE_KIND, body, thread_id=row.thread_id, to=[order.seller])
+
+
+def _check_pieces(group_buy: GroupBuy, counted: Pieces, after: Pieces) -> None:
+    for product in group_buy.products:
+        check_quantity(pieces := after[product.sku], allow_zero=True)
+        if pieces % product.piece_step:
+            raise InvalidInputError(
+                "Order '{title}' in multiples of {step}.", title=product.title, step=product.piece_step
+            )
+        left = (product.max_pieces or service.MAX_GROUP_BUY_PIECES) - product.claimed_pieces + counted[product.sku]
+        if pieces > left:
+            raise InvalidInputError("Only {count} units of {title} are left.", count=left, title=product.title)
+    if sum(1 for row in group_buy.products if row.claimed_pieces or after[row.sku]) > MAX_GROUP_BUY_PRODUCTS:
+        raise InvalidInputError("Choose 1 to {limit} different products.", limit=MAX_GROUP_BUY_PRODUCTS)
+    if sum(map(bool, after.values())) > service.MAX_SHARE_PRODUCTS:
+        raise InvalidInputError("Choose 1 to {limit} different products.", limit=service.MAX_SHARE_PRODUCTS)
 
 
 def find_own_share(tx: Transaction, entry: GroupBuyEntry) -> OrderRow | None:

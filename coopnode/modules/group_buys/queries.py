@@ -7,18 +7,20 @@ organizer and record key. Both can therefore be recovered after a restore from b
 from __future__ import annotations
 
 import hashlib
-from collections import Counter
-from collections.abc import Iterator
-from dataclasses import dataclass
-from typing import cast
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Any, cast
 
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.limits import STREAM_MEMBERS
+from coopnode.protocol.limits import GROUP_BUY_PART_PRODUCTS, MAX_GROUP_BUY_PRODUCTS, STREAM_MEMBERS
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders import group_buys
 from coopnode.protocol.orders.bodies import RequestBody
@@ -29,6 +31,9 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import Transaction
 
 _MAX_PER_ORGANIZER = 200
+_PART_STARTS = range(0, MAX_GROUP_BUY_PRODUCTS, GROUP_BUY_PART_PRODUCTS)
+Pieces = defaultdict[str, Quantity]
+"""Quantities by SKU."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,9 +74,45 @@ def find_counted_request(order: OrderState, group_buy: GroupBuy) -> DirectMessag
     return next((request for request in list_requests(order) if derive_share_id(request) in group_buy.shares), None)
 
 
-def get_pieces(request: DirectMessage | None) -> Counter[str]:
-    """Return the pieces that a request asks for, by SKU."""
-    return Counter({sku: int(pieces) for sku, pieces in sum_by_sku(request.body["items"] if request else ()).items()})
+def get_pieces(*requests: DirectMessage | None) -> Pieces:
+    """Return the pieces that requests ask for together."""
+    return Pieces(int, sum_by_sku(item for request in requests if request for item in request.body["items"]))
+
+
+def covers(pieces: Pieces, other: Pieces) -> bool:
+    """Return whether *pieces* has at least as much of everything as *other*."""
+    return all(pieces.get(sku, 0) >= quantity for sku, quantity in other.items())
+
+
+def build_share_terms(group_buy: GroupBuy, skus: Iterable[str]) -> RequestBody:
+    """Return the fields in which a request for some of the products repeats their terms."""
+    products = {product.sku: product for product in group_buy.products}
+    rows = [products[sku] for sku in skus]
+    terms: RequestBody = {"max_prices": [row.max_piece_price_minor for row in rows]}
+    return terms | {"tolerances_bp": [row.tolerance_bp for row in rows]}
+
+
+def read_record(tx: Transaction, context: NodeContext, owner: bytes, collection: str, key: bytes) -> Any:
+    """Return a decoded members-only record, or None if it is missing or invalid."""
+    if owner == context.member_id:
+        value = own_records.get_own_record(tx, context, collection, key)
+    else:
+        value = tx.catalogs.get(StreamId(owner, STREAM_MEMBERS), collection, key)
+    with suppress(ProtocolError):
+        return records.decode_record(collection, key, value) if value else None
+    return None
+
+
+def load_products(tx: Transaction, context: NodeContext, entry: GroupBuyEntry) -> GroupBuyEntry:
+    """Return a listed group buy with its products. Of several with one SKU, the last counts."""
+    products: dict[str, group_buys.GroupBuyProduct] = {}
+    with suppress(ProtocolError):
+        for start in _PART_STARTS:
+            part = read_record(tx, context, entry.organizer, records.GROUP_BUY_PART, f"{entry.key}/{start}".encode())
+            if part is None:
+                break
+            products |= {row[0]: group_buys.parse_product(row) for row in part["products"]}
+    return replace(entry, group_buy=replace(entry.group_buy, products=tuple(products.values())))
 
 
 def get_initial_request(order: OrderState) -> RequestBody:
@@ -95,12 +136,15 @@ def get_group_buy_checkout_id(order: OrderState, side: OrderSide) -> bytes | Non
 
 def get_own_group_buy(tx: Transaction, context: NodeContext, key: str) -> GroupBuy | None:
     """Return a group buy organized by this member, including unpublished changes."""
-    value = own_records.get_own_record(tx, context, records.GROUP_BUY, key.encode())
-    return None if value is None else _parse_group_buy(key.encode(), value)
+    if (value := read_record(tx, context, context.member_id, records.GROUP_BUY, key.encode())) is None:
+        return None
+    return load_products(
+        tx, context, GroupBuyEntry(context.member_id, key, group_buys.parse_group_buy(value))
+    ).group_buy
 
 
 def list_own_group_buys(tx: Transaction, context: NodeContext) -> dict[str, GroupBuy]:
-    """Return the group buys that this member organizes, by record key."""
+    """Return the group buys that this member organizes, without products, by record key."""
     parsed = (
         (key, _parse_group_buy(key, value))
         for key, value in own_records.get_own_records(tx, context, records.GROUP_BUY).items()
@@ -110,14 +154,23 @@ def list_own_group_buys(tx: Transaction, context: NodeContext) -> dict[str, Grou
 
 def publish_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy | None) -> None:
     """Publish the state of one of this member's group buys to all members; None deletes it."""
-    value = None if group_buy is None else group_buy.to_record()
-    own_records.publish_records(mailbox.tx, mailbox.context, [(records.GROUP_BUY, key.encode(), value)])
+    tx, context = mailbox.tx, mailbox.context
+    changes = [(records.GROUP_BUY, key.encode(), None if group_buy is None else group_buy.to_record())]
+    rows = [product.to_row() for product in group_buy.products] if group_buy else []
+    for start in _PART_STARTS:
+        part_key = f"{key}/{start}".encode()
+        part = {"products": rows[start : start + GROUP_BUY_PART_PRODUCTS]} if start < len(rows) else None
+        if part != read_record(tx, context, context.member_id, records.GROUP_BUY_PART, part_key):
+            changes.append((records.GROUP_BUY_PART, part_key, part))
+        elif part is None:
+            break
+    own_records.publish_records(tx, context, changes)
 
 
 def list_known_group_buys(
     tx: Transaction, context: NodeContext, *, include_inactive: bool = False
 ) -> list[GroupBuyEntry]:
-    """Return the group buys of members who may currently sell, or of all members with *include_inactive*."""
+    """Return the group buys, without products, of members who may sell, or of all with *include_inactive*."""
     membership, own_member_id = context.membership, context.member_id
     entries = [
         GroupBuyEntry(own_member_id, key, group_buy) for key, group_buy in list_own_group_buys(tx, context).items()
@@ -133,7 +186,7 @@ def list_known_group_buys(
 
 
 def get_member_group_buy(tx: Transaction, organizer: bytes, key: str) -> GroupBuy | None:
-    """Return another member's group buy, if it is known here."""
+    """Return another member's group buy without products, if it is known here."""
     value = tx.catalogs.get(StreamId(organizer, STREAM_MEMBERS), records.GROUP_BUY, key.encode())
     return None if value is None else _parse_group_buy(key.encode(), value)
 

@@ -10,6 +10,8 @@ from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from decimal import Decimal
+from math import ceil
 from typing import Any, cast
 
 import msgspec
@@ -28,17 +30,29 @@ from coopnode.modules.group_buys import (
     NOT_A_MEMBER_MESSAGE,
     PURCHASE_CANCELED_MESSAGE,
     SHORTAGE_MESSAGE,
+    price_lists,
     queries,
 )
+from coopnode.modules.group_buys.queries import GroupBuyEntry, Pieces
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
-from coopnode.protocol.decimals import encode_decimal
-from coopnode.protocol.limits import MAX_GROUP_BUY_SHARES
+from coopnode.protocol.decimals import Quantity, encode_decimal
+from coopnode.protocol.governance.parameters import get_int_parameter
+from coopnode.protocol.limits import MAX_GROUP_BUY_PRODUCTS, MAX_GROUP_BUY_SHARES, MAX_ORDER_LINES
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders import events
-from coopnode.protocol.orders.amendments import preview_amendment
-from coopnode.protocol.orders.bodies import EventBody, LineChange, QuoteBody, QuotedShipping, RequestBody, select_fields
+from coopnode.protocol.orders.amendments import get_max_quantity, preview_amendment
+from coopnode.protocol.orders.bodies import (
+    EventBody,
+    LineChange,
+    QuoteBody,
+    QuotedShipping,
+    QuoteLine,
+    RequestBody,
+    select_fields,
+)
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.group_buys import (
     FOR_GROUP_BUY,
@@ -48,13 +62,21 @@ from coopnode.protocol.orders.group_buys import (
     GroupBuyProduct,
     GroupBuyStatus,
     ProductCost,
+    add_final_weight,
     compute_costs,
     compute_piece_price,
     divide_product,
     get_price_limit_minor,
+    is_quote_within_limit,
 )
-from coopnode.protocol.orders.models import OrderState, compute_quote_total, get_price, quote_matches_request
-from coopnode.protocol.orders.totals import compute_line_amount, is_deposit
+from coopnode.protocol.orders.models import (
+    OrderState,
+    compute_quote_total,
+    get_price,
+    quote_matches_request,
+    sum_by_sku,
+)
+from coopnode.protocol.orders.totals import BP_SCALE, OrderTotal, compute_line_amount, is_deposit
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import statements
 from coopnode.sales import customer_accounts
@@ -64,12 +86,15 @@ from coopnode.sales.orders import buyer_automation, customers, sending
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.orders.numbering import ORDER_SERIES, allocate_number
-from coopnode.sales.orders.quotes import LIMITED_STOCK, PICKUP_METHOD_NAME, SOLD_OUT
+from coopnode.sales.orders.quotes import LIMITED_STOCK, PICKUP_METHOD_NAME, SOLD_OUT, build_lines
 from coopnode.sales.orders.seller_automation import reject_order
 from coopnode.sales.payments import methods as payment_methods
+from coopnode.sales.payments.status import iter_events
 from coopnode.storage.tables.orders import OrderRow
 
 MAX_GROUP_BUY_PIECES = 10**6
+MAX_SHARE_PRODUCTS = MAX_ORDER_LINES // 2
+"""Each may need a second line for its deposit."""
 MIN_MEMBER_PERCENT = 50
 """One member may always take this much of a limited product, since no share can be paid before the round closes."""
 MAX_SHARES_PER_MEMBER = 3
@@ -108,6 +133,9 @@ def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bo
             advance_group_buy(mailbox, key, group_buy)  # the delivery may have changed since the quote
     elif order.status is OrderStatus.REQUESTED:
         latest = queries.list_requests(order)[-1]
+        if group_buy is not None and group_buy.status is GroupBuyStatus.OPEN:
+            entry = GroupBuyEntry(mailbox.context.member_id, key, group_buy)
+            group_buy = price_lists.add_products(mailbox, entry, queries.get_pieces(latest))
         reason = _get_rejection_message(mailbox, latest, counted, group_buy)
         if group_buy is None or (reason and (counted is None or group_buy.status is GroupBuyStatus.CANCELED)):
             reject_order(mailbox, order, (reason or CLOSED_MESSAGE).id)
@@ -115,18 +143,20 @@ def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bo
             advance_group_buy(mailbox, key, group_buy, must_divide=True)
         elif not reason and latest != counted:
             _replace_request(mailbox, key, group_buy, counted, latest)
-    elif group_buy is not None and counted is not None and group_buy.status is GroupBuyStatus.OPEN:
+    elif group_buy and counted and (group_buy.status is GroupBuyStatus.OPEN or group_buy.is_unsent):
         _replace_request(mailbox, key, group_buy, counted, None)  # the participant has withdrawn
+    elif group_buy and group_buy.supplier and any(event.kind in _CHANGE_EVENTS for event in order.history):
+        _publish_purchases(mailbox, key, group_buy)
     return order.status in (OrderStatus.REQUESTED, OrderStatus.ORDERED)
 
 
-def update_claims(
-    mailbox: MessageBox, key: str, group_buy: GroupBuy, before: Counter[str], after: Counter[str]
-) -> None:
+def update_claims(mailbox: MessageBox, key: str, group_buy: GroupBuy, before: Pieces, after: Pieces) -> None:
     """Publish an open group buy in which one member's pieces have changed, and close it if it is full."""
     products = tuple(
-        replace(product, claimed_pieces=product.claimed_pieces - before[product.sku] + after[product.sku])
+        replace(product, claimed_pieces=claimed)
         for product in group_buy.products
+        if (claimed := product.claimed_pieces - before[product.sku] + after[product.sku])
+        or not group_buy.offers_price_list
     )
     queries.publish_group_buy(mailbox, key, group_buy := replace(group_buy, products=products))
     advance_group_buy(mailbox, key, group_buy)
@@ -148,9 +178,10 @@ def advance_group_buys(mailbox: MessageBox) -> None:
     for key, group_buy in queries.list_own_group_buys(mailbox.tx, mailbox.context).items():
         if group_buy.status in (GroupBuyStatus.BOUGHT, GroupBuyStatus.CANCELED) and group_buy.closes_ms < cutoff_ms:
             queries.publish_group_buy(mailbox, key, None)
-        elif group_buy.status is not GroupBuyStatus.BOUGHT:  # from then on, only messages change anything
+        elif group_buy.status in (GroupBuyStatus.OPEN, GroupBuyStatus.BUYING):  # later, only messages change anything
             with mailbox.isolate(MODULE.name, part=f"group buy {key}"):
-                advance_group_buy(mailbox, key, group_buy)
+                entry = GroupBuyEntry(mailbox.context.member_id, key, group_buy)
+                advance_group_buy(mailbox, key, queries.load_products(mailbox.tx, mailbox.context, entry).group_buy)
 
 
 def advance_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, *, must_divide: bool = False) -> None:
@@ -158,6 +189,10 @@ def advance_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, *, mus
     purchase = _find_bulk_order(mailbox, key)
     if group_buy.status is GroupBuyStatus.OPEN and _is_due_to_close(mailbox, key, group_buy):
         close_and_purchase(mailbox, key, group_buy)
+    elif group_buy.supplier:
+        if group_buy.status is GroupBuyStatus.BOUGHT:
+            _divide(mailbox, key, group_buy, None)
+            _publish_purchases(mailbox, key, group_buy)
     elif group_buy.status is GroupBuyStatus.BUYING:
         _track_bulk_order(mailbox, key, group_buy, purchase)
     elif group_buy.status is GroupBuyStatus.BOUGHT and purchase is not None:
@@ -175,7 +210,7 @@ def close_and_purchase(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> No
     tx, context, roster = mailbox.tx, mailbox.context, mailbox.context.require_membership().roster
     tx.meta.set(_deadline_key(key), None)
     shares = _load_shares(mailbox, key, group_buy)
-    claimed = sum((queries.get_pieces(share.request) for share in shares), Counter[str]())
+    claimed = queries.get_pieces(*(share.request for share in shares))
     group_buy = replace(
         group_buy,
         status=GroupBuyStatus.BUYING,
@@ -193,7 +228,7 @@ def close_and_purchase(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> No
     else:
         # Save first, because placing the order triggers handlers that read it.
         queries.publish_group_buy(mailbox, key, group_buy)
-        if _find_bulk_order(mailbox, key) is None:
+        if not group_buy.supplier and _find_bulk_order(mailbox, key) is None:
             _request_bulk_order(mailbox, key, group_buy, items)
 
 
@@ -233,7 +268,7 @@ def get_own_delivery_details(mailbox: MessageBox) -> tuple[RequestBody, dict[str
 # Bulk order
 
 
-def _request_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, items: list[tuple[str, int]]) -> None:
+def _request_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, items: list[tuple[str, Quantity]]) -> None:
     destination, customer = get_own_delivery_details(mailbox)
     try:
         buyer_automation.request_quote(
@@ -279,11 +314,14 @@ def _review_quote(mailbox: MessageBox, key: str, group_buy: GroupBuy, thread_id:
     method_index = buyer_automation.find_shipping_method(order, "") or 0
     costs = compute_costs(group_buy.products, compute_quote_total(order.quote, method_index))
     items = [
-        [product.sku, cost.pieces // product.pieces_per_unit]
+        [product.sku, encode_decimal(quantity)]
         for product in group_buy.products
         if (cost := costs.get(product.sku))
-        and product.min_quantity <= cost.pieces / product.pieces_per_unit <= product.order_quantity
-        and cost.goods_minor + cost.shipping_minor <= cost.pieces * product.max_piece_price_minor
+        and product.min_quantity
+        <= (quantity := Decimal(cost.pieces) / product.pieces_per_unit)
+        <= product.order_quantity
+        and cost.goods_minor + cost.shipping_minor
+        <= ceil(cost.pieces * product.max_piece_price_minor) + bool(cost.pieces % 1)
     ]
     are_terms_kept = order.currency == group_buy.currency and order.quote.get("legal") == order.request.get("legal")
     if items and are_terms_kept and quote_matches_request(order.quote, {"items": items}):
@@ -298,91 +336,135 @@ def _review_quote(mailbox: MessageBox, key: str, group_buy: GroupBuy, thread_id:
     cancel_group_buy(mailbox, key, group_buy, "terms_changed")
 
 
-def _divide(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: OrderState) -> None:
-    """Divide what the supplier delivers: quote the shares that have no quote, and reduce those that are too large.
+def _divide(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: OrderState | None) -> None:
+    """Divide what the supplier delivers: quote the shares that have no quote, and amend those that differ.
 
-    Idempotent, so it runs again whenever the bulk order changes.
+    Idempotent, so it runs again whenever the bulk order changes. *purchase* is None for an outside supplier.
     """
-    costs, shares = compute_costs(group_buy.products, purchase.total), _load_shares(mailbox, key, group_buy)
+    total = purchase.total if purchase else price_lists.compute_purchase(group_buy, is_received=True)
+    costs, shares = compute_costs(group_buy.products, total), _load_shares(mailbox, key, group_buy)
     products = tuple(
         replace(row, bought_pieces=min(costs.get(row.sku, ProductCost()).pieces, 10**9)) for row in group_buy.products
     )
     if (bought := replace(group_buy, status=GroupBuyStatus.BOUGHT, products=products)) != group_buy:
         queries.publish_group_buy(mailbox, key, bought)
     requested = [queries.get_pieces(share.request) for share in shares]
-    divided = {row.sku: _divide_among_shares(row, costs.get(row.sku, ProductCost()), shares) for row in products}
+    divided = {
+        row.sku: _divide_among_shares(row, costs.get(row.sku, ProductCost()), shares, requested) for row in products
+    }
     for index, share in enumerate(shares, 1):
         parts = {sku: rows[index] for sku, rows in divided.items() if rows[index].pieces}
         share = replace(share, order=load_order(mailbox, share.thread_id))
         if share.order.number:
-            _reduce_share(mailbox, share, parts)
-        elif share.order.status is OrderStatus.REQUESTED and not parts:
+            _amend_share(mailbox, share, parts)
+        elif share.order.status is not OrderStatus.ORDERED and not parts:
             reject_order(mailbox, share.order, SHORTAGE_MESSAGE.id)
-        elif share.order.status is OrderStatus.REQUESTED:
-            body = _build_share_quote(mailbox, group_buy, purchase, parts)
+        elif share.order.status is OrderStatus.REQUESTED or _awaits_consent(share):
             pieces = requested[index - 1]
+            body = _build_share_quote(mailbox, group_buy, total, parts, pieces)
+            if purchase is not None:
+                body |= {"fee_bp": (purchase.quote or {}).get("fee_bp", 0), "fee_payer": group_buy.seller}
             if short := [sku for sku in pieces if parts.get(sku, ProductCost()).pieces < pieces[sku]]:
                 body["unavailable"] = [[sku, LIMITED_STOCK if sku in parts else SOLD_OUT] for sku in short]
+            if _awaits_consent(share) and compute_quote_total(body, 0) == compute_quote_total(
+                share.order.quote or {}, 0
+            ):
+                continue
             body |= payment_methods.build_quote_fields(mailbox, share.thread_id, share.order, body)
             sending.send_event(mailbox, share.order, OrderSide.SELLER, body)
 
 
-def _divide_among_shares(product: GroupBuyProduct, cost: ProductCost, shares: list[_Share]) -> list[ProductCost]:
+def _awaits_consent(share: _Share) -> bool:
+    request = cast("RequestBody", share.request.body)
+    return share.order.status is OrderStatus.QUOTED and not is_quote_within_limit(request, share.order.quote or {})
+
+
+def _divide_among_shares(
+    product: GroupBuyProduct, cost: ProductCost, shares: list[_Share], requests: list[Pieces]
+) -> list[ProductCost]:
     """Divide one product, the organizer first. What an accepted share has given up is available to the others."""
-    requested = [product.organizer_pieces, *(queries.get_pieces(share.request)[product.sku] for share in shares)]
-    handed_out, kept = [0] * len(requested), {}
-    for index, share in enumerate(shares, 1):
-        lines = [line for line in share.order.lines if line.quoted["sku"] == product.sku]
-        handed_out[index] = sum(int(line.fulfilled - line.returned) for line in lines)
-        if share.order.number:
-            kept[index] = sum(int(share.order.get_billable_quantity(line)) for line in lines)
+    requested = add_final_weight(product, [product.organizer_pieces, *(row.get(product.sku, 0) for row in requests)])
+    handed_out: list[Quantity] = [0] * len(requested)
+    kept: dict[int, Quantity] = {index: 0 for index, share in enumerate(shares, 1) if share.order.number}
+    for index in kept:
+        order = shares[index - 1].order
+        for number, line in enumerate(order.lines):
+            if line.quoted["sku"] == product.sku and not is_deposit(line.quoted):
+                kept[index], handed_out[index] = get_max_quantity(line) - line.returned, line.fulfilled - line.returned
+                if _is_set_by_hand(order, number):
+                    kept[index] = order.get_billable_quantity(line)
+                    handed_out[index] = max(handed_out[index], min(kept[index], cost.pieces))
     while True:
-        parts = divide_product(cost, requested, handed_out)
+        parts = divide_product(cost, requested, handed_out, product.division_step)
         if not (capped := [index for index, pieces in kept.items() if parts[index].pieces > pieces]):
             return parts
         for index in capped:
             requested[index], handed_out[index] = 0, kept.pop(index)
 
 
-def _reduce_share(mailbox: MessageBox, share: _Share, parts: Mapping[str, ProductCost]) -> None:
-    """Amend an accepted share to its new part. Nothing is raised; the organizer bears what exceeds the price limit."""
+def _is_set_by_hand(order: OrderState, number: int) -> bool:
+    """Return whether the organizer has entered a line's present quantity, as after weighing it."""
+    return any(
+        (change["line"], change.get("quantity")) == (number, encode_decimal(order.lines[number].supplied))
+        for event in iter_events(order, OrderEventKind.AMEND)
+        if event.body.get("reason") != DIVIDED_AGAIN_MESSAGE.id
+        for change in event.body.get("changes", ())
+    )
+
+
+def _amend_share(mailbox: MessageBox, share: _Share, parts: Mapping[str, ProductCost]) -> None:
+    """Amend an accepted share to its new part. Only weights rise; the organizer bears what exceeds the limit."""
     changes = []
     for number, line in enumerate(share.order.lines):
-        part = parts.get(line.quoted["sku"], ProductCost())
+        if is_deposit(line.quoted):
+            continue
+        part = _split_deposit(parts.get(line.quoted["sku"], ProductCost()))[0]
         change: LineChange = {
             "line": number,
-            "quantity": encode_decimal(min(line.supplied, max(part.pieces + line.returned, line.fulfilled))),
+            "quantity": encode_decimal(min(get_max_quantity(line), max(part.pieces + line.returned, line.fulfilled))),
         }
         if part.goods_minor < compute_line_amount(line.quoted, part.pieces) - ROUNDING_MINOR:
             change["price"] = get_price(line.quoted) | {"unit_price_minor": encode_decimal(compute_piece_price(part))}
         changes.append(change)
     draft = preview_amendment(share.order, {"changes": changes})
-    if draft.lines == share.order.lines:
-        return
-    fee_minor = (draft.shipping_method or {})["fee_minor"]
-    kept = {line.quoted["sku"]: line.quantity for line in draft.total.lines}
-    excess_minor = max(
-        0, draft.total.total_minor - get_price_limit_minor(cast("RequestBody", share.request.body), kept)
+    fee_minor, part_minor = (
+        (draft.shipping_method or {})["fee_minor"],
+        sum(row.shipping_minor for row in parts.values()),
     )
-    fee_minor = max(0, min(fee_minor - excess_minor, sum(part.shipping_minor for part in parts.values())))
+    if draft.lines == share.order.lines and (not parts or fee_minor <= part_minor + ROUNDING_MINOR * len(parts)):
+        return
+    kept = {line.quoted["sku"]: line.quantity for line in draft.total.lines}
+    request, quote = cast("RequestBody", share.request.body), share.order.quote or {}
+    if is_quote_within_limit(request, quote):  # otherwise the participant has agreed to more
+        fee_minor -= max(0, draft.total.total_minor - get_price_limit_minor(request, kept))
+    fee_minor = max(0, min(fee_minor, part_minor))
     draft = drafts.set_shipping_fee(draft, {"fee_minor": fee_minor})
     if (body := drafts.build_event(share.order, draft, DIVIDED_AGAIN_MESSAGE.id)) is not None:
         sending.send_event(mailbox, share.order, OrderSide.SELLER, body)
 
 
+def _split_deposit(part: ProductCost) -> list[ProductCost]:
+    """Return the cost of the goods alone, and that of their deposit."""
+    deposit_minor = min(part.deposit_minor, part.goods_minor)
+    return [ProductCost(part.pieces, minor) for minor in (part.goods_minor - deposit_minor, deposit_minor)]
+
+
 def _build_share_quote(
-    mailbox: MessageBox, group_buy: GroupBuy, purchase: OrderState, parts: Mapping[str, ProductCost]
+    mailbox: MessageBox, group_buy: GroupBuy, purchase: OrderTotal, parts: Mapping[str, ProductCost], requested: Pieces
 ) -> QuoteBody:
     """Build the quote for one group buy participant. Prices include tax at the supplier's rate."""
-    assert purchase.quote is not None, "a purchase always has a quote"
-    quoted = {line.quoted["sku"]: line.quoted for line in purchase.lines if not is_deposit(line.quoted)}
-    lines = [
-        select_fields(quoted[product.sku], *_TAX_FIELDS)
-        | {"sku": product.sku, "title": product.title, "quantity": part.pieces}
-        | {"unit_price_minor": encode_decimal(compute_piece_price(part))}
-        for product in group_buy.products
-        if (part := parts.get(product.sku))
-    ]
+    taxes = {
+        line.quoted["sku"]: select_fields(line.quoted, *_TAX_FIELDS) for line in purchase.lines if not line.is_deposit
+    }
+    lines: list[QuoteLine] = []
+    for product in (product for product in group_buy.products if product.sku in parts):
+        sku, part = product.sku, parts[product.sku]
+        piece = price_lists.describe_piece(product) | {"price_minor": 0, "deposit_minor": part.deposit_minor}
+        if "weight_tolerance_bp" in product.listing:  # a heavier delivery has used up some of it
+            left_bp = int(requested[sku] * (BP_SCALE + product.tolerance_bp) // part.pieces) - BP_SCALE
+            piece["weight_tolerance_bp"] = min(product.tolerance_bp, left_bp)
+        for line, cost in zip(build_lines(sku, piece, part.pieces), _split_deposit(part), strict=False):
+            lines.append(line | taxes[sku] | {"unit_price_minor": encode_decimal(compute_piece_price(cost))})
     fee_minor = sum(part.shipping_minor for part in parts.values())
     method: QuotedShipping = {"name": PICKUP_METHOD_NAME, "kind": ShippingKind.PICKUP.value, "fee_minor": fee_minor}
     if group_buy.pickup_location:
@@ -390,18 +472,44 @@ def _build_share_quote(
     roster = mailbox.context.require_membership().roster
     return {
         "event": OrderEventKind.QUOTE.value,
-        "currency": purchase.currency,
+        "currency": group_buy.currency,
         "lines": lines,
         "shipping_methods": [method],
         "until_ms": mailbox.context.env.now_ms() + SHARE_QUOTE_TTL_MS,
-        "fee_bp": purchase.quote.get("fee_bp", 0),
-        "fee_payer": group_buy.seller,
+        "fee_bp": get_int_parameter(roster.policy, "fee_bp"),
         "block": roster.slot,
         **({"on_statement": True} if statements.is_central_billing_enabled(roster.policy) else {}),
     }
 
 
+def _publish_purchases(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> None:
+    """Publish each member's part of an outside supplier's net invoice, for rebates. It outlasts the group buy."""
+    if group_buy.status is not GroupBuyStatus.BOUGHT:
+        return
+    tx, context, purchases = mailbox.tx, mailbox.context, Counter[bytes]()
+    orders = [share.order for share in _load_shares(mailbox, key, group_buy) if share.order.number]
+    members = [context.member_id, *(get_party_member_id(order.buyer) for order in orders)]
+    allotments, products = list(map(get_allotted, orders)), {row.sku: row for row in group_buy.products}
+    for line in price_lists.compute_purchase(group_buy, is_received=True).lines:
+        taken = [allotted.get(line.quoted["sku"], 0) for allotted in allotments]
+        rest = max(0, products[line.quoted["sku"]].bought_pieces - sum(taken))
+        parts = allocate_by_weight(0 if line.is_deposit else line.net_minor, [int(n * 1_000) for n in (rest, *taken)])
+        for member_id, part_minor in zip(members, parts, strict=True):
+            purchases[member_id] += part_minor
+    value = {"at_ms": group_buy.closes_ms, "currency": group_buy.currency, "supplier": group_buy.supplier}
+    value["purchases"] = sorted(map(list, (+purchases).items()))
+    record_key = f"{key}/{group_buy.closes_ms}".encode()  # a later group buy may get the same key
+    if value != queries.read_record(tx, context, context.member_id, records.SUPPLIER_PURCHASES, record_key):
+        own_records.publish_records(tx, context, [(records.SUPPLIER_PURCHASES, record_key, value)])
+
+
 # Shares
+
+
+def get_allotted(order: OrderState) -> dict[str, Quantity]:
+    """Return the pieces that a share gets, by SKU."""
+    goods = (line for line in order.lines if not is_deposit(line.quoted))
+    return sum_by_sku((line.quoted["sku"], order.get_billable_quantity(line)) for line in goods)
 
 
 def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Share]:
@@ -427,13 +535,14 @@ def _get_rejection_message(
     if group_buy is None or group_buy.status is not GroupBuyStatus.OPEN or request.sent_at_ms > group_buy.closes_ms:
         return CANCELLATION_MESSAGES.get(group_buy.cancel_reason if group_buy else "", CLOSED_MESSAGE)
     before, after, items = queries.get_pieces(counted), queries.get_pieces(request), request.body["items"]
-    limits = {product.sku: product.max_piece_price_minor for product in group_buy.products}
+    steps = {product.sku: product.piece_step for product in group_buy.products}
     if (
         request.author[-1]
         or GROUP_BUY not in request.body
-        or [[sku, pieces] for sku, pieces in after.items()] != items
-        or request.body.get("max_prices") != [limits.get(sku) for sku in after]
-        or not (after >= before or group_buy.allows_withdrawal)
+        or not len(after) == len(items) <= MAX_SHARE_PRODUCTS
+        or any(sku not in steps or pieces % steps[sku] for sku, pieces in after.items())
+        or any(request.body.get(name) != value for name, value in queries.build_share_terms(group_buy, after).items())
+        or not (queries.covers(after, before) or group_buy.allows_withdrawal)
     ):
         return INVALID_SHARE_MESSAGE
     if not mailbox.context.require_membership().roster.is_member(request.member_id):
@@ -442,9 +551,11 @@ def _get_rejection_message(
         row.claimed_pieces + after[row.sku] - before[row.sku] > (row.max_pieces or MAX_GROUP_BUY_PIECES)
         for row in group_buy.products
     )
-    if is_full:
+    if is_full or len(group_buy.products) > MAX_GROUP_BUY_PRODUCTS:
         return FULL_MESSAGE
-    return None if after <= before or _is_within_limit(mailbox, request, group_buy) else LARGE_SHARE_MESSAGE
+    return (
+        None if queries.covers(before, after) or _is_within_limit(mailbox, request, group_buy) else LARGE_SHARE_MESSAGE
+    )
 
 
 def _is_within_limit(mailbox: MessageBox, request: DirectMessage, group_buy: GroupBuy) -> bool:
@@ -460,7 +571,7 @@ def _is_within_limit(mailbox: MessageBox, request: DirectMessage, group_buy: Gro
         if row.member_id == request.member_id and row.thread_id != request.thread_id and row.status in _PENDING_STATUSES
         if (counted := queries.find_counted_request(load_order(mailbox, row.thread_id), group_buy))
     ]
-    pieces = sum(map(queries.get_pieces, others), queries.get_pieces(request))
+    pieces = queries.get_pieces(request, *others)
     percent = max(MIN_MEMBER_PERCENT, load_limits(tx).stock_percent)
     return len(others) < MAX_SHARES_PER_MEMBER and all(
         pieces[row.sku] <= max(1, (row.max_pieces or MAX_GROUP_BUY_PIECES) * percent // 100)
@@ -471,7 +582,7 @@ def _is_within_limit(mailbox: MessageBox, request: DirectMessage, group_buy: Gro
 def _is_due_to_close(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> bool:
     """Return whether a group buy is full, or past its deadline and grace period."""
     meta, now_ms = mailbox.tx.meta, mailbox.context.env.now_ms()
-    if all(0 < product.max_pieces <= product.claimed_pieces for product in group_buy.products):
+    if group_buy.products and all(0 < product.max_pieces <= product.claimed_pieces for product in group_buy.products):
         return True
     if now_ms < group_buy.closes_ms:
         return False

@@ -22,13 +22,14 @@ def ownership() -> None:
     """
 
 
-@add_command(ownership, "divide", "3f2a9c1e purchases.csv --total 60000")
+@add_command(ownership, "divide", "3f2a9c1e purchases.csv --total 60000", "3f2a9c1e --year 2027 --total 60000")
 @click.argument("rebate")
-@click.argument("file", type=click.File(encoding="utf-8", errors="replace"))
+@click.argument("file", type=click.File(encoding="utf-8", errors="replace"), required=False)
+@click.option("--year", default="", help="In place of FILE, use this year's group buys with the supplier.")
 @click.option("--total", required=True, help="All members' purchases, as the supplier states them.")
-def divide_rebate(state: CliContext, rebate: str, file: TextIO, *, total: str) -> None:
+def divide_rebate(state: CliContext, rebate: str, file: TextIO | None, *, total: str, year: str) -> None:
     """Divide a rebate by a CSV FILE of members and their purchases (treasurer only)."""
-    result = state.execute(schemas.DivideRebate(rebate, file.read(), total))
+    result = state.execute(schemas.DivideRebate(rebate, file.read() if file else "", total, year))
     output.exit_if_json(result)
     _print_rebate(result)
 

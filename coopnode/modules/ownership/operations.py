@@ -25,7 +25,7 @@ from coopnode.modules.ownership.rpc_schemas import (
     ShareRegister,
     ShareView,
 )
-from coopnode.modules.ownership.supplier_report import parse_purchases
+from coopnode.modules.ownership.supplier_report import parse_purchases, sum_group_buys
 from coopnode.protocol.treasury.journal import (
     CAPITAL_KINDS,
     REBATE_BASIS,
@@ -78,7 +78,12 @@ def divide_rebate(tx: Transaction, context: NodeContext, request: DivideRebate) 
     rebate, catalog = _find_undivided_rebate(tx, context, request.rebate.strip().lower()), CatalogReader(tx, context)
     names = {member_id: catalog.get_member_name(member_id) for member_id in context.require_membership().roster.members}
     total_minor = parse_price_input(request.total, rebate.currency, "total")
-    purchases = parse_purchases(request.report, names, rebate.currency, total_minor)
+    if bool(request.report.strip()) == bool(request.year):
+        raise InvalidInputError("Give either the supplier's report or the year of the group buys.")
+    if request.year:
+        purchases = sum_group_buys(tx, names, rebate, request.year, total_minor)
+    else:
+        purchases = parse_purchases(request.report, names, rebate.currency, total_minor)
     division = RebateDivision(context.member_id, context.env.now_ms(), purchases)
     fields = {"kind": REBATE_BASIS, "rebate": rebate.entry_id, "at_ms": division.at_ms}
     records = (fields | {"member": member_id, "purchases_minor": minor} for member_id, minor in purchases.items())

@@ -121,6 +121,8 @@ class DivideRebate(RpcRequest[RebateView], tag="ownership.divide"):
     """CSV with a member's name or ID and their purchases in each row."""
     total: str
     """All purchases according to the supplier, which the rows must add up to."""
+    year: str = ""
+    """In place of a report: use this year's group buys with the supplier."""
 
 
 class GetAnnualReport(RpcRequest[AnnualReport], tag="ownership.report"):

@@ -1,14 +1,22 @@
-"""Read a supplier's report of what each member has bought."""
+"""What each member has bought from a supplier: by the supplier's report, or by the group buys."""
 
 from __future__ import annotations
 
 import csv
 from collections import Counter, defaultdict
 from collections.abc import Mapping
+from contextlib import suppress
 
 from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
 from coopnode.common.money import format_minor, parse_amount
 from coopnode.core.trading_names import SHORT_ID_LENGTH
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import SUPPLIER_PURCHASES, decode_record
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import STREAM_MEMBERS
+from coopnode.protocol.treasury.journal import JournalEntry
+from coopnode.protocol.treasury.models import to_month
+from coopnode.storage import Transaction
 
 
 def parse_purchases(text: str, names: Mapping[bytes, str], currency: str, total_minor: int) -> dict[bytes, int]:
@@ -48,6 +56,35 @@ def parse_purchases(text: str, names: Mapping[bytes, str], currency: str, total_
         )
     if -purchases or not +purchases:
         raise InvalidInputError("The report needs purchases, and no member's sum may be negative.")
+    return +purchases
+
+
+def sum_group_buys(
+    tx: Transaction, names: Mapping[bytes, str], rebate: JournalEntry, year: str, total_minor: int
+) -> dict[bytes, int]:
+    """Return the net purchases by member in a year's group buys with a rebate's supplier.
+
+    These are the organizers' claims, so this raises InvalidInputError unless they add up to the supplier's total.
+    """
+    purchases, by_organizer, supplier = Counter[bytes](), Counter[str](), rebate.record.get("name", "")
+    for organizer, name in names.items():
+        for key, value in tx.catalogs.iter_records(StreamId(organizer, STREAM_MEMBERS), SUPPLIER_PURCHASES):
+            with suppress(ProtocolError):
+                row = decode_record(SUPPLIER_PURCHASES, key, value)
+                subject = _normalize(row["supplier"]), row["currency"], str(to_month(row["at_ms"]) // 100)
+                if subject == (_normalize(supplier), rebate.currency, year):
+                    purchases.update(parts := {member: minor for member, minor in row["purchases"] if member in names})
+                    by_organizer[name] += sum(parts.values())
+    if not 0 < purchases.total() == total_minor:
+        raise InvalidInputError(
+            "That year's group buys with '{name}' add up to {sum} without tax, not to {total}. By organizer: {parts}. "
+            "Check these, or use the supplier's report.",
+            name=supplier,
+            sum=format_minor(purchases.total(), rebate.currency),
+            total=format_minor(total_minor, rebate.currency),
+            parts=", ".join(f"{name} {format_minor(minor, rebate.currency)}" for name, minor in by_organizer.items())
+            or "-",
+        )
     return +purchases
 
 

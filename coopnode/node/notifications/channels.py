@@ -72,7 +72,7 @@ class OutgoingNotification(Struct, frozen=True):
     attachments: tuple[EmailAttachment, ...] = ()
     error: Exception | None = None
     """Why it could not be built. It is then reported instead of sent."""
-    pdf_files: tuple[tuple[str, bytes], ...] = ()
+    files: tuple[tuple[str, bytes], ...] = ()
     """Further attachments, as name and content."""
 
 
@@ -168,8 +168,11 @@ class EmailChannel:
         message["Message-ID"] = f"<{digest}@{sender.rpartition('@')[2]}>"
         message["Auto-Submitted"] = "auto-generated"
         message.set_content(f"{text}\n", cte="quoted-printable")  # accepted by every server
-        for name, content in notification.pdf_files:
-            message.add_attachment(content, "application", "pdf", filename=name)
+        for name, content in notification.files:
+            if name.endswith(".csv"):
+                message.add_attachment(content, "text", "csv", filename=name, params={"charset": "utf-8"})
+            else:
+                message.add_attachment(content, "application", "pdf", filename=name)
         for attachment in notification.attachments:
             message.add_attachment(attachment.text, filename=attachment.name, cte="quoted-printable")
         if (

@@ -42,7 +42,7 @@ def build_notification(tx: Transaction, context: NodeContext, job: JobRow, url: 
     email = emails.decode_email(job)
     text = f"{email.text}\n\n{url}{email.path}" if email.path else email.text
     files = tuple(iter_attachments(MessageBox(tx, context), job.subject_id, email.event_id))
-    notification = OutgoingNotification(job.key, {"text": text}, email.subject, pdf_files=files)
+    notification = OutgoingNotification(job.key, {"text": text}, email.subject, files=files)
     if email.address is None:
         return notification
     with i18n.use_locale(email.language):

@@ -101,7 +101,7 @@ def _build_guest_email(
         files = tuple(iter_attachments(MessageBox(tx, context), notice.thread_id, event_id))
         body = {"text": text, "event": kind}
         email = OutgoingNotification(
-            get_notification_id(notice), body, content.subject, attachments=content.attachments, pdf_files=files
+            get_notification_id(notice), body, content.subject, attachments=content.attachments, files=files
         )
         return guest_email.address_to_guest(
             tx, context, email, checkout_id, customer.email, url, is_confirmation=is_confirmation, sender=notice.sender

@@ -14,7 +14,7 @@ from typing import Any, cast
 
 from coopnode.protocol import validation
 from coopnode.protocol.catalog.listings import ListingRecord
-from coopnode.protocol.decimals import validate_quantity, validate_tax_rate
+from coopnode.protocol.decimals import QUANTITY_PLACES, decimal_validator, validate_quantity, validate_tax_rate
 from coopnode.protocol.encoding import check_types, decode, encode, encode_checked, try_unpack_shortest
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.fields import is_valid_gtin as is_valid_gtin
@@ -23,10 +23,10 @@ from coopnode.protocol.fields import validate_currency as validate_currency  # R
 from coopnode.protocol.fields import validate_gtin, validate_unit_code, validate_url
 from coopnode.protocol.fields import validate_region as validate_region
 from coopnode.protocol.limits import (
+    GROUP_BUY_PART_PRODUCTS,
     MAX_COLLECTION_BYTES,
     MAX_CRITERION_BYTES,
     MAX_DEPTH,
-    MAX_GROUP_BUY_PRODUCTS,
     MAX_GROUP_BUY_SHARES,
     MAX_KEY_BYTES,
     MAX_LEGAL_PART_BYTES,
@@ -46,8 +46,11 @@ from coopnode.protocol.limits import (
 LISTING, STOCK, PROFILE, STOREFRONT, POLICY = "listing", "stock", "profile", "storefront", "policy"
 RFQ, SECTION, TESTIMONIAL = "rfq", "section", "testimonial"
 GROUP_BUY, HIDDEN, LEGAL = "group-buy", "hidden", "legal"
+GROUP_BUY_PART, SUPPLIER = "group-buy-part", "supplier"
+SUPPLIER_LISTING, SUPPLIER_PURCHASES = "supplier-listing", "supplier-purchases"
 MEMBERS_ONLY_COLLECTIONS = frozenset(
     {"account", "journal", "cost", "countersigned", "discount", "handbook", "record-copy", GROUP_BUY, HIDDEN}
+    | {GROUP_BUY_PART, SUPPLIER, SUPPLIER_LISTING, SUPPLIER_PURCHASES}
 )
 """Collections that only members may see, stored in a separate catalog (stream 1)."""
 CATEGORY = "category"
@@ -275,6 +278,7 @@ _NAME = validation.text(1, MAX_NAME_BYTES)
 _TEXT = validation.text(0, MAX_TEXT_BYTES, multiline=True)
 _MS = validation.integer(0, 2**53)
 _COUNT = validation.integer(1, 10**9)
+_MINOR = validation.integer(0, MAX_PRICE_MINOR)
 _MEMBER = validation.binary(20)
 _SKU = validation.text(1, MAX_SKU_BYTES)
 _ALLERGENS = validation.array(validation.one_of(*ALLERGENS), 1, len(ALLERGENS))
@@ -428,24 +432,45 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             "until_ms": _MS,
         },
     ),
-    GROUP_BUY: (
+    SUPPLIER: ({"name": _NAME, "currency": validate_currency}, {"email": _SHORT}),
+    SUPPLIER_LISTING: (_LISTING_REQUIRED | {"price_minor": _MINOR, "currency": validate_currency}, _LISTING_OPTIONAL),
+    SUPPLIER_PURCHASES: (
         {
-            "closes_ms": _MS,
+            "at_ms": _MS,
             "currency": validate_currency,
+            "purchases": validation.array(
+                validation.tuple_of(("member", _MEMBER), ("net_minor", _MINOR)), 0, MAX_GROUP_BUY_SHARES + 1
+            ),
+            "supplier": _NAME,
+        },
+        {},
+    ),
+    GROUP_BUY_PART: (
+        {
             "products": validation.array(
                 validation.tuple_of(
                     ("sku", _SKU),
                     ("title", _LISTING_REQUIRED["title"]),
-                    ("max_piece_price_minor", validation.integer(0, MAX_PRICE_MINOR)),
+                    ("max_piece_price_minor", _MINOR),
                     *((name, _COUNT) for name in ("pieces_per_unit", "min_quantity")),
                     *(
-                        (f"{name}_pieces", validation.integer(0, 10**9))
+                        (f"{name}_pieces", decimal_validator(0, 10**9, QUANTITY_PLACES))
                         for name in ("max", "max_extra", "organizer", "claimed", "bought")
                     ),
+                    ("piece_step", validate_quantity),
+                    ("invoiced_price_minor", _MINOR),
+                    ("listing", validation.blob(1, 2_000)),
                 ),
                 1,
-                MAX_GROUP_BUY_PRODUCTS,
-            ),
+                GROUP_BUY_PART_PRODUCTS,
+            )
+        },
+        {},
+    ),
+    GROUP_BUY: (
+        {
+            "closes_ms": _MS,
+            "currency": validate_currency,
             "seller": _MEMBER,
             "status": validation.one_of("open", "buying", "bought", "canceled"),
             "title": _LISTING_REQUIRED["title"],
@@ -455,6 +480,11 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             "text": _TEXT,
             "pickup_location": validation.text(1, 500, multiline=True),
             "cancel_reason": _LABEL,
+            "supplier": _NAME,
+            "offers_price_list": validation.boolean,
+            "max_freight_bp": validation.integer(0, 10_000),
+            "freight_minor": _MINOR,
+            "sent_ms": _MS,
             "shares": validation.array(validation.binary(8), 1, MAX_GROUP_BUY_SHARES),
         },
     ),

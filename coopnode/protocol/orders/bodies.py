@@ -169,6 +169,7 @@ class RequestBody(TypedDict, total=False):
     rfq: RfqFields
     stops: Rows
     text: str
+    tolerances_bp: list[int]
     vat_id: str
 
 

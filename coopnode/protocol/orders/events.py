@@ -319,6 +319,7 @@ EVENT_SCHEMAS: dict[
             "place": records.validate_coordinates,  # approximate destination, for shipping rates
             "group_buy": _SKU,  # a share of this group buy, quoted after the organizer has bought
             "max_prices": validation.array(_MINOR, 1, MAX_ORDER_LINES),  # of a share: per piece of each item
+            "tolerances_bp": validation.array(validation.integer(0, 10_000), 1, MAX_ORDER_LINES),  # and final weights
             "postcode": validation.text(1, 16),
             "purchase_order_number": _SHORT_TEXT,  # repeated in PLACE_ORDER, where it counts
             "region": records.validate_region,

@@ -18,6 +18,7 @@ from coopnode.protocol.decimals import Quantity, decode_decimal, round_half_up
 from coopnode.protocol.orders import amendments, reducer, transitions
 from coopnode.protocol.orders.bodies import EventBody, QuotedShipping
 from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.group_buys import is_group_buy_share
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import BP_SCALE, is_deposit
 from coopnode.protocol.orders.transitions import OrderSide
@@ -85,18 +86,19 @@ def _change_quantities(mailbox: MessageBox, thread_id: bytes, order: OrderState,
     quantities = {sku: decode_decimal(quantity) for sku, quantity in changes.quantities if quantity != current.get(sku)}
     if not quantities:
         return order
-    if not repricing.has_catalog_prices(order):
-        raise InvalidInputError("The items of a group buy or pickup route cannot be changed. Cancel them instead.")
+    is_shared = not repricing.has_catalog_prices(order)
+    if "stops" in (order.request or {}) or (is_shared and quantities.keys() - current.keys()):
+        raise InvalidInputError("Products cannot be added to a group buy's order, nor changed on a pickup route.")
     for sku, quantity in quantities.items():
         _check_quantity(mailbox, thread_id, order, sku, quantity)
-    return repricing.change_quantities(mailbox, order, quantities, reprice=not changes.keep_prices)
+    return repricing.change_quantities(mailbox, order, quantities, reprice=not (changes.keep_prices or is_shared))
 
 
 def _check_quantity(mailbox: MessageBox, thread_id: bytes, order: OrderState, sku: str, quantity: Quantity) -> None:
     """Raise InvalidInputError unless the seller can supply this quantity."""
     terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
     line = next((line for line in order.lines if line.quoted["sku"] == sku and not is_deposit(line.quoted)), None)
-    listing = terms.get_listing(sku)
+    listing = None if is_group_buy_share(order) else terms.get_listing(sku)  # a share has the supplier's SKUs
     fields = (listing or {}) if line is None else line.quoted
     if not fields:
         raise InvalidInputError("You have no product with the SKU '{sku}'.", sku=truncate_input(sku))
@@ -107,7 +109,7 @@ def _check_quantity(mailbox: MessageBox, thread_id: bytes, order: OrderState, sk
         )
     if "weight_tolerance_bp" not in fields and step == int(step) and quantity != int(quantity):
         raise InvalidInputError("'{title}' is sold in whole units.", title=title)
-    if line is not None and quantity <= amendments.get_max_quantity(line):
+    if line is not None and (is_group_buy_share(order) or quantity <= amendments.get_max_quantity(line)):
         return  # goods on the scales exist, whatever the stock count says
     available = reservations.get_available_quantity(mailbox.tx, mailbox.context, terms, sku, thread_id)
     if available is not None and quantity > reservations.get_committed_quantity(order, sku) + available:

@@ -22,8 +22,8 @@ from coopnode.sales.payments.status import list_open_invoices
 
 BILLING_EVENTS = (OrderEventKind.INVOICE, OrderEventKind.CREDIT_NOTE, OrderEventKind.PAYMENT_REMINDER)
 MAX_ATTACHED_BYTES = 4 * 1024 * 1024
-ATTACHMENTS = Providers[Callable[[MessageBox, bytes], tuple[str, bytes] | None]]("attachment")
-"""Load the PDF in a thread that is no order. An email names the provider in place of an event."""
+ATTACHMENTS = Providers[Callable[[MessageBox, bytes], list[tuple[str, bytes]]]]("attachment")
+"""Load the PDF or CSV files about something that is no order. An email names the provider in place of an event."""
 
 
 def queue_billing_email(
@@ -48,8 +48,7 @@ def queue_billing_email(
 def iter_attachments(mailbox: MessageBox, thread_id: bytes, event_id: str) -> Iterator[tuple[str, bytes]]:
     """Yield the name and content of the PDF that an event issued; for a reminder, those of the open invoices."""
     if load := ATTACHMENTS.find(event_id):
-        if (file := load(mailbox, thread_id)) and len(file[1]) <= MAX_ATTACHED_BYTES:
-            yield file
+        yield from (file for file in load(mailbox, thread_id) if len(file[1]) <= MAX_ATTACHED_BYTES)
         return
     if not event_id or (order := loading.reduce_thread(mailbox.load_thread(thread_id))) is None:
         return

@@ -20,6 +20,7 @@ from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.orders.amendments import preview_amendment
 from coopnode.protocol.orders.bodies import QuoteLine
 from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.group_buys import is_group_buy_share
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
@@ -152,6 +153,8 @@ def reconcile_after_restore(
 
 def sync_order_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
     """Bring reservations and published stock in line with the order's state. Seller side only."""
+    if is_group_buy_share(order):  # its SKUs and its goods are the supplier's
+        return
     tx, context = mailbox.tx, mailbox.context
     terms = SellerTerms(tx, context, context.member_id)
     sold, expires_at_ms = _get_sold_quantities(order), _get_reservation_expiry(mailbox, terms, thread_id, order)

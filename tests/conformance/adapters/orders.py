@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from decimal import Decimal
+
 from coopnode.protocol import allocation
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import envelopes, messages
 from coopnode.protocol.orders import price_lists, trade_accounts
 from coopnode.protocol.orders import reducer as order_reducer
-from coopnode.protocol.orders.group_buys import ProductCost, divide_product
+from coopnode.protocol.orders.group_buys import GroupBuyProduct, ProductCost, add_final_weight, divide_product
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import OrderTotal, compute_total, list_quoted_lines
 from tests.conformance.adapters.base import VectorInput, VectorOutput, format_diagnostic, identity_from_input, unhex
@@ -139,3 +141,18 @@ def op_trade_message(inputs: VectorInput) -> VectorOutput:
     trade_accounts.verify_company_signature(message, unhex(inputs["coop"]))
     seller, home = trade_accounts.get_seller_and_home(message)
     return {"type": message.body["type"], "seller": seller.hex(), "home": home.hex()}
+
+
+def op_group_buy_weights(inputs: VectorInput) -> VectorOutput:
+    delivered, *requested = (
+        Decimal(milli) / 1_000 for milli in (inputs["delivered_milli"], *inputs["requested_milli"])
+    )
+    product = GroupBuyProduct(
+        "a",
+        "A",
+        1,
+        claimed_pieces=inputs["ordered"],
+        bought_pieces=delivered,
+        listing={"weight_tolerance_bp": inputs["tolerance_bp"]},
+    )
+    return {"raised_milli": [int(pieces * 1_000) for pieces in add_final_weight(product, requested)]}

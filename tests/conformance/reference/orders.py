@@ -168,6 +168,7 @@ EVENT_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             ),
             "place": check_coordinates,
             "group_buy": SKU,
+            "tolerances_bp": array_of(1, 1000, integer(0, 10_000)),
             "max_prices": array_of(1, 1000, integer(0, 10**15)),
             "postcode": text_field(1, 16),
             "region": check_region,
@@ -919,3 +920,11 @@ def op_group_buy_split(inputs: VectorInput) -> VectorOutput:
 def op_order_total(inputs: VectorInput) -> VectorOutput:
     rows = compute_totals([(item, Fraction(item["quantity"])) for item in inputs["lines"]], inputs["shipping_method"])
     return {"rates": [row[:4] for row in rows], "total": grand_total(rows)}
+
+
+def op_group_buy_weights(inputs: VectorInput) -> VectorOutput:
+    wanted, expected = inputs["requested_milli"], max(inputs["ordered"] * 1000, sum(inputs["requested_milli"]))
+    total = sum(wanted) * max(inputs["delivered_milli"], expected) // expected
+    raised = round_largest_remainder([Fraction(total * milli, sum(wanted)) for milli in wanted])
+    limits = [milli + milli * inputs["tolerance_bp"] // 10_000 for milli in wanted]
+    return {"raised_milli": list(map(min, raised, limits))}

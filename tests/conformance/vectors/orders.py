@@ -432,6 +432,12 @@ def build_order_vectors() -> list[Vector]:
     ):
         shares = {"requested": [6, 8, 10], "handed_out": handed_out}
         vectors.append(make_vector(name, description, "group_buy_split", "ok", cost=[bought, 6_100, 500], **shares))
+    for name, description, milli in (
+        ("heavier group buy", "requests rise in proportion", 8_600),
+        ("much heavier group buy", "requests rise by the tolerance", 9_500),
+    ):
+        weights = {"ordered": 8, "delivered_milli": milli, "requested_milli": [0, 500, 7_500], "tolerance_bp": 1_000}
+        vectors.append(make_vector(name, description, "group_buy_weights", "ok", **weights))
     return vectors + build_price_list_vectors()
 
 

@@ -35,7 +35,14 @@ def list_records(own_id: bytes, other_id: bytes, now_ms: int) -> list[tuple[str,
     fee = {"name": "parcel", "fee_minor": 200, "tax_bp": 1_900, "max_weight_g": 9_000, **money}
     schedule = {"capacity": 1, "cutoff_days": 1, "cutoff_minute": 60, "time_zone": "Europe/Berlin", "weekdays": [2]}
     totals, guide = [1_000, 0, 1, bytes(32), 0, 0, 0], {"title": "Guide", "text": "# Baking"}
-    group_buy = {"products": [[SKU, "Flour", 530, 12, 2, 0, 0, 0, 20, 0]], "seller": other_id, "status": "open"}
+    group_buy = {
+        "seller": other_id,
+        "status": "open",
+        "supplier": "Far",
+        "offers_price_list": True,
+        "max_freight_bp": 5,
+    }
+    product = [SKU, "Flour", 530, 12, 2, 0, 0, 0, 20, 0, "0.5", 0, encode(flour | details)]
     return [
         ("listing", "a{}", flour | ALL_LISTING_FIELDS),
         ("listing", "b{}", flour | details | labels),
@@ -64,6 +71,8 @@ def list_records(own_id: bytes, other_id: bytes, now_ms: int) -> list[tuple[str,
         ("testimonial", "{:016x}", {"signed": bytes(64) + encode({"v": 1})}),
         ("discount", "{}", {"name": "Us", "audience": "members", "discount_bp": 500, "min_quantity": 1, **until}),
         ("group-buy", "g{}", group_buy | {"title": "Flour", "closes_ms": now_ms + 10**9, **money}),
+        ("group-buy-part", "g{}/0", {"products": [product]}),
+        ("supplier-purchases", "g{}/1", {"supplier": "Far", "at_ms": now_ms, "purchases": [[own_id, 5]], **money}),
         ("hidden", "m" * 20 + "{}", {"reason": "Spam", "at_ms": now_ms}),
         ("cost", "self", {"monthly_minor": 500, "text": "Server", **money}),
         ("account", "202612/EUR/{:040x}", {"billed_sales": [1_070, 0], "bought": totals, "sold": totals}),

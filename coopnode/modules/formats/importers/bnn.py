@@ -28,6 +28,7 @@ from coopnode.inventory.importers.record_files import LineRecord, RecordSource, 
 from coopnode.inventory.importers.sizes import parse_size
 from coopnode.inventory.importers.unsupported_formats import describe_unsupported
 from coopnode.protocol.catalog.listings import ListingRecord
+from coopnode.protocol.decimals import encode_decimal
 
 # Field numbers of the specification, less one.
 _SKU, _CHANGE, _GTIN, _NAME, _SECOND_NAME, _ORIGIN, _QUALITY = 0, 1, 4, 6, 7, 12, 13
@@ -41,6 +42,7 @@ _MIN_CASES, _CASE_SIZE, _SHOP_UNIT, _PRICE_FACTOR, _DEPOSIT_SKU, _CASE_DEPOSIT_S
     28,
 )
 _TAX_CODE, _PRICE, _KIND, _OFFER, _OFFER_FROM, _OFFER_UNTIL = 33, 37, 60, 61, 62, 63
+_IS_WEIGHED = 25
 _TIERS = range(40, 60, 4)
 _RECOMMENDED_PRICES = {34: "VkFestpreis", 35: "EmpfVk", 36: "EmpfVkGH"}
 _TAX_RATES_BP = {"DE": {"1": 700, "2": 1_900}, "AT": {"1": 1_000, "2": 2_000}}
@@ -157,6 +159,13 @@ def _parse_terms(record: LineRecord, price_list: _PriceList) -> ListingRecord:
     with suppress(ParseError):  # optional, and some programs put the name of the case here
         min_cases = _parse_decimal(record[_MIN_CASES]) or min_cases
     terms = build_order_limits({}, min_cases * case_size, case_size)
+    if case_size % 1:  # such as a cheese of 2.5 kg; orders are rounded up from the minimum to full cases
+        terms = build_order_limits({}, min_cases * case_size // 1) | {
+            "quantity_step": encode_decimal(round(case_size, 3))
+        }
+    if record[_IS_WEIGHED] == "J":
+        terms["weight_tolerance_bp"] = 1_000
+        context.report_remark(Message("sold by final weight, which may be up to a tenth more"), record.number)
     if tax_bp is None:
         doubt = Message(
             "The tax rate of '{sku}' is not known. Its net price is imported without one.", sku=record[_SKU][:64]

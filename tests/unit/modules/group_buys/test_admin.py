@@ -67,13 +67,13 @@ async def test_member_joins_a_group_buy(node: RunningNode, member: AdminSession)
         assert expected in text
     (group_buy,) = (await node.perform(rpc(ListGroupBuys)))["group_buys"]
     assert (
-        "a whole number"
+        "as a number"
         in parse_page(
             await member.post_form(f"{PATH}/join", group_buy=group_buy["key"], **{"pieces:oil": "six"}), 400
         ).text
     )
     assert (
-        "must be at least 1"
+        "at least one product"
         in parse_page(
             await member.post_form(f"{PATH}/join", group_buy=group_buy["key"], **{"pieces:oil": "0"}), 400
         ).text

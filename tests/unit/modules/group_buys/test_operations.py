@@ -174,7 +174,7 @@ def test_participant_can_leave_if_organizer_left_the_coop(group_buy_env: GroupBu
         ({"member": "bert"}, "your own product"),
         ({"sku": "water"}, "no product 'water'"),
         ({"products": []}, "1 to 100 different products"),
-        ({"text": "x" * 12_000}, "too large"),
+        ({"text": "x" * 12_000}, "0 to 8000 bytes"),
         ({"days": 0}, "open for 1 to"),
         ({"min_quantity": 0}, "between 1 and 1000000"),
         ({"min_quantity": 10**6}, "between 1 and 1000000"),

@@ -369,6 +369,7 @@ def request_raw_share(
     def write(tx: Transaction, context: NodeContext) -> bytes:
         mailbox = MessageBox(tx, context)
         agreed, fields = PriceLimit(10_000, "EUR"), {"group_buy": group_buy, "max_prices": [530] * len(items)}
+        fields["tolerances_bp"] = [0] * len(items)
         return buyer_automation.request_quote(
             mailbox, bert, items, fields, {}, bytes(16), seat=seat, price_limit=agreed
         )

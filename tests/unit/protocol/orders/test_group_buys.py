@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import astuple, replace
+from decimal import Decimal
 from typing import Any
 
 import pytest
@@ -26,7 +27,7 @@ def make_product(**changes: Any) -> GroupBuyProduct:
 
 
 def make_group_buy(**changes: Any) -> GroupBuy:
-    return GroupBuy("Spring", b"a" * 20, "EUR", 1, GroupBuyStatus.OPEN, (make_product(max_pieces=48),), **changes)
+    return GroupBuy("Spring", b"a" * 20, "EUR", 1, GroupBuyStatus.OPEN, **changes)
 
 
 def test_group_buy_round_trips_as_record() -> None:
@@ -108,7 +109,7 @@ def test_cost_includes_deposits_and_shipping_by_value() -> None:
     lines = [(oil, 2), (oil | {"unit_price_minor": 500, "deposit": True}, 2), (tea, 1)]
     products = [make_product(pieces_per_unit=12), GroupBuyProduct("tea", "Tea", 1), GroupBuyProduct("jam", "Jam", 1)]
     costs = group_buys.compute_costs(products, compute_total(lines, {"fee_minor": 400}))
-    assert costs == {"oil": ProductCost(24, 3_000, 300), "tea": ProductCost(1, 1_000, 100)}
+    assert costs == {"oil": ProductCost(24, 3_000, 300, 1_000), "tea": ProductCost(1, 1_000, 100)}
 
 
 def make_quote(*lines: tuple[str, int, int | str], fee_minor: int = 0) -> Any:
@@ -141,7 +142,7 @@ def test_shares_add_up_and_are_within_the_limit_if_the_total_is(
     requested: list[int], pieces: int, goods_minor: int, fee_minor: int
 ) -> None:
     parts = group_buys.divide_product(ProductCost(pieces, goods_minor, fee_minor), requested, [])
-    assert [sum(column) for column in zip(*map(astuple, parts), strict=True)] == [pieces, goods_minor, fee_minor]
+    assert [sum(column) for column in zip(*map(astuple, parts), strict=True)] == [pieces, goods_minor, fee_minor, 0]
     for part, wanted in zip(parts[1:], requested[1:], strict=True):
         if part.pieces:
             price = encode_decimal(group_buys.compute_piece_price(part))
@@ -149,3 +150,24 @@ def test_shares_add_up_and_are_within_the_limit_if_the_total_is(
             request: RequestBody = {"items": [["oil", wanted]], "max_prices": [-(-(goods_minor + fee_minor) // pieces)]}
             quote = make_quote(("oil", part.pieces, price), fee_minor=part.shipping_minor)
             assert group_buys.is_quote_within_limit(request, quote)
+
+
+def test_product_round_trips_as_a_row() -> None:
+    product = make_product(claimed_pieces=Decimal("0.5"), listing={"title": "Oil", "price_minor": 1, "currency": "EUR"})
+    value = records.encode_record(records.GROUP_BUY_PART, b"a/0", {"products": [product.to_row()]})
+    assert (
+        group_buys.parse_product(records.decode_record(records.GROUP_BUY_PART, b"a/0", value)["products"][0]) == product
+    )
+    for collection in ("group-buy-part", "supplier", "supplier-listing", "supplier-purchases"):
+        assert records.get_stream_number(collection) == 1
+
+
+@pytest.mark.parametrize(
+    ("quantity", "tolerance_bp", "is_agreed"),
+    [(2, 1_000, True), ("2.2", 0, True), ("2.201", 0, False), ("2.2", 1, False), (1, 10_000, False)],
+)
+def test_organizer_cannot_widen_the_tolerance(quantity: Any, tolerance_bp: int, is_agreed: bool) -> None:
+    quote = make_quote(("gouda", quantity, 2_000))
+    quote["lines"][0]["weight_tolerance_bp"] = tolerance_bp
+    request: RequestBody = {"items": [["gouda", 2]], "max_prices": [2_000], "tolerances_bp": [1_000]}
+    assert group_buys.is_quote_within_limit(request, quote) is is_agreed

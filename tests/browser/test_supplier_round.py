@@ -1,0 +1,162 @@
+"""Five members order from a wholesaler's BNN list, share a short delivery with weighed goods, and divide a rebate."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from collections.abc import AsyncIterator
+from decimal import Decimal
+from pathlib import Path
+
+import pytest
+from playwright.async_api import Browser, Page, expect
+
+from coopnode.node.rpc_schemas import SetProfile
+from coopnode.protocol.governance.state import PolicyEntry
+from coopnode.protocol.treasury.models import to_month
+from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
+from coopnode.treasury.rpc_schemas import ExportJournal, GetStatement, MarkStatementPaid, RecordJournalEntry
+from tests.browser.page_checks import DESKTOP, check_page
+from tests.browser.test_checkout import ShopNetwork
+from tests.browser.test_group_buys import reload_until, set_share
+from tests.browser.test_payments import log_in
+from tests.support.rpc import rpc
+from tests.unit.sales.order_environment import INVOICE_SETTINGS
+from tests.unit.treasury.test_reports import write_accounts
+from tests.unit.web.buyer_browser import enable_email, take_emails
+from tests.unit.web.harness import LocalCoop
+
+pytestmark = [
+    pytest.mark.timeout(600),
+    pytest.mark.skipif(not shutil.which("hledger"), reason="hledger is not installed"),
+]
+MEMBERS = ("Corner Shop", "Bakery", "Cafe", "Canteen", "Deli")
+PRICE_LIST, DAY = Path(__file__).parents[2] / "examples/formats/price-list.bnn", "2026-03-01"
+REQUESTED = {"Bergkäse": ("1", "0.5", "0,5", "1", "1"), "Haferflocken": ("4", "2", "6", "4", "8")}
+DELIVERED = {"Bergkäse": "4.2", "Haferflocken": "12"}
+ORDER_ROW, NET_TOTAL = "Haferflocken,4,24,", "91.80"
+"""Cheese costs 18.00 a kilogram, and oats 1.35 from 24 bags, plus 7 % tax."""
+BILLS = ("11.56", "14.44", "23.11", "26.00")
+REBATES = ("705.88", "352.94", "441.18", "705.88", "794.12")
+"""For net purchases of 21.60, 10.80, 13.50, 21.60 and 24.30."""
+
+
+@pytest.fixture
+async def network(tmp_path: Path) -> AsyncIterator[ShopNetwork]:
+    coop = LocalCoop(tmp_path)
+    for shop, name in zip(coop.create(*MEMBERS), MEMBERS, strict=True):
+        shop.run_operation(rpc(SetProfile), profile={"name": name, "address": "Quay 1\n20095 Hamburg", "country": "DE"})
+    coop.shops[0].run_operation(rpc(SetInvoiceSettings), **INVOICE_SETTINGS)
+    coop.advance_time(2)
+    for shop in coop.shops:  # in place of two votes
+        roster = shop.context.require_membership().roster
+        roster.offices["treasurer"] = ((coop.shops[-1].context.member_id, 2**50),)  # type: ignore[index]
+        roster.policy_entries["central_billing"] = PolicyEntry(1, 0, 0)  # type: ignore[index]
+        roster.__dict__.pop("policy", None)
+    shops = ShopNetwork(coop)
+    await shops.start(*range(len(MEMBERS)))
+    yield shops
+    await shops.close()
+
+
+async def press(page: Page, name: str) -> None:
+    async with page.expect_navigation():
+        await page.get_by_role("button", name=name).click()
+
+
+def ask_hledger(journal: str, *query: str) -> Decimal:
+    command = ["hledger", "-f", "-", "balance", "Assets", *query]
+    report = subprocess.run(command, input=journal, capture_output=True, text=True, check=True).stdout
+    return Decimal(report.splitlines()[-1].split()[0])
+
+
+async def order_together(pages: list[Page]) -> None:
+    organizer = pages[0]
+    await organizer.get_by_label("Supplier", exact=True).fill("Wholesale")
+    await organizer.get_by_label("Email for purchase orders").fill("orders@example.org")
+    await organizer.get_by_label("File", exact=True).set_input_files(PRICE_LIST)
+    await organizer.get_by_label("Prices as of").fill(DAY)
+    await press(organizer, "Import price list")
+    await check_page(organizer, "round-imported")
+    await press(organizer, "Continue")
+    await check_page(organizer, "round-new")
+    await press(organizer, "Create group buy")
+    for index, page in enumerate(pages[1:], 1):
+        await reload_until(page, page.get_by_role("link", name="Wholesale"))
+        await page.get_by_role("link", name="Wholesale").click()
+        await set_share(page, {title: row[index] for title, row in REQUESTED.items()}, "Join group buy")
+    await reload_until(organizer, organizer.get_by_text("· joined"), 4)
+    await expect(organizer.get_by_text("more for the next full case")).to_be_visible()
+    await check_page(organizer, "round-open")
+    await set_share(organizer, {title: row[0] for title, row in REQUESTED.items()}, "Update share")
+    await press(organizer, "Close now")
+    await check_page(organizer, "round-closed")
+
+
+async def distribute(pages: list[Page], directory: Path) -> None:
+    organizer = pages[0]
+    await check_page(organizer, "round-receiving")
+    for title, pieces in DELIVERED.items():
+        await organizer.get_by_role("textbox", name=title).fill(pieces)
+    await press(organizer, "Divide among members")
+    await reload_until(organizer, organizer.get_by_text("· accepted ·"), 4)
+    await check_page(organizer, "round-divided")
+    async with organizer.expect_download() as download:
+        await organizer.get_by_role("link", name="Distribution list (PDF)").click()
+    await (await download.value).save_as(directory / "distribution.pdf")
+    url = organizer.url
+    for page, name, bill in zip(pages[1:], MEMBERS[1:], BILLS, strict=True):
+        await reload_until(page, page.get_by_text(f"Your share · €{bill}"))
+        await organizer.goto(url)
+        await organizer.get_by_role("link", name=name).click()
+        await press(organizer, "Ready for pickup")
+        await press(organizer, "Create invoice")
+        await page.get_by_role("link", name="Your share").click()
+        await reload_until(page, page.get_by_role("button", name="Mark all as received"))
+        await press(page, "Mark all as received")
+    await check_page(pages[1], "round-share")
+    await organizer.goto(url)
+    await reload_until(organizer, organizer.get_by_text("· received ·"), 4)
+
+
+async def test_five_members_buy_from_a_wholesaler(browser: Browser, network: ShopNetwork, tmp_path: Path) -> None:
+    pages, nodes = [await browser.new_page(viewport=DESKTOP) for _ in MEMBERS], network.nodes
+    for page, node in zip(pages, nodes, strict=True):
+        await log_in(page, node)
+        await page.goto(f"{node.url}/admin/group-buys")
+    await order_together(pages)
+    enable_email(nodes[0])
+    await press(pages[0], "Send purchase order")
+    (email,) = await take_emails(nodes[0])
+    pdf, table = (part.get_content() for part in email.iter_attachments())
+    assert (email["To"], pdf[:5]) == ("orders@example.org", b"%PDF-")
+    assert ORDER_ROW in table
+    assert all(title in table for title in REQUESTED)
+    await distribute(pages, tmp_path)
+
+    treasurer, page = nodes[-1].node, pages[-1]
+    year, month = divmod(to_month(treasurer.context.env.now_ms()), 100)
+    await treasurer.execute(RecordJournalEntry("rebate", "3000", name="Wholesale"))
+    await page.goto(f"{nodes[-1].url}/admin/ownership/rebates")
+    await page.get_by_label("group buys of the year").fill(str(year))
+    await page.get_by_label("Total purchases").fill(NET_TOTAL)
+    await press(page, "Divide rebate")
+    for page, node, name, rebate in zip(pages, nodes, MEMBERS, REBATES, strict=True):
+        await page.goto(f"{node.url}/admin/ownership/rebates")
+        await reload_until(page, page.get_by_role("row", name=name).get_by_text(rebate))
+
+    network.coop.clock.ahead_ms += 61 * 60_000  # sales are reported hourly
+    for node in nodes:
+        await node.node.write(write_accounts, node.node.context)
+    period, trade = f"{year}-{month:02}", [sum(map(Decimal, BILLS)), *(-Decimal(bill) for bill in BILLS)]
+    for node, name, rebate, traded in zip(nodes, MEMBERS, REBATES, trade, strict=True):
+        balance, member = Decimal(rebate) + traded, node.node.context.member_id.hex()
+        for reader in (node, nodes[-1]):
+            page = pages[nodes.index(reader)]
+            await page.goto(f"{reader.url}/admin/treasury/statement?period={period}&member={member}")
+            await reload_until(page, page.get_by_text(f"€{balance:,}").first)
+        assert (await node.node.execute(GetStatement(period))).statements[0].balance.minor == balance * 100
+        await treasurer.execute(MarkStatementPaid(member, period))
+        journal = (await treasurer.execute(ExportJournal())).text
+        assert ask_hledger(journal, f"payee:{name}") == -balance
+    assert ask_hledger(journal) == 0

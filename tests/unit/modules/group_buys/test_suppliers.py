@@ -1,0 +1,221 @@
+"""Rounds with an outside supplier, and shares as ordinary orders. The amounts are worked out by hand."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import NodeError
+from coopnode.governance.members.rpc_schemas import LeaveCoop
+from coopnode.inventory.rpc_schemas import AddListing
+from coopnode.modules.group_buys import rpc_schemas as schemas
+from coopnode.modules.ownership.rpc_schemas import DivideRebate
+from coopnode.protocol.encoding import encode
+from coopnode.sales.amendments.rpc_schemas import AmendOrder
+from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
+from coopnode.treasury.rpc_schemas import RecordJournalEntry
+from tests.support.rpc import rpc
+from tests.support.voting import advance_time
+from tests.unit.cli.test_order import open_offline_cli
+from tests.unit.modules.group_buys.group_buy_environment import OIL, GroupBuyEnvironment, create_environment
+from tests.unit.modules.group_buys.test_service import back_up_organizer, restore_organizer
+from tests.unit.treasury.test_reports import appoint_treasurer
+
+NET = {"currency": "EUR", "tax_bp": 1_000, "tax_included": False}
+GOUDA = {"title": "Gouda", "price_minor": 2_000, "unit": "KGM", "quantity_step": 4, **NET}
+JUICE = {
+    "title": "Juice",
+    "price_minor": 200,
+    "price_tiers": [[24, 150]],
+    "quantity_step": 6,
+    "deposit_minor": 10,
+    **NET,
+}
+BNN = Path(__file__).parents[4] / "examples/formats/price-list.bnn"
+
+
+@pytest.fixture
+def env(tmp_path: Path) -> Iterator[GroupBuyEnvironment]:
+    environment = create_environment(tmp_path)
+    yield environment
+    environment.net.close()
+
+
+def import_list(env: GroupBuyEnvironment, **listings: Any) -> Any:
+    encoded = {sku: encode(listing) for sku, listing in listings.items()}
+    return env.execute("bert", rpc(schemas.ImportSupplierList), supplier="Far Foods", listings=encoded)
+
+
+def act(env: GroupBuyEnvironment, request_type: Any, name: str = "bert", **fields: Any) -> Any:
+    return env.execute(name, rpc(request_type), group_buy="far", **fields)
+
+
+def open_round(env: GroupBuyEnvironment) -> None:
+    import_list(env, gouda=GOUDA, juice=JUICE)
+    env.execute("bert", rpc(schemas.CreateGroupBuy), member="far foods", products=[])
+    act(env, schemas.JoinGroupBuy, "cora", pieces={"gouda": "0.5", "juice": 4})
+    act(env, schemas.JoinGroupBuy, "dora", pieces={"gouda": "3.5", "juice": 8})
+
+
+def get_shares(env: GroupBuyEnvironment, key: str = "far") -> list[Any]:
+    shares = (env.view_group_buy(name, key)["own_share"] for name in ("cora", "dora"))
+    return [(row["status"], *map(str, row["allotted"].values()), row["total"]["minor"]) for row in shares]
+
+
+def test_members_see_the_next_case_and_tier(env: GroupBuyEnvironment) -> None:
+    open_round(env)
+    act(env, schemas.JoinGroupBuy, "anna", pieces={"juice": 1})
+    (juice,) = act(env, schemas.GetGroupBuy, "cora", search="JUI")["products"]
+    assert juice["hints"] == ["5 more for the next full case", "11 more for a price of €1.76"]
+    for pieces, message in (
+        ({"juice": "1.5"}, "multiples of 1"),
+        ({"gouda": "NaN"}, "number"),
+        ({"x": 1}, "no product"),
+    ):
+        with pytest.raises(NodeError, match=message):
+            act(env, schemas.JoinGroupBuy, "anna", pieces=pieces)
+
+
+def test_organizer_changes_the_order_until_it_is_sent(env: GroupBuyEnvironment) -> None:
+    open_round(env)
+    env.advance_time(15 * 24 * 60)
+    env.advance_time(8 * 24 * 60)
+    env.execute(
+        "bert",
+        rpc(SubmitOrderAction),
+        order=env.get_share_order("dora", "")["id"],
+        action="reject",
+        data={"reason": "Typo"},
+    )
+    view = act(env, schemas.JoinGroupBuy, pieces={"juice": 2})
+    assert [row["ordered_pieces"] for row in view["products"]] == [0, 6]
+    with pytest.raises(NodeError, match="Email is not set up"):
+        act(env, schemas.SendPurchaseOrder)
+    back_up_organizer(env)
+    act(env, schemas.SendPurchaseOrder, by_hand=True)
+    restore_organizer(env)
+    with pytest.raises(NodeError, match="already been sent"):
+        act(env, schemas.SendPurchaseOrder, by_hand=True)
+    with pytest.raises(NodeError, match="has closed"):
+        act(env, schemas.JoinGroupBuy, pieces={"juice": 8})
+
+
+def test_short_and_heavier_delivery_after_a_restore(env: GroupBuyEnvironment) -> None:
+    back_up_organizer(env)
+    open_round(env)
+    act(env, schemas.CloseGroupBuy)
+    restore_organizer(env)
+    for name, pieces, message in (
+        ("cora", {}, "of your own"),
+        ("bert", {"gouda": 4_200}, "Check the unit"),
+        ("bert", {"juice": "5.5"}, "whole units"),
+        ("bert", {"tea": 1}, "not in this order"),
+        ("bert", {"gouda": 0, "juice": 0}, "cancel"),
+    ):
+        with pytest.raises(NodeError, match=message):
+            act(env, schemas.ReceiveDelivery, name, pieces=pieces)
+    act(env, schemas.ReceiveDelivery, pieces={"gouda": "4.2", "juice": 6})
+    assert get_shares(env) == [("accepted", "0.525", "2", 1_155 + 462), ("accepted", "3.675", "4", 8_085 + 924)]
+    assert [line["title"] for line in env.get_share_order("cora", "")["lines"]] == ["Gouda", "Juice", "Deposit: Juice"]
+    act(env, schemas.ReceiveDelivery, pieces={"juice": 3}, prices={"gouda": "10"})
+    assert get_shares(env) == [("accepted", "0.525", "1", 578 + 231), ("accepted", "3.675", "2", 4_042 + 462)]
+
+
+def test_organizer_keeps_what_exceeds_the_tolerance(env: GroupBuyEnvironment) -> None:
+    open_round(env)
+    act(env, schemas.CloseGroupBuy)
+    view = act(env, schemas.ReceiveDelivery, pieces={"gouda": 5, "juice": 0})
+    assert get_shares(env) == [("accepted", "0.55", 1_210), ("accepted", "3.85", 8_470)]
+    assert str(view["products"][0]["own_allotted"]) == "0.6"
+
+
+def test_higher_price_needs_consent(env: GroupBuyEnvironment) -> None:
+    open_round(env)
+    changed, missing = import_list(env, gouda=GOUDA | {"price_minor": 3_000})["notes"]
+    assert "'Gouda' has changed" in changed
+    assert "'Juice' is no longer listed" in missing
+    assert "risen to €33.00" in env.view_group_buy("cora", "far")["products"][0]["hints"][0]
+    act(env, schemas.CloseGroupBuy)
+    act(env, schemas.ReceiveDelivery, pieces={"juice": 0}, freight="8")
+    env.execute(
+        "cora",
+        rpc(SubmitOrderAction),
+        order=env.get_share_order("cora", "")["id"],
+        side="buyer",
+        action="place_order",
+        data={"shipping_method": 0},
+    )
+    assert get_shares(env) == [("accepted", "0.5", 1_750), ("quoted", "3.5", 12_250)]
+    act(env, schemas.ReceiveDelivery, prices={"gouda": "20"}, freight="0")
+    assert get_shares(env) == [("accepted", "0.5", 1_100), ("accepted", "3.5", 7_700)]
+
+
+def test_rebate_follows_the_rounds_and_reaches_a_former_member(env: GroupBuyEnvironment) -> None:
+    open_round(env)
+    act(env, schemas.CloseGroupBuy)
+    act(env, schemas.ReceiveDelivery, pieces={"juice": 0})
+    order = env.get_share_order("dora", "")["id"]
+    env.execute("bert", rpc(AmendOrder), order=order, changes={"quantities": [["gouda", "2.5"]]})
+    env.net.run_operation("cora", rpc(LeaveCoop), reason="I retire")
+    advance_time(env.net, 2)
+    env.advance_time(100 * 24 * 60)
+    assert env.execute("bert", rpc(schemas.ListGroupBuys))["group_buys"] == []
+    appoint_treasurer(env.net, "anna")
+    rebate = env.execute("anna", rpc(RecordJournalEntry), kind="rebate", amount="3000", name="FAR Foods")["id"]
+    for year, total, message in (("2027", "81", "bert 80.00 EUR"), ("2026", "80", "to 0.00 EUR"), ("", "80", "either")):
+        with pytest.raises(NodeError, match=message):
+            env.execute("anna", rpc(DivideRebate), rebate=rebate, report="", year=year, total=total)
+    parts = env.execute("anna", rpc(DivideRebate), rebate=rebate, report="", year="2027", total="80")["parts"]
+    assert [row["amount"]["minor"] for row in parts] == [75_000, 37_500, 187_500]
+
+
+def test_members_supply_fractions_and_final_weights(env: GroupBuyEnvironment) -> None:
+    gouda = {"title": "Gouda", "price_minor": 2_000, "currency": "EUR", "unit": "KGM", "weight_tolerance_bp": 1_000}
+    env.execute("anna", rpc(AddListing), sku="gouda", listing=gouda, quantity_milli=100_000)
+    env.execute("bert", rpc(schemas.CreateGroupBuy), member="anna", products=[{"sku": "gouda"}], title="Far")
+    for name, pieces in (("cora", "0.5"), ("dora", "7.5")):
+        act(env, schemas.JoinGroupBuy, name, pieces={"gouda": pieces})
+    act(env, schemas.CloseGroupBuy)
+    bulk, share = env.execute("anna", rpc(ListOrders))["orders"][0]["id"], env.get_share_order("cora", "")["id"]
+    env.execute("anna", rpc(AmendOrder), order=bulk, changes={"quantities": [["gouda", "8.6"]]})
+    assert get_shares(env) == [("accepted", "0.538", 1_076 + 31), ("accepted", "8.062", 16_124 + 469)]
+    env.execute("bert", rpc(AmendOrder), order=share, changes={"quantities": [["gouda", "0.52"]]})
+    env.execute("anna", rpc(SubmitOrderAction), order=bulk, action="shipment")
+    assert get_shares(env)[0] == ("accepted", "0.52", 1_040 + 31), "a weight that was entered by hand stays"
+
+
+def test_share_names_the_piece_and_leaves_the_organizers_stock_alone(env: GroupBuyEnvironment) -> None:
+    env.execute("bert", rpc(AddListing), sku="oil", listing=OIL, quantity_milli=50_000)
+    env.join(key := env.create_group_buy(title=""), cora=24)
+    env.close_group_buy(key)
+    assert env.get_share_order("cora", key)["lines"][0]["title"] == "1/12 of Olive oil, 12 bottles"
+    stock = env.execute("bert", lambda tx, context: SellerTerms(tx, context, context.member_id).get_stock("oil"))
+    assert stock["quantity_milli"] == 50_000
+
+
+def test_round_in_the_terminal(env: GroupBuyEnvironment, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("require_synced", "require_current_stock"):
+        monkeypatch.setattr(f"coopnode.sales.orders.seller_automation.{name}", lambda _: None)
+    bert, file = open_offline_cli(env, "bert"), tmp_path / "list.csv"
+    assert "import the price list first" in bert.run_failing("group-buy", "add", "Far", "x")
+    file.write_text("sku,title,price\ntea,Tea,2.00\n")
+    assert "despite these warnings" in bert.run_failing("group-buy", "import", "Far", str(file))
+    assert "no tax rate for 'tea'" in bert.run_failing("group-buy", "import", "Far", str(file), "--yes")
+    bert.invoke("group-buy", "import", "Far", str(file), "--yes", "--tax", "7")
+    bert.invoke("group-buy", "add", "Far", "tea=4", "--title", "Tea")
+    (bnn := tmp_path / "pl.bnn").write_bytes(BNN.read_bytes().replace(b"Laib;4;kg;0,1;", b"Laib;2,5;kg;0,1;J"))
+    assert "3 products" in bert.invoke("group-buy", "import", "Far", str(bnn)).stdout
+    assert "Far" in bert.invoke("group-buy", "suppliers").stdout
+    bert.invoke("group-buy", "add", "Far")
+    assert "Tea" not in bert.invoke("group-buy", "show", "far").stdout
+    assert "2.7 kg 1002" in bert.invoke("group-buy", "join", "far", "1002=2,7").stdout
+    bert.invoke("group-buy", "close", "far")
+    bert.invoke("group-buy", "send", "far", "--by-hand")
+    bert.invoke("group-buy", "receive", "far", "1002=2.4", "--price", "1002=17")
+    for document, row in (("order", "1002,,Bergkäse,1,2.5,kg,45.00,EUR"), ("distribution", "bert,2.7,2.4,kg")):
+        bert.invoke("group-buy", "export", "far", document, str(file))
+        assert row in file.read_text()
