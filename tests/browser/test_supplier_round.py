@@ -15,6 +15,7 @@ from coopnode.node.rpc_schemas import SetProfile
 from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.protocol.treasury.models import to_month
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
+from coopnode.sales.orders.treasury_reporting import LAST_PUBLISHED_KEY
 from coopnode.treasury.rpc_schemas import ExportJournal, GetStatement, MarkStatementPaid, RecordJournalEntry
 from tests.browser.page_checks import DESKTOP, check_page
 from tests.browser.test_checkout import ShopNetwork
@@ -51,7 +52,7 @@ async def network(tmp_path: Path) -> AsyncIterator[ShopNetwork]:
     for shop in coop.shops:  # in place of two votes
         roster = shop.context.require_membership().roster
         roster.offices["treasurer"] = ((coop.shops[-1].context.member_id, 2**50),)  # type: ignore[index]
-        roster.policy_entries["central_billing"] = PolicyEntry(1, 0, 0)  # type: ignore[index]
+        roster.policy_entries["central_billing"] = PolicyEntry("yes", 0, 0)  # type: ignore[index]
         roster.__dict__.pop("policy", None)
     shops = ShopNetwork(coop)
     await shops.start(*range(len(MEMBERS)))
@@ -145,8 +146,8 @@ async def test_five_members_buy_from_a_wholesaler(browser: Browser, network: Sho
         await page.goto(f"{node.url}/admin/ownership/rebates")
         await reload_until(page, page.get_by_role("row", name=name).get_by_text(rebate))
 
-    network.coop.clock.ahead_ms += 61 * 60_000  # sales are reported hourly
     for node in nodes:
+        await node.node.write(lambda tx: tx.meta.set_int(LAST_PUBLISHED_KEY, 0))  # skip the hour between reports
         await node.node.write(write_accounts, node.node.context)
     period, trade = f"{year}-{month:02}", [sum(map(Decimal, BILLS)), *(-Decimal(bill) for bill in BILLS)]
     for node, name, rebate, traded in zip(nodes, MEMBERS, REBATES, trade, strict=True):

@@ -146,7 +146,8 @@ def _list_skus(form: Form, field: str) -> list[str]:
 
 def _parse_share(form: Form) -> JoinGroupBuy:
     pieces = {sku: parse_quantity_input(form[f"pieces:{sku}"].strip() or "0") for sku in _list_skus(form, "pieces")}
-    return JoinGroupBuy(form.get("group_buy", ""), pieces)
+    prices = {sku: form[f"shown:{sku}"] for sku in _list_skus(form, "shown")}
+    return JoinGroupBuy(form.get("group_buy", ""), pieces, prices)
 
 
 def _parse_delivery(form: Form) -> ReceiveDelivery:

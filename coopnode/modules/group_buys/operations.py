@@ -178,6 +178,10 @@ def join_group_buy(tx: Transaction, context: NodeContext, request: JoinGroupBuy)
     contact = {name: customer[name] for name in _CONTACT_FIELDS if name in customer}
     if entry.organizer == context.member_id:
         seller_automation.require_synced(context)
+    for product in price_lists.add_products(mailbox, entry, request.shown_prices).products:
+        price = str(product.max_piece_price_minor)
+        if request.pieces.get(product.sku) and request.shown_prices.get(product.sku, price) != price:
+            raise InvalidInputError("The price of '{title}' has changed. Check it and try again.", title=product.title)
     participation.set_share(mailbox, entry, request.pieces, contact)
     return _reload_view(mailbox, entry)
 

@@ -170,6 +170,8 @@ class JoinGroupBuy(RpcRequest[GroupBuyView], tag="group_buy.join"):
     group_buy: str
     pieces: dict[str, Quantity]
     """The new quantities by SKU. Products that are left out keep theirs."""
+    shown_prices: dict[str, str] = field(default_factory=dict)
+    """The maximum prices in minor units that the user saw, by SKU. If one has changed since, nothing is ordered."""
 
 
 class LeaveGroupBuy(RpcRequest[GroupBuyView], tag="group_buy.leave"):

@@ -71,6 +71,8 @@ def test_members_see_the_next_case_and_tier(env: GroupBuyEnvironment) -> None:
     act(env, schemas.JoinGroupBuy, "anna", pieces={"juice": 1})
     (juice,) = act(env, schemas.GetGroupBuy, "cora", search="JUI")["products"]
     assert juice["hints"] == ["5 more for the next full case", "11 more for a price of €1.76"]
+    with pytest.raises(NodeError, match="'Juice' has changed"):
+        act(env, schemas.JoinGroupBuy, "anna", pieces={"juice": 2}, shown_prices={"juice": "230"})
     for pieces, message in (
         ({"juice": "1.5"}, "multiples of 1"),
         ({"gouda": "NaN"}, "number"),
