@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import subprocess
 from collections.abc import AsyncIterator
@@ -9,7 +10,7 @@ from decimal import Decimal
 from pathlib import Path
 
 import pytest
-from playwright.async_api import Browser, Page, expect
+from playwright.async_api import Browser, FilePayload, Page, expect
 
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.protocol.governance.state import PolicyEntry
@@ -75,6 +76,10 @@ async def order_together(pages: list[Page]) -> None:
     organizer = pages[0]
     await organizer.get_by_label("Supplier", exact=True).fill("Wholesale")
     await organizer.get_by_label("Email for purchase orders").fill("orders@example.org")
+    unclear: FilePayload = {"name": "a.csv", "mimeType": "text/csv", "buffer": b"sku,title,price\ntea,Tea,2.00\n"}
+    await organizer.get_by_label("File", exact=True).set_input_files(unclear)
+    await press(organizer, "Import price list")
+    await expect(organizer.get_by_role("alert")).to_contain_text("read as including tax")
     await organizer.get_by_label("File", exact=True).set_input_files(PRICE_LIST)
     await organizer.get_by_label("Prices as of").fill(DAY)
     await press(organizer, "Import price list")
@@ -86,7 +91,7 @@ async def order_together(pages: list[Page]) -> None:
         await reload_until(page, page.get_by_role("link", name="Wholesale"))
         await page.get_by_role("link", name="Wholesale").click()
         await set_share(page, {title: row[index] for title, row in REQUESTED.items()}, "Join group buy")
-    await reload_until(organizer, organizer.get_by_text("· joined"), 4)
+        await reload_until(organizer, organizer.get_by_text("· joined"), index)  # the order decides ties in rounding
     await expect(organizer.get_by_text("more for the next full case")).to_be_visible()
     await check_page(organizer, "round-open")
     await set_share(organizer, {title: row[0] for title, row in REQUESTED.items()}, "Update share")
@@ -115,6 +120,7 @@ async def distribute(pages: list[Page], directory: Path) -> None:
         await page.get_by_role("link", name="Your share").click()
         await reload_until(page, page.get_by_role("button", name="Mark all as received"))
         await press(page, "Mark all as received")
+        await reload_until(page, page.get_by_role("link", name=re.compile(r"Invoice \S*\d")).first)
     await check_page(pages[1], "round-share")
     await organizer.goto(url)
     await reload_until(organizer, organizer.get_by_text("· received ·"), 4)

@@ -36,7 +36,7 @@ from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues, create_handler
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import SAVED_PRIVATELY, flash
+from coopnode.web.rendering.flash import SAVED, flash
 from coopnode.web.rendering.headers import download_response
 from coopnode.web.request_bodies import read_posted_form
 from coopnode.web.services.uploads import read_upload
@@ -135,8 +135,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield action_route("join", JoinGroupBuy, _GROUP_BUY_JOINED, _parse_share)
     yield action_route("leave", LeaveGroupBuy, flash("group_buy_left", "You left the group buy."))
     yield action_route("close", CloseGroupBuy, _GROUP_BUY_CLOSED)
-    yield action_route("send", SendPurchaseOrder, SAVED_PRIVATELY)
-    yield action_route("receive", ReceiveDelivery, SAVED_PRIVATELY, _parse_delivery)
+    yield action_route("send", SendPurchaseOrder, SAVED)
+    yield action_route("receive", ReceiveDelivery, SAVED, _parse_delivery)
     yield action_route("cancel", CancelGroupBuy, _GROUP_BUY_CLOSED)
 
 

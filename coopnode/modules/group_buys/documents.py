@@ -13,11 +13,13 @@ from coopnode.common.money import format_amount, format_base_price, format_money
 from coopnode.common.text import escape_csv_formula
 from coopnode.modules.group_buys import labels, price_lists, queries
 from coopnode.modules.group_buys.rpc_schemas import GroupBuyView
+from coopnode.modules.group_buys.service import get_own_delivery_details
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.invoices.layout import DocumentLayout, ItemRow, TotalRow
+from coopnode.sales.orders.customers import prepare_customer
 
 
 def list_attachments(mailbox: MessageBox, key: bytes) -> list[tuple[str, bytes]]:
@@ -91,7 +93,9 @@ def _render_pdf(
     from coopnode.sales.invoices.pdf import render_layout
 
     profile = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id).get_profile()
-    sender = [profile.get("name", mailbox.context.config.name), *profile.get("address", "").splitlines()]
+    sender = [profile.get("name", mailbox.context.config.name)]
+    if address := prepare_customer(mailbox, get_own_delivery_details(mailbox)[1], is_guest=False).shipping_address:
+        sender += filter(None, (*address.street.splitlines(), f"{address.postcode} {address.city}".strip()))
     facts = [(_("Date"), i18n.format_date(group_buy.closes_ms))]
     footer = [profile[name] for name in ("phone", "email") if name in profile]
     parties = (sender, [group_buy.supplier], sender) if totals else (sender, [], [])

@@ -81,10 +81,10 @@ def divide_rebate(tx: Transaction, context: NodeContext, request: DivideRebate) 
     # Earlier names count too, or whoever takes one over would get its former holder's part.
     names += [(member_id, entry.name) for member_id, history in roster.names.items() for entry in history]
     total_minor = parse_price_input(request.total, rebate.currency, "total")
-    if bool(request.report.strip()) == bool(request.year):
+    if request.report.strip() and request.year:
         raise InvalidInputError("Give either the supplier's report or the year of the group buys.")
     if request.year:
-        purchases = sum_group_buys(tx, names, rebate, request.year, total_minor)
+        purchases = sum_group_buys(tx, dict(reversed(names)), rebate, request.year, total_minor)
     else:
         purchases = parse_purchases(request.report, names, rebate.currency, total_minor)
     division = RebateDivision(context.member_id, context.env.now_ms(), purchases)

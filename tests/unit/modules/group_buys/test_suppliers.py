@@ -168,9 +168,11 @@ def test_rebate_follows_the_rounds_and_reaches_a_former_member(env: GroupBuyEnvi
     assert env.execute("bert", rpc(schemas.ListGroupBuys))["group_buys"] == []
     appoint_treasurer(env.net, "anna")
     rebate = env.execute("anna", rpc(RecordJournalEntry), kind="rebate", amount="3000", name="FAR Foods")["id"]
-    for year, total, message in (("2027", "81", "bert 80.00 EUR"), ("2026", "80", "to 0.00 EUR"), ("", "80", "either")):
+    for year, total, message in (("2027", "81", "bert 80.00 EUR"), ("2026", "80", "to 0.00 EUR")):
         with pytest.raises(NodeError, match=message):
             env.execute("anna", rpc(DivideRebate), rebate=rebate, report="", year=year, total=total)
+    with pytest.raises(NodeError, match="either"):
+        env.execute("anna", rpc(DivideRebate), rebate=rebate, report="bert;80", year="2027", total="80")
     parts = env.execute("anna", rpc(DivideRebate), rebate=rebate, report="", year="2027", total="80")["parts"]
     assert [row["amount"]["minor"] for row in parts] == [75_000, 37_500, 187_500]
 

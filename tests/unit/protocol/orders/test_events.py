@@ -114,6 +114,7 @@ OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
         "place": {"lat_e7": 1, "lon_e7": 1},
         "group_buy": "pool-1",
         "max_prices": [250],
+        "tolerances_bp": [1_000],
         "offer": bytes(16),
         "rfq": {"title": "Spring", "descriptions": ["200 kg rye"], "until_ms": 1},
         "postcode": "6000",

@@ -112,7 +112,7 @@ def test_cost_includes_deposits_and_shipping_by_value() -> None:
     assert costs == {"oil": ProductCost(24, 3_000, 300, 1_000), "tea": ProductCost(1, 1_000, 100)}
 
 
-def make_quote(*lines: tuple[str, int, int | str], fee_minor: int = 0) -> Any:
+def make_quote(*lines: tuple[str, int | Decimal, int | str], fee_minor: int = 0) -> Any:
     return {
         "lines": [{"sku": sku, "quantity": quantity, "unit_price_minor": price} for sku, quantity, price in lines],
         "shipping_methods": [{"fee_minor": fee_minor}],
