@@ -48,7 +48,7 @@ async def network(tmp_path: Path) -> AsyncIterator[ShopNetwork]:
     coop = LocalCoop(tmp_path)
     for shop, name in zip(coop.create(*MEMBERS), MEMBERS, strict=True):
         shop.run_operation(rpc(SetProfile), profile={"name": name, "address": "Quay 1\n20095 Hamburg", "country": "DE"})
-    coop.shops[0].run_operation(rpc(SetInvoiceSettings), **INVOICE_SETTINGS)
+        shop.run_operation(rpc(SetInvoiceSettings), **INVOICE_SETTINGS | {"name": name})
     coop.advance_time(2)
     for shop in coop.shops:  # in place of two votes
         roster = shop.context.require_membership().roster
