@@ -338,7 +338,7 @@ class CatalogReader:
 
     def _decode_listing(self, head: SignedHead, sku: str, listing: bytes, stock: bytes | None) -> ListingView | None:
         """Build a listing without ages from encoded records, or return None if it is invalid or hidden."""
-        member_id, prepared = head.stream.member_id, _prepare_listing(listing)
+        member_id, prepared = head.stream.member_id, prepare_listing(listing)
         if prepared is None or not self.visibility.shows_listing(member_id, sku, prepared):
             return None
         signed_at_ms = head.signed_at_ms
@@ -347,7 +347,7 @@ class CatalogReader:
             "member_name": self.get_member_name(member_id),
             "sku": sku,
             **prepared,
-            "stock": [] if stock is None else _prepare_stock(stock, signed_at_ms),
+            "stock": [] if stock is None else prepare_stock(stock, signed_at_ms),
             "as_of_ms": signed_at_ms,
             "state_root": head.state_root.hex(),
         }
@@ -589,7 +589,7 @@ def _list_public_fields(names: tuple[str, ...]) -> list[str]:
 
 
 @lru_cache(maxsize=512)
-def _prepare_listing(value: bytes) -> ListingView | None:
+def prepare_listing(value: bytes) -> ListingView | None:
     """Return the public fields and the price of an encoded listing, or None if it is invalid. The result is shared."""
     if (listing := _decode_record(LISTING, b"-", value)) is None:
         return None
@@ -599,7 +599,7 @@ def _prepare_listing(value: bytes) -> ListingView | None:
 
 
 @lru_cache(maxsize=256)  # Records from one import differ only in quantity.
-def _prepare_stock(value: bytes, signed_at_ms: int) -> list[StockView]:
+def prepare_stock(value: bytes, signed_at_ms: int) -> list[StockView]:
     """Return the stock at the default location, or none if its record is invalid. The result is shared."""
     if (stock := _decode_record(STOCK, b"-\0", value)) is None:
         return []

@@ -108,6 +108,12 @@ class Module(Manifest):
     """Whether its public paths exist only while it is enabled, so that only the operator can bring it into use."""
     entry_routes: Sequence[str] = ()
     """The files in `routes` that are exempt from that, because they require the operator's invitation."""
+    is_on_by_default: bool = False
+    """Whether it counts as enabled until the operator switches it off."""
+    api_paths: Sequence[str] = ()
+    """Prefixes outside `/api/` that programs call, and that therefore get neither error pages nor translations."""
+    parameter_prefix: str = ""
+    """How its policy parameters begin. A vote on one enables it. `parameters.py` has `get_label` and `check_value`."""
     requires: Sequence[str] = ()
     """The other modules that it may import."""
     collections: Sequence[str] = ()
@@ -186,3 +192,9 @@ def get_index(kind: IndexedField) -> Mapping[str, Sequence[tuple[Manifest, str]]
 def find_owner(definition: object) -> Module | None:
     """Return the module that defines a class or function, or None for one of the base."""
     return get_modules().get(definition.__module__.removeprefix("coopnode.modules.").partition(".")[0])
+
+
+def find_parameter_owner(name: str) -> Module | None:
+    """Return the module that interprets a policy parameter, or None."""
+    modules = (module for module in get_modules().values() if module.parameter_prefix)
+    return next((module for module in modules if name.startswith(module.parameter_prefix)), None)

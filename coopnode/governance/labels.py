@@ -14,6 +14,7 @@ from coopnode.catalog.categories.tree import Category, parse_parameter
 from coopnode.common import i18n
 from coopnode.common.branding import BRANDING_PARAMETER, read_branding
 from coopnode.common.confusables import clean_name
+from coopnode.common.features import find_parameter_owner
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor
 from coopnode.governance.schemas import ProposalEffectSchema, TallySchema, TieSchema, VotingRuleSchema
@@ -119,6 +120,8 @@ def get_parameter_label(name: str) -> str:
     }
     if name.startswith(CATEGORY_PREFIX):
         return _("the name of the category {category}", category=parse_parameter(name, "").id)
+    if name not in PARAMETERS and (module := find_parameter_owner(name)):
+        return str(module.load("parameters:get_label")(name))
     if name in PARAMETERS and name.startswith(SECRECY_PREFIX):
         return _("secret ballots for '{decision}' decisions", decision=name.removeprefix(SECRECY_PREFIX))
     fallback = _(PARAMETERS[name].description) if name in PARAMETERS else name.removeprefix(CRITERION_PREFIX)

@@ -15,6 +15,7 @@ from coopnode.catalog import member_names
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.branding import BRANDING_PARAMETER, parse_branding
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.features import find_parameter_owner
 from coopnode.common.money import format_minor, parse_money
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
@@ -295,7 +296,7 @@ def parse_parameter_value(name: str, text: str) -> int | str:
         parameter is not None and parameter.choices
     ):
         return text
-    return parsing.parse_policy_value(name, text)
+    return text if find_parameter_owner(name) else parsing.parse_policy_value(name, text)
 
 
 def resolve_candidate(tx: Transaction, context: NodeContext, text: str) -> bytes:

@@ -13,6 +13,7 @@ from typing import Any
 
 from coopnode.catalog.categories import tree
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.features import find_parameter_owner
 from coopnode.common.i18n import Message
 from coopnode.governance import labels, parsing
 from coopnode.governance.procedure.schedule import format_moment
@@ -40,6 +41,8 @@ def check_parameter_name(state: CoopState, name: str) -> None:
     """Reject a policy parameter that does not exist, unless its prefix marks it as new."""
     names = [*PARAMETERS, *state.policy_entries]
     if name in names or any(name.startswith(prefix) and name != prefix for prefix in _NEW_NAME_PREFIXES):
+        return
+    if find_parameter_owner(name):
         return
     if matches := get_close_matches(name.lower(), [*names, *(known.removesuffix("_bp") for known in names)], n=1):
         raise InvalidInputError(
@@ -177,6 +180,8 @@ def _check_parameter_value(state: CoopState, name: str, value: PolicyValue) -> N
         )
     if name.startswith(CATEGORY_PREFIX):
         tree.check_change(tree.build_tree(state.policy), tree.parse_parameter(name, str(value)))
+    if module := find_parameter_owner(name):
+        module.load("parameters:check_value")(state, name, value)
     if name == "teller_seats" and value not in TELLER_SEATS:
         raise InvalidInputError(
             "The number of tellers must be one of: {seats}.", seats=", ".join(map(str, TELLER_SEATS))

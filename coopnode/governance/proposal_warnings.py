@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Hashable, Iterable, Iterator, Mapping
 
+from coopnode.common.features import find_parameter_owner
 from coopnode.common.i18n import _
 from coopnode.core.trading_names import TradingNames
 from coopnode.governance import labels
@@ -40,7 +41,8 @@ def iter_warnings(
             actual=labels.format_duration(rule.window_ms),
         )
     name = get_parameter_name(effect)
-    if name and name not in PARAMETERS and not name.startswith((CATEGORY_PREFIX, CRITERION_PREFIX)):
+    is_known = name in PARAMETERS or name.startswith((CATEGORY_PREFIX, CRITERION_PREFIX)) or find_parameter_owner(name)
+    if name and not is_known:
         yield _("'{name}' is not a built-in parameter. Its value is recorded but has no automatic effect.", name=name)
     if (subject := _get_subject(effect)) is None:
         return

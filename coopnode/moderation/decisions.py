@@ -15,6 +15,7 @@ from coopnode.common.i18n import _
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
+from coopnode.core.trading_names import SHORT_ID_LENGTH
 from coopnode.governance import proposal_checks, service
 from coopnode.governance.operations import serialize_proposal
 from coopnode.governance.proposal_builder import resolve_member
@@ -46,7 +47,8 @@ MAX_RECORDS_PER_SITE = 1_000
 def hide_target(tx: Transaction, context: NodeContext, request: rpc_schemas.HideTarget) -> rpc_schemas.HidingResult:
     """Hide a listing or member, or change the reason. Raises InvalidInputError or NotFoundError."""
     reason = reports.parse_text(request.reason, "reason", is_required=True)
-    target, now_ms = _resolve_target(tx, context, request.member, request.sku), context.env.now_ms()
+    member_id = _resolve_seller(tx, context, request.member)
+    target, now_ms = _resolve_target(tx, context, member_id, request.sku), context.env.now_ms()
     if target.member_id == context.member_id:
         raise InvalidInputError("You cannot hide your own shop or products. Delete the product instead.")
     own = {record.target.record_key: record for record in visibility.list_own_hiding_records(tx, context)}
@@ -66,7 +68,7 @@ def hide_target(tx: Transaction, context: NodeContext, request: rpc_schemas.Hide
 
 def unhide_target(tx: Transaction, context: NodeContext, request: rpc_schemas.UnhideTarget) -> rpc_schemas.HidingResult:
     """End one of this operator's decisions. Raises NotFoundError."""
-    subject = resolve_member(tx, context, request.member), request.sku
+    subject = _resolve_seller(tx, context, request.member), request.sku
     for record in visibility.list_own_hiding_records(tx, context):
         if record.target[:2] == subject and not record.ended_ms:
             return _publish(tx, context, replace(record, ended_ms=context.env.now_ms()))
@@ -84,7 +86,7 @@ def _publish(tx: Transaction, context: NodeContext, record: HidingRecord) -> rpc
 def propose_hold(tx: Transaction, context: NodeContext, request: rpc_schemas.ProposeHold) -> ProposalView:
     """Submit a hold. An interim hold applies with the next block. Raises NodeError."""
     reason, roster = reports.parse_text(request.reason, "reason", is_required=True), context.require_membership().roster
-    target = _resolve_target(tx, context, request.member, request.sku)
+    target = _resolve_target(tx, context, resolve_member(tx, context, request.member), request.sku)
     if request.is_interim and not holds.is_steward(roster, context.member_id):
         raise NodeError("Only an elected steward can place a hold before the vote. You can propose one instead.")
     effect = ListingHold(kind="hold", member=target.member_id, for_ms=request.for_ms, interim=request.is_interim)
@@ -103,15 +105,28 @@ def propose_hold(tx: Transaction, context: NodeContext, request: rpc_schemas.Pro
     return serialize_proposal(tx, context, proposal)
 
 
-def _resolve_target(tx: Transaction, context: NodeContext, member: str, sku: str) -> ModerationTarget:
+def _resolve_seller(tx: Transaction, context: NodeContext, text: str) -> bytes:
+    """Find a member, or by ID a seller from outside the co-op who is reported or hidden here."""
+    try:
+        return resolve_member(tx, context, text)
+    except NotFoundError:
+        sellers = {row.member_id for row in tx.listing_reports.list_open()}
+        sellers |= {record.target.member_id for record in visibility.list_own_hiding_records(tx, context)}
+        matches = [seller for seller in sellers if len(text) >= SHORT_ID_LENGTH and seller.hex().startswith(text)]
+        if len(matches) != 1:
+            raise
+        return matches[0]
+
+
+def _resolve_target(tx: Transaction, context: NodeContext, member_id: bytes, sku: str) -> ModerationTarget:
     """Find a member or listing, even if it is hidden. A catalog that is not stored here may have any valid SKU."""
-    member_id = resolve_member(tx, context, member)
     if not sku:
         return ModerationTarget(member_id)
     if listing := _load_listing(tx, member_id, sku):
         return ModerationTarget(member_id, sku, compute_fingerprints(listing["title"], listing.get("gtin", "")))
-    may_exist = CatalogReader(tx, context).is_remote(member_id) or reports.is_reported(tx, member_id, sku)
-    if may_exist and parse_sku(sku.encode()) is not None:
+    if titles := [row.title for row in tx.listing_reports.list_open(member_id) if row.sku == sku]:
+        return ModerationTarget(member_id, sku, compute_fingerprints(titles[-1]))
+    if CatalogReader(tx, context).is_remote(member_id) and parse_sku(sku.encode()) is not None:
         return ModerationTarget(member_id, sku)
     raise NotFoundError("This member has no product with the SKU '{sku}'.", sku=truncate_input(sku)).for_field("sku")
 

@@ -9,6 +9,7 @@ from typing import ClassVar, Generic, TypeVar
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
+from coopnode.catalog.listing_views import ListingView
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.features import Module, Providers, get_modules
 from coopnode.core.host import NodeHost
@@ -40,6 +41,10 @@ class ModuleService(Generic[NodeT_co]):
     async def list_domains(self) -> Mapping[str, DataDirectory]:
         """Return the further domains that it serves, each with the data directory of the member that it belongs to."""
         return {}
+
+    async def find_external_listing(self, member_id: bytes, sku: str) -> ListingView | None:
+        """Return a listing from outside the co-op that it shows to buyers, who can therefore report it."""
+        return None
 
     def list_hosted_members(self) -> Mapping[bytes, DataDirectory]:
         """Return the other members whose data is on this machine. Unlike the rest, it runs on a worker thread."""
@@ -81,6 +86,8 @@ class ModuleServices:
             return
         with suppress(StorageError):  # reported by whatever needs the database
             for module in await self._node.read(self._list_due):
+                if module.parameter_prefix:
+                    await self._node.write(lambda tx, module: tx.modules.enable(module), module)
                 if service_type := SERVICES.find(module.name):
                     self.get(service_type)
                 self._unused = [other for other in self._unused if other is not module]
@@ -92,8 +99,15 @@ class ModuleServices:
         return [
             module
             for module in self._unused
-            if tx.modules.is_active(module) or (is_first and module.is_configured(context.config, context.data_dir))
+            if tx.modules.is_active(module)
+            or (is_first and module.is_configured(context.config, context.data_dir))
+            or (module.parameter_prefix and self._is_voted(module) and not tx.modules.was_enabled(module))
         ]
+
+    def _is_voted(self, module: Module) -> bool:
+        membership = self._node.context.membership
+        policy = {} if membership is None else membership.roster.policy
+        return any(value for name, value in policy.items() if name.startswith(module.parameter_prefix))
 
     async def start(self) -> None:
         """Enable the modules that the settings call for, and start all services."""

@@ -26,6 +26,7 @@ import os
 import re
 import socket
 from collections.abc import Awaitable, Callable, Iterable
+from concurrent.futures import Executor
 from enum import StrEnum
 from types import SimpleNamespace
 from typing import NoReturn
@@ -277,9 +278,10 @@ def filter_advertised_urls(urls: Iterable[str], invitation_urls: Iterable[str]) 
 # HTTP client
 
 
-async def resolve_host(name: str) -> list[str]:
+async def resolve_host(name: str, executor: Executor | None = None) -> list[str]:
     """Resolve a host name with the system resolver."""
-    address_infos = await asyncio.get_running_loop().getaddrinfo(name, None, type=socket.SOCK_STREAM)
+    loop = asyncio.get_running_loop()
+    address_infos = await loop.run_in_executor(executor, socket.getaddrinfo, name, None, 0, socket.SOCK_STREAM)
     return list(dict.fromkeys(str(sockaddr[0]) for *_, sockaddr in address_infos))
 
 

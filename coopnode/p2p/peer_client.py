@@ -11,6 +11,7 @@ import hashlib
 import io
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack
 from contextvars import ContextVar
 from enum import Enum, auto
@@ -26,6 +27,7 @@ from msgspec import Struct
 from coopnode.core.context import NodeContext
 from coopnode.core.local_coop_state import get_recorded_identity_id
 from coopnode.p2p.address_policy import (
+    AddressKind,
     AddressNotAllowedError,
     AddressPolicy,
     HostLookup,
@@ -294,3 +296,24 @@ async def read_limited_body(response: aiohttp.ClientResponse, max_bytes: int) ->
         if len(data) > max_bytes:
             raise ValueError("the response is too large")
     return bytes(data)
+
+
+_resolve_stranger = partial(resolve_host, executor=ThreadPoolExecutor(16, "dns"))
+"""A lookup cannot be canceled, so a silent name server must not occupy the threads that pages need."""
+
+
+async def fetch_untrusted(url: str, max_bytes: int, kind: AddressKind = AddressKind.PUBLIC) -> bytes | None:
+    """Download from a stranger, at one kind of address and without redirects. The caller sets the deadline.
+
+    Returns None for status 404. Raises ConnectionError for any other failure.
+    """
+    try:
+        async with (
+            open_client(AddressPolicy(frozenset({kind}), strict=False), _resolve_stranger) as client,
+            client.get(url, headers={hdrs.ACCEPT_ENCODING: "identity"}, auto_decompress=False) as response,
+        ):
+            if response.status not in (200, 404):
+                raise ValueError(f"status {response.status}")
+            return await read_limited_body(response, max_bytes) if response.status == 200 else None
+    except (aiohttp.ClientError, AddressNotAllowedError, OSError, ValueError) as error:
+        raise ConnectionError(type(error).__name__) from None  # its text may contain the URL

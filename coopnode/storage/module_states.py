@@ -68,7 +68,12 @@ class ModuleStateTable:
 
 @cache
 def _build_query() -> str:
-    return "SELECT /* cached */ name, is_enabled FROM module_states" + "".join(
+    defaults = "".join(
+        f" UNION ALL SELECT '{name}', {_ENABLED} WHERE NOT EXISTS (SELECT 1 FROM module_states WHERE name = '{name}')"
+        for name, module in get_modules().items()
+        if module.is_on_by_default
+    )
+    return f"SELECT /* cached */ name, is_enabled FROM module_states{defaults}" + "".join(
         f" UNION ALL SELECT '{name}', {_PUBLISHED}"
         f" WHERE EXISTS (SELECT 1 FROM collections WHERE name = '{collection}' AND count > 0)"
         for name, module in get_modules().items()

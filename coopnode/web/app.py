@@ -71,6 +71,7 @@ def create_app(node: NodeRuntime) -> web.Application:
     request_metrics, readiness = RequestMetrics(), ReadinessChecker(node)
     metrics = MetricsCollector(node, request_metrics, readiness)
     before_cache = _create_module_middleware(node, is_after_cache=False)
+    search_limit = fair_queue.create_search_limit_middleware(node)
     middlewares: list[Middleware] = [
         request_metrics.create_middleware(),
         fair_queue.create_fair_queue_middleware(),
@@ -81,7 +82,7 @@ def create_app(node: NodeRuntime) -> web.Application:
         responses.negotiation_middleware,
         before_cache,
         response_cache.create_cache_middleware(node, response_cache.ResponseCache()),
-        fair_queue.create_search_limit_middleware(node),
+        search_limit,
     ]
     # Both applications use the same middleware instances, so a client has one quota whichever way it asks.
     tunnel_app = _create_base_app(
@@ -96,7 +97,7 @@ def create_app(node: NodeRuntime) -> web.Application:
         readiness,
     )
     app.cleanup_ctx.append(partial(request_metrics.lag_monitor_context, node.context.tasks))
-    app[METRICS_KEY], app[TUNNEL_APP_KEY] = metrics, tunnel_app
+    app[METRICS_KEY], app[TUNNEL_APP_KEY], app[fair_queue.SEARCH_LIMIT_KEY] = metrics, tunnel_app, search_limit
     app.router.add_get(CHANNEL_PATH, _create_channel_handler(node))
     app.router.add_routes(endpoints.create_routes(node, readiness, metrics))
     route_groups.add_route_groups(app, tunnel_app, services)

@@ -20,6 +20,7 @@ _SHARED_WITH_TUNNEL = ("api.catalog", "api.products", "services.image_proxy")
 def add_route_groups(app: web.Application, tunnel_app: web.Application, services: WebServices) -> None:
     """Register the routes of the public application, and of the one behind the HTTP tunnel."""
     node = services.node
+    enabled_at_version: dict[Module, int] = {}
 
     @cache  # both applications share the handlers, and so their limits
     def create_routes(manifest: Manifest, file: str) -> list[web.RouteDef]:
@@ -31,8 +32,13 @@ def add_route_groups(app: web.Application, tunnel_app: web.Application, services
         return list(manifest.import_file(file).create_routes(AdminAuth(node)))
 
     async def is_enabled(module: Module) -> bool:
-        is_running = any(find_owner(type(service)) is module for service in node.services)
-        return is_running or await node.read(lambda tx: tx.modules.is_enabled(module))
+        version = node.context.database.version
+        if enabled_at_version.get(module) != version:
+            is_running = any(find_owner(type(service)) is module for service in node.services)
+            if not is_running and not await node.read(lambda tx: tx.modules.is_enabled(module)):
+                return False
+            enabled_at_version[module] = version
+        return True
 
     def create_plaintext_peer_routes() -> list[web.RouteDef]:
         public, tunnel_only = services.get(_create_peer_routes)

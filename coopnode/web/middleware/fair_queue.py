@@ -41,6 +41,8 @@ PACING_INTERVAL_S = 0.005
 """Delay between a busy client's requests. The resulting rate exceeds any rate limit but is far below capacity."""
 TOO_MANY_REQUESTS_TEXT = "Too many requests. Wait a moment and try again.\n"
 SLOT_KEY = web.RequestKey("slot", ExitStack)
+SEARCH_LIMIT_KEY = web.AppKey[Middleware]("search_limit")
+_IS_SEARCH_KEY = web.RequestKey("is_search", bool)
 MAX_QUEUED_SEARCHES = 256
 """Total across all clients. Beyond this, the longest queue is shed first."""
 MAX_LOCAL_SEARCHES, MAX_FORWARDED_SEARCHES = 2 * MAX_CONCURRENT_REQUESTS, 32
@@ -156,7 +158,7 @@ def create_search_limit_middleware(node: NodeRuntime) -> Middleware:
     @web.middleware
     async def limit_searches(request: web.Request, handler: Handler) -> web.StreamResponse:
         resource, client = request.match_info.route.resource, get_client_key(request)
-        if resource is None or resource.canonical not in SEARCH_ROUTES:
+        if resource is None or (resource.canonical not in SEARCH_ROUTES and _IS_SEARCH_KEY not in request):
             return await handler(request)
         is_full_replica = node.context.scope.replica is ReplicaMode.FULL
         if not limiters:
@@ -176,6 +178,12 @@ def create_search_limit_middleware(node: NodeRuntime) -> Middleware:
             raise NodeError("Search is busy right now. Try again in a few seconds.", status=503, code="busy") from error
 
     return limit_searches
+
+
+async def run_as_search(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Apply the limits of `SEARCH_ROUTES` to a request whose body, once read, turns out to ask for a search."""
+    request[_IS_SEARCH_KEY] = True
+    return await request.app[SEARCH_LIMIT_KEY](request, handler)
 
 
 async def _handle_if_connected(request: web.Request, handler: Handler) -> web.StreamResponse:

@@ -24,6 +24,7 @@ from coopnode.catalog.search.index import CorruptIndexError
 from coopnode.common import i18n
 from coopnode.common.clients import current_client
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.features import get_modules
 from coopnode.common.i18n import Message
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.peer_client import LISTINGS_PATH, SEARCH_PATH
@@ -71,12 +72,14 @@ _HEADER_FORMATS = {
     hdrs.CONTENT_TYPE: re.compile(r"(?!(?:[^(]*\(){9})(?!.*(?:\*\s*=|=\?))[\t -~]{0,400}"),
 }
 """Content-Type goes to Python's email parser, which recurses on comments and decodes RFC 2047 and RFC 2231 values."""
+_MODULE_API_PATHS = [path for module in get_modules().values() for path in module.api_paths]
+_API_PATHS = ("/api/", "/coop/", "/gossip/", "/circuit/", *_MODULE_API_PATHS)
 _BROKEN_ESCAPE = re.compile("%(?![0-9A-Fa-f]{2})")
 
 
 def is_api_request(request: web.Request) -> bool:
     """Return whether the request is for a machine-readable endpoint rather than a web page."""
-    return request.path.startswith(("/api/", "/coop/", "/gossip/", "/circuit/"))
+    return request.path.startswith(_API_PATHS)
 
 
 async def add_security_headers(request: web.Request, response: web.StreamResponse) -> None:

@@ -20,6 +20,7 @@ from coopnode.catalog import opening_hours, unit_prices, variants
 from coopnode.catalog.listing_views import ListingView, PriceView, require_price
 from coopnode.catalog.schemas import ListingPriceSchema, PriceSchema, UnitPriceSchema
 from coopnode.common import i18n, image_processing, regions, units
+from coopnode.common.features import find_parameter_owner
 from coopnode.common.i18n import format_day
 from coopnode.common.money import format_amount, format_base_price, format_money, format_number
 from coopnode.common.schemas import Json
@@ -285,6 +286,9 @@ def format_member_status(status: str) -> str:
 
 def format_policy_name(policy: PolicyParameterSchema) -> str:
     """Return the name of a policy parameter for use as a heading."""
+    if not policy.description and (module := find_parameter_owner(policy.name)):
+        label: str = module.load("parameters:get_label")(policy.name)
+        return label[:1].upper() + label[1:]
     titles = {
         "fee_bp": _("Fee on members' sales"),
         "central_billing": _("Whether members pay each other through the monthly statement"),

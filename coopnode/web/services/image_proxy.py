@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from functools import cached_property
 from hashlib import sha256
 
@@ -45,6 +45,8 @@ MAX_CONCURRENT_RESIZES = 2
 """Decoding takes tens of milliseconds of CPU time, and large images use a lot of memory."""
 MAX_IMAGE_INDEX = 31
 NOT_FOUND_MESSAGE = "Image not found."
+OriginalFetcher = Callable[[bytes, str], Awaitable[bytes | None]]
+"""Replaces `ImageProxy.fetch_original`. It must check the hash, because the cache is shared."""
 _HASH = re.compile(r"[0-9a-f]{64}")
 
 
@@ -65,11 +67,13 @@ class ImageProxy:
     def _fetcher(self) -> ImageFetcher:
         return ImageFetcher(self._node, self._node.forwarder)
 
-    async def respond(self, member_id: bytes, source: str | None, size_px: int, max_age_s: int) -> web.Response:
+    async def respond(
+        self, member_id: bytes, source: str | None, size_px: int, max_age_s: int, fetch: OriginalFetcher | None = None
+    ) -> web.Response:
         """Return the image at a URL, or with a hex SHA-256 on a member's node. Raises NotFoundError, also for None."""
         if not source:
             raise NotFoundError(NOT_FOUND_MESSAGE)
-        return create_image_response(await self._get_resized(member_id, source, size_px), max_age_s)
+        return create_image_response(await self._get_resized(member_id, source, size_px, fetch), max_age_s)
 
     def find_original(self, digest: str) -> tuple[bytes, bytes | None]:
         """Return the member on this machine who has an image, and the image, or None."""
@@ -80,14 +84,14 @@ class ImageProxy:
                         return member_id, data
         return self._node.context.member_id, data
 
-    async def _get_resized(self, member_id: bytes, source: str, size_px: int) -> bytes:
+    async def _get_resized(self, member_id: bytes, source: str, size_px: int, fetch: OriginalFetcher | None) -> bytes:
         """Return a resized image, from the cache if possible. Raises NotFoundError."""
         cache_key = f"{sha256(source.encode()).hexdigest()}-{size_px}"
         data = await asyncio.to_thread(self._store.get_cached_image, cache_key)
         if data is None:
             if cache_key not in self._in_flight:
                 self._in_flight[cache_key] = asyncio.create_task(
-                    self._fetch_and_resize(member_id, source, size_px, cache_key)
+                    self._fetch_and_resize(member_id, source, size_px, cache_key, fetch or self.fetch_original)
                 )
                 self._in_flight[cache_key].add_done_callback(lambda _: self._in_flight.pop(cache_key))
             data = await asyncio.shield(
@@ -97,9 +101,11 @@ class ImageProxy:
             raise NotFoundError(NOT_FOUND_MESSAGE)
         return data
 
-    async def _fetch_and_resize(self, member_id: bytes, source: str, size_px: int, cache_key: str) -> bytes | None:
+    async def _fetch_and_resize(
+        self, member_id: bytes, source: str, size_px: int, cache_key: str, fetch: OriginalFetcher
+    ) -> bytes | None:
         """Fetch, resize and cache an image. Returns None if it is unavailable or invalid."""
-        original_data = await self._fetch_original(member_id, source)
+        original_data = await fetch(member_id, source)
         if original_data is None:
             return None
         try:
@@ -111,7 +117,8 @@ class ImageProxy:
         await asyncio.to_thread(self._store.cache_image, cache_key, data)
         return data
 
-    async def _fetch_original(self, member_id: bytes, source: str) -> bytes | None:
+    async def fetch_original(self, member_id: bytes, source: str) -> bytes | None:
+        """Return an image as its seller published it, or None. It is not cached."""
         if "://" in source:
             return await self._fetcher.fetch_from_url(member_id, source, MAX_IMAGE_BYTES)
         if not _HASH.fullmatch(source):

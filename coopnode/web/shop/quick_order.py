@@ -16,7 +16,7 @@ from coopnode.inventory.importers import archives
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart import estimate, quick_order
 from coopnode.sales.cart.models import MAX_CART_ITEMS, ShoppingCart
-from coopnode.sales.cart.quick_order import QuickOrderLine, QuickOrderMatcher
+from coopnode.sales.cart.quick_order import QuickOrderLine, QuickOrderMatcher, QuickOrderMatches
 from coopnode.storage import Transaction
 from coopnode.web.middleware import csrf
 from coopnode.web.rendering.headers import mark_no_store
@@ -86,6 +86,11 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 def build_review(tx: Transaction, node: NodeRuntime, catalog: CatalogReader, lines: Sequence[QuickOrderLine]) -> Json:
     """Match and price the lines of a quick order for the review page. Raises InvalidInputError."""
     matches = QuickOrderMatcher(tx, node.context, catalog, SearchService(node.indexer, node.context)).match_lines(lines)
+    return price_matches(tx, node, catalog, matches) | {"form": {"text": "\n".join(map(str, lines))}}
+
+
+def price_matches(tx: Transaction, node: NodeRuntime, catalog: CatalogReader, matches: QuickOrderMatches) -> Json:
+    """Return the values of the review page. Raises InvalidInputError."""
     cart = ShoppingCart().add_items(matches.items)
     parts = estimate.estimate_cart(tx, node.context, cart, {}, customer_id=catalog.customer_id)
     seller_carts = [estimate.build_seller_cart(part, catalog) for part in parts]
@@ -99,6 +104,5 @@ def build_review(tx: Transaction, node: NodeRuntime, catalog: CatalogReader, lin
             PriceSchema.from_minor(part.compute_total(-1).total_minor, part.currency) if part.can_be_ordered else None
             for part in parts
         ],
-        "form": {"text": "\n".join(map(str, lines))},
         "note": listing_lookup.get_outage_note(node),
     }

@@ -39,6 +39,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def find_listing(fields: Form) -> ListingView:
         member_id, sku = parse_member_id(fields.get("member", "")), fields.get("sku", "")
+        for service in node.services:
+            if listing := await service.find_external_listing(member_id, sku):
+                return listing
         return await node.read(
             lambda tx: listing_lookup.require_listing(CatalogReader(tx, node.context, cache), member_id, sku)
         )
