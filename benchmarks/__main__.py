@@ -28,7 +28,7 @@ from benchmarks.reconnect import benchmark_reconnect
 from benchmarks.relevance import benchmark_relevance
 from benchmarks.replication import measure_replication
 from benchmarks.results import BenchmarkResult, format_table, save_json
-from benchmarks.search_page import benchmark_search_page
+from benchmarks.search_page import benchmark_mcp_search, benchmark_search_page
 from benchmarks.search_speed import benchmark_search_speed
 from benchmarks.secret_ballots import benchmark_secret_ballots
 from benchmarks.shopping_lists import benchmark_shopping_lists
@@ -136,6 +136,7 @@ def build_suites(
         "propagation": benchmark_propagation,
         "orders": lambda: benchmark_orders(600, 1_000),
         "backup": benchmark_backup,
+        "mcp-search": benchmark_mcp_search,
         "search-page": benchmark_search_page,
         "contract-prices": lambda: benchmark_contract_prices(count),
         "admin": lambda: benchmark_admin_pages(count),

@@ -1,4 +1,4 @@
-"""Benchmark what a search page costs beyond the API's answer to the same search. The target is 2 ms of CPU time.
+"""Benchmark what a search costs as a page and through MCP, beyond the API's answer to the same search.
 
 The node and the client run in this process, so both figures include the client's share.
 """
@@ -10,6 +10,7 @@ import os
 import statistics
 import tempfile
 import time
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -20,6 +21,7 @@ from coopnode.web.shop.catalog import PRODUCTS_PER_PAGE
 from tests.unit.web.harness import LocalCoop, Record, running_node, stock_record
 
 TARGET_MS = 2
+TARGET_MCP_RATIO = 1.3
 LISTING_COUNT = 3_000
 QUERY_COUNT = 100
 
@@ -27,10 +29,7 @@ QUERY_COUNT = 100
 def benchmark_search_page() -> Iterator[BenchmarkResult]:
     """Measure the median CPU time of uncached searches that fill a page, as a page and as JSON."""
     with tempfile.TemporaryDirectory() as directory:
-        coop, generator = LocalCoop(Path(directory)), ListingGenerator(1)
-        for shop in coop.create("Mill", "Hardware Store", "Bicycle Workshop"):
-            shop.publish_records(_generate_records(generator, LISTING_COUNT // 3))
-        coop.sync()
+        coop, generator = _create_coop(Path(directory))
         api_ms, page_ms = asyncio.run(_measure(coop, generator))
         coop.close()
     params = {"listings": LISTING_COUNT, "load": round(os.getloadavg()[0], 1)}
@@ -38,6 +37,54 @@ def benchmark_search_page() -> Iterator[BenchmarkResult]:
     yield BenchmarkResult("search, page", statistics.median(page_ms), "ms CPU", None, "", params)
     extra_ms = statistics.median(page - api for api, page in zip(api_ms, page_ms, strict=True))
     yield BenchmarkResult("  extra for the page", extra_ms, "ms CPU", TARGET_MS, "target", params)
+
+
+def benchmark_mcp_search() -> Iterator[BenchmarkResult]:
+    """Measure the median CPU time of uncached searches through MCP and the API. MCP has no facets."""
+    with tempfile.TemporaryDirectory() as directory:
+        coop, generator = _create_coop(Path(directory))
+        medians_ms = asyncio.run(_measure_mcp(coop, generator))
+        coop.close()
+    params = {"listings": LISTING_COUNT, "results": 20, "load": round(os.getloadavg()[0], 1)}
+    for name, median_ms in medians_ms.items():
+        yield BenchmarkResult(f"search, {name}", median_ms, "ms CPU", None, "", params)
+    for name in ("API", "API without facets"):
+        ratio = medians_ms["MCP"] / medians_ms[name]
+        yield BenchmarkResult(f"  MCP / {name}", ratio, "times", TARGET_MCP_RATIO, "target", params)
+
+
+async def _measure_mcp(coop: LocalCoop, generator: ListingGenerator) -> dict[str, float]:
+    times_ms: dict[str, list[float]] = {"API": [], "API without facets": [], "MCP": []}
+    uses = Counter[str]()
+    async with running_node(coop.shops[0], index_timeout_s=600) as node:
+        while (count := len(times_ms["MCP"])) < 3 * QUERY_COUNT:
+            word = generator.random_words(1)
+            if (await node.json(f"/api/v1/products?q={word}"))["total"] < 20 or uses[word] >= 10:
+                continue
+            uses[word] += 1
+            spaces = 2 * uses[word]  # They make each request new to the caches of responses and of search results.
+            search = {"query": word + " " * (spaces + 1), "pagination": {"limit": 20}}
+            params = {"name": "search_catalog", "arguments": {"catalog": search}}
+            path = f"/api/v1/products?q={word}{'+' * spaces}"
+            requests = [
+                ("API", "GET", path, None),
+                ("API without facets", "GET", f"{path}&facets=0", None),
+                ("MCP", "POST", "/mcp", {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params}),
+            ]
+            for name, method, target, body in requests[count % 3 :] + requests[: count % 3]:  # each is first in turn
+                start_s = time.process_time()
+                response = await node.request(method, target, json=body)
+                times_ms[name].append((time.process_time() - start_s) * 1_000)
+                assert '"products":[{' in response.text, response.text
+    return {name: statistics.median(times) for name, times in times_ms.items()}
+
+
+def _create_coop(directory: Path) -> tuple[LocalCoop, ListingGenerator]:
+    coop, generator = LocalCoop(directory), ListingGenerator(1)
+    for shop in coop.create("Mill", "Hardware Store", "Bicycle Workshop"):
+        shop.publish_records(_generate_records(generator, LISTING_COUNT // 3))
+    coop.sync()
+    return coop, generator
 
 
 def _generate_records(generator: ListingGenerator, count: int) -> Iterator[Record]:

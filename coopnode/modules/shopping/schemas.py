@@ -122,6 +122,7 @@ class ListLineSchema(ApiResponse, frozen=True, kw_only=True):
     ]
     is_stale: Annotated[bool, describe_field("The chosen product is unavailable, so another is substituted.")]
     products: tuple[ListCandidateSchema, ...]
+    cart_item: Annotated[str, describe_field("What to buy, as member:quantity:sku. Empty if nothing is.")] = ""
 
 
 class ListMatchResponse(ApiResponse, frozen=True, kw_only=True):

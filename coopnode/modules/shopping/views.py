@@ -6,6 +6,7 @@ from coopnode.catalog.listing_views import require_price
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.catalog.seller_share import share_first_page
 from coopnode.modules.shopping import labels, schemas
+from coopnode.modules.shopping.filters import get_list_cart_fields
 from coopnode.modules.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
 from coopnode.modules.shopping.models import get_line_key
 from coopnode.modules.shopping.optimality import OptimalityReport
@@ -26,6 +27,7 @@ def serialize_line_match(match: LineMatch) -> schemas.ListLineSchema:
         choices=tuple(str(product.number) for product in match.choices),
         is_stale=match.is_stale,
         products=tuple(_serialize_product(product, match.required) for product in match.products),
+        cart_item=dict(get_list_cart_fields([match])).get("add", ""),
     )
 
 

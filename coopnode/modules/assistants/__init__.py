@@ -1,0 +1,15 @@
+"""Shopping assistants read the catalog: the Universal Commerce Protocol (UCP) over the Model Context Protocol (MCP)."""
+
+from coopnode.common.features import Module
+from coopnode.common.i18n import Message
+
+MODULE = Module(
+    __name__,
+    title=Message("Shopping assistants"),
+    description=Message("Let buyers' AI assistants search the catalog at /mcp and suggest a cart."),
+    is_opt_in=True,
+    is_on_by_default=True,
+    requires=["shopping"],  # only for `plan_shopping_list`, which is left out if that is not installed
+    routes={"api": ["/mcp$", "/.well-known/ucp$"], "shop": ["/buy$", "/buy/", "/cart/review$"]},
+    api_paths=["/mcp", "/.well-known/ucp"],
+)
