@@ -1,0 +1,59 @@
+"""What this node knows and has decided about partners."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+from msgspec.structs import astuple
+
+from coopnode.storage.module_table import ModuleTable
+
+
+class PartnerStateRow(Struct, frozen=True):
+    """What a state proof has shown."""
+
+    coop_id: bytes
+    name: str = ""
+    slot: int = 0
+    voted_for: bytes = b""
+    """Our co-op's ID if the partner's policy names it. A successor has another."""
+    checked_at_ms: int = 0
+
+
+class PartnerSellerRow(Struct, frozen=True):
+    """A member of a partner."""
+
+    local_id: bytes
+    coop_id: bytes
+    member_id: bytes
+
+
+class PartnerTable(ModuleTable):
+    """Access to the module's tables."""
+
+    def get_state(self, coop_id: bytes) -> PartnerStateRow:
+        """Return a partner's state, which is empty until one is proved."""
+        row = self._get(PartnerStateRow, "SELECT /* cached */ * FROM partner_states WHERE coop_id = ?", (coop_id,))
+        return row or PartnerStateRow(coop_id)
+
+    def save_state(self, row: PartnerStateRow) -> None:
+        """Store a state, unless a later block has been seen."""
+        if row.slot >= self.get_state(row.coop_id).slot:
+            self._execute("INSERT OR REPLACE INTO partner_states VALUES (?, ?, ?, ?, ?)", astuple(row))
+
+    def list_blocks(self) -> list[str]:
+        """Return the disabled URLs and hex co-op IDs."""
+        return self._list(str, "SELECT /* cached */ target FROM partner_blocks ORDER BY target")
+
+    def set_blocked(self, target: str, is_blocked: bool) -> None:
+        """Disable or enable a URL or hex co-op ID."""
+        self._execute("DELETE FROM partner_blocks WHERE target = ?", (target,))
+        if is_blocked:
+            self._execute("INSERT INTO partner_blocks VALUES (?)", (target,))
+
+    def get_seller(self, local_id: bytes) -> PartnerSellerRow | None:
+        """Return a seller, or None."""
+        return self._get(PartnerSellerRow, "SELECT * FROM partner_sellers WHERE local_id = ?", (local_id,))
+
+    def add_seller(self, row: PartnerSellerRow) -> None:
+        """Record a seller. Idempotent."""
+        self._execute("INSERT OR IGNORE INTO partner_sellers VALUES (?, ?, ?)", astuple(row))
