@@ -12,8 +12,10 @@ from coopnode.core.context import NodeContext
 from coopnode.core.rpc import query
 from coopnode.inventory.rpc_schemas import ExportedFile, ExportInventory
 from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 
 if TYPE_CHECKING:
@@ -48,8 +50,14 @@ def export_inventory(tx: Transaction, context: NodeContext, request: ExportInven
 class InventorySnapshot:
     """The member's listings in SKU order. They stay encoded in memory and are decoded during iteration."""
 
-    def __init__(self, tx: Transaction, context: NodeContext) -> None:
-        self._records = {name: own_records.get_own_records(tx, context, name) for name in (LISTING, STOCK)}
+    def __init__(self, tx: Transaction, context: NodeContext, *, is_published: bool = False) -> None:
+        stream = StreamId(context.member_id, STREAM_PUBLIC)
+        self._records = {
+            name: dict(sorted(tx.catalogs.iter_records(stream, name)))
+            if is_published
+            else own_records.get_own_records(tx, context, name)
+            for name in (LISTING, STOCK)
+        }
 
     def __len__(self) -> int:
         return len(self._records[LISTING])

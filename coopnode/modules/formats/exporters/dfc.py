@@ -6,6 +6,7 @@ the one that a shop advertises, because Open Food Network shows it to buyers as 
 
 from __future__ import annotations
 
+from base64 import urlsafe_b64encode
 from collections.abc import Iterable, Iterator
 from decimal import Decimal
 from typing import Any
@@ -21,6 +22,9 @@ from coopnode.modules.formats.exporters.dfc_product_types import find_product_ty
 from coopnode.protocol.catalog.listings import ListingRecord
 
 CONTEXT = "https://w3id.org/dfc/ontology/context/context_1.16.0.json"
+CATALOG_PATH = "/api/dfc/Enterprises/{member}/SuppliedProducts"
+"""Open Food Network finds the catalog by dropping the last path segment of a product's ID."""
+UNLIMITED_STOCK = -1
 UNITS = {
     "C62": "Piece",
     "PR": "Pair",
@@ -73,7 +77,7 @@ def write_catalog(listings: Iterable[ImportedListing], seller_info: ExportSeller
     enterprise = {"@id": seller, "@type": "dfc-b:Enterprise", "dfc-b:name": seller_info.name}
     yield f'{{"@context":"{CONTEXT}","@graph":[\n{_encode_node(enterprise)}'
     for product_listing in listings:
-        for node in _build_nodes(product_listing, seller_info.listing_url(product_listing.sku), seller):
+        for node in _build_nodes(product_listing, seller_info, seller):
             yield f",\n{_encode_node(node)}"
     yield "\n]}\n"
 
@@ -82,16 +86,18 @@ def _encode_node(node: dict[str, Any]) -> str:
     return _ENCODER.encode({name: value for name, value in node.items() if value not in (None, "", [])}).decode()
 
 
-def _build_nodes(product_listing: ImportedListing, listing_url: str, seller: str) -> Iterator[dict[str, Any]]:
+def _build_nodes(product_listing: ImportedListing, seller_info: ExportSeller, seller: str) -> Iterator[dict[str, Any]]:
     listing, stock = product_listing.listing, _total_stock(product_listing)
-    product, item, offer = listing_url, f"{listing_url}#item", f"{listing_url}#offer"
+    catalog_url = seller_info.url.rstrip("/") + CATALOG_PATH.format(member=seller_info.member)
+    product = f"{catalog_url}/{urlsafe_b64encode(product_listing.sku.encode()).decode().rstrip('=')}"
+    item, offer = f"{product}#item", f"{product}#offer"
     yield {
         "@id": product,
         "@type": "dfc-b:SuppliedProduct",
         "dfc-b:name": listing["title"],
         "dfc-b:description": listing.get("text"),
         "dfc-b:hasType": f"dfc-pt:{product_type}" if (product_type := find_product_type(listing)) else None,
-        "dfc-b:URL": listing.get("url") or listing_url,
+        "dfc-b:URL": listing.get("url") or seller_info.listing_url(product_listing.sku),
         "dfc-b:hasQuantity": _build_quantity(listing),
         "dfc-b:image": listing.get("image_urls"),
         "dfc-b:referencedBy": item,
@@ -134,11 +140,11 @@ def _build_quantity(listing: ListingRecord) -> dict[str, Any]:
     return {"@type": "dfc-b:QuantitativeValue", "dfc-b:hasUnit": f"dfc-m:{unit}", "dfc-b:value": value}
 
 
-def _total_stock(product_listing: ImportedListing) -> Decimal | int | None:
-    """Return the total quantity at all locations: 0 if sold out, None if untracked."""
+def _total_stock(product_listing: ImportedListing) -> Decimal | int:
+    """Return the total quantity at all locations: 0 if sold out, `UNLIMITED_STOCK` if untracked."""
     quantities = [level.quantity_milli for level in product_listing.stock if level.quantity_milli is not None]
     if any(level.available for level in product_listing.stock) or not product_listing.stock:
-        return None
+        return UNLIMITED_STOCK
     return _from_milli(sum(quantities))
 
 

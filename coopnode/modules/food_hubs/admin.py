@@ -1,0 +1,24 @@
+"""The admin page with the catalog's address."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.common.permissions import Permission
+from coopnode.modules.food_hubs import MODULE
+from coopnode.modules.formats.exporters.dfc import CATALOG_PATH
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.pages import AdminPage, PageValues
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the admin route."""
+
+    async def load(_request: web.Request, _form: Form) -> PageValues:
+        """Show the address that a hub imports."""
+        path = CATALOG_PATH.format(member=admin.node.context.member_id.hex())
+        return lambda tx, _catalog: {"catalog_path": path, "is_on": tx.modules.is_enabled(MODULE)}
+
+    yield AdminPage(admin, "/admin/food-hubs", "admin/food_hubs.html", load).route(Permission.PRODUCTS_READ)
