@@ -50,6 +50,7 @@ nav:
       - sellers/categories.md
       - sellers/pricing.md
       - sellers/feeds.md
+      - sellers/food-hubs.md
       - sellers/till-and-erp.md
       - sellers/orders.md
       - sellers/delivery.md
@@ -71,6 +72,7 @@ nav:
       - buyers/punchout.md
       - buyers/quick-order.md
       - buyers/shopping-lists.md
+      - buyers/assistants.md
       - buyers/goal-rooms.md
   - Members:
       - members/membership.md
@@ -82,6 +84,7 @@ nav:
       - members/treasury.md
       - members/ownership.md
       - members/group-buys.md
+      - members/partners.md
   - Operators:
       - operators/installation.md
       - operators/terminal-tutorial.md

@@ -82,6 +82,7 @@ SLOW_PATHS = (
     "unit/modules/hub/postgres/test_upgrades.py",
     "unit/modules/hub/test_cli.py",
     "unit/modules/hub/workers",
+    "unit/modules/partners",
     "unit/modules/pickup_routes",
     "unit/modules/rfqs/test_admin.py",
     "unit/modules/rfqs/test_cli.py",

@@ -268,6 +268,8 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "admin-webhooks": "/admin/webhooks",
         "own-discounts": "/admin/discounts",
         "admin-price-lists": "/admin/price-lists",
+        "admin-food-hubs": "/admin/food-hubs",
+        "admin-partners": "/admin/partners",
         "quick-order": "/quick-order",
         **{f"admin-{name}": f"/admin/ownership/{name}" for name in ("shares", "rebates", "report")},
         "own-treasury": "/admin/treasury",

@@ -80,6 +80,7 @@ class SiteCrawler:
             "/?q=flour",
             "/list",
             "/goal",
+            f"/buy/{self._member}.ZmxvdXI:2",
             "/login",
             "/join",
             "/shop/corner",
@@ -89,7 +90,7 @@ class SiteCrawler:
             browser = BuyerBrowser(honest.http)
             cookie = get_buyer_cookie_name(honest.node.context.member_id)
             browser.jar[cookie, "/"] = await honest.node.write(self._sign_in, role)
-            await self._browse(browser, "/account", "/account/company", role=role)
+            await self._browse(browser, "/account", "/account/company", "/partners?q=flour", role=role)
         await self._add_machine_requests()
         seeds = list(self._seeds.values())
         for method, route in sorted(self.routes.keys() - {(seed.method, seed.route) for seed in seeds}):
@@ -97,7 +98,8 @@ class SiteCrawler:
         return seeds
 
     def _sign_in(self, tx: Transaction, role: str) -> str:
-        tx.modules.enable(get_modules()["punchout"])
+        for name in ("punchout", "partners", "food_hubs"):
+            tx.modules.enable(get_modules()[name])
         context, email = self._honest.node.context, f"{role}@round{self._round}.example"
         if role == "company":
             create_company(tx, context, email)
@@ -219,6 +221,18 @@ class SiteCrawler:
         await post(
             "cart/estimate", items=[item | seller], shipping_methods={self._member: "Post"}, country="DE", **place
         )
+        variant, filters = f"{self._member}.ZmxvdXI", {"categories": ["food"], "price": {"min": 1, "max": 900}}
+        search = {"query": "flour", "filters": filters, "pagination": {"limit": 5, "cursor": ""}}
+        for tool, arguments in (
+            ("search_catalog", {"catalog": search}),
+            ("search_catalog", {"catalog": {}, "meta": {"ucp-agent": {"profile": "https://127.0.0.1/ucp"}}}),
+            ("lookup_catalog", {"catalog": {"ids": [variant, "1"], "context": {"currency": "EUR"}}}),
+            ("get_product", {"catalog": {"id": variant, "selected": [{"name": "Size", "label": "M"}]}}),
+            ("plan_shopping_list", {"text": "2 kg flour", "choices": {"flour": "1"}, **place}),
+        ):
+            params = {"name": tool, "arguments": arguments}
+            add("/mcp", JSON, json.dumps({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params}))
+        self._seeds["partners"] = HttpInput("POST", "/partners", content_type=FORM, fields=(("q", "flour"),))
         goal = {"goal": "A shed", "budget": "900 EUR", "metrics": ["Area [m2]: 0 -> 12 by 2031-06-30"]}
         room = await post("rooms", title="Shed", invite=[self._member], goal=goal, **person)
         for action, data in (

@@ -11,6 +11,7 @@ from coopnode.common.errors import NodeError
 from coopnode.modules.bills import operations as bill_operations
 from coopnode.modules.books import operations as book_operations
 from coopnode.modules.group_buys import operations as group_buy_operations
+from coopnode.modules.partners import operations as partner_operations
 from coopnode.modules.pickup_routes import operations as pickup_route_operations
 from coopnode.modules.trade_accounts import operations as customer_operations
 from coopnode.modules.trade_accounts.price_lists import operations as price_list_operations
@@ -41,6 +42,7 @@ PACKAGES = tuple(
     module.__name__.rpartition(".")[0]
     for module in (
         pick_list,
+        partner_operations,
         bill_operations,
         book_operations,
         delivery_day_operations,
@@ -79,6 +81,11 @@ INVOICE_SETTING_NAMES = (
 )
 VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "shipping.list": {},
+    "partner.list": {},
+    "partner.add": {"coop": "ab" * 32, "urls": ["https://south.example"], "closes": "14d"},
+    "partner.remove": {"partner": "abab", "closes": "14d"},
+    "partner.disable": {"partner": "abab"},
+    "partner.enable": {"partner": "abab"},
     "bill.list": {"period": "2027-01"},
     "bill.issue": {"reference": "202701-00000000-EUR", "tax": "19", "void": False},
     "bill.set_coop": {"name": "a"},

@@ -36,7 +36,7 @@ async def test_menu_follows_the_features(node: RunningNode, member: AdminSession
     assert 20 < len(base) <= 25
     for path in base:
         await member.get(path)
-    assert await list_enabled(node) == []
+    assert await list_enabled(node) == ["assistants"]
     for name, module in get_modules().items():
         assert (await member.post_form("/admin/features/enable", name=name)).status == 303
         settings = (await member.get("/admin/settings")).text
@@ -51,7 +51,7 @@ async def test_obligations_are_named(node: RunningNode, member: AdminSession, tm
     (tmp_path / "stock.csv").write_text("sku,title\nA,Axe\n")
     await node.node.transact(AddFeed("till", str(tmp_path / "stock.csv")))
     refused = await member.post_form("/admin/features/disable", name="feeds")
-    assert (refused.status, await list_enabled(node)) == (400, ["feeds"])
+    assert (refused.status, await list_enabled(node)) == (400, ["assistants", "feeds"])
     assert "Feed: till" in refused.text
     await node.node.execute(RemoveFeed("till"))
     assert (await member.post_form("/admin/features/disable", name="feeds")).status == 303

@@ -33,8 +33,12 @@ UNDESCRIBED_PATHS = {
     LISTINGS_PATH,
     SEARCH_PATH,
     BALLOTS_PATH + "/{poll}",
+    *(
+        f"/api/dfc/Enterprises/{{member}}/{name}"
+        for name in ("SuppliedProducts", "SuppliedProducts/{product}", "Orders")
+    ),
 }
-"""OpenAPI cannot describe WebSockets, or the requests that are accepted only inside one."""
+"""OpenAPI cannot describe WebSockets, or the requests that are accepted only inside one. DFC is its own standard."""
 
 
 def test_api_routes_match_the_description() -> None:
