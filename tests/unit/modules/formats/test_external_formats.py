@@ -151,7 +151,7 @@ def test_dfc_graph_has_products_items_and_offers() -> None:
     item, sold_out, untracked = by_type["dfc-b:CatalogItem"]
     assert (item["dfc-b:sku"], item["dfc-b:stockLimitation"]) == ("RYE 1/KG", 3.5)
     assert sold_out["dfc-b:stockLimitation"] == 0
-    assert "dfc-b:stockLimitation" not in untracked
+    assert untracked["dfc-b:stockLimitation"] == -1
     ids = {node["@id"] for node in graph}
     assert {item["dfc-b:references"], item["dfc-b:offeredThrough"], item["dfc-b:managedBy"]} <= ids
     assert by_type["dfc-b:Offer"][0]["dfc-b:hasPrice"] == {

@@ -67,11 +67,11 @@ async def test_first_row_enables_a_module_unless_it_is_rolled_back(node: Running
 
     assert not await node.node.write(store, True)
     assert await node.node.write(store, False)
-    assert await list_enabled(node) == ["standing_orders"]
+    assert await list_enabled(node) == ["assistants", "standing_orders"]
 
     await node.node.write(lambda tx: tx.connection.execute("DELETE FROM module_states"))
     await node.node.write(salvage.schedule_reprocessing, 0)
-    assert await list_enabled(node) == ["standing_orders"], "a repair finds the modules in use again"
+    assert await list_enabled(node) == ["assistants", "standing_orders"], "a repair finds the modules in use again"
 
 
 @pytest.mark.parametrize(("module", "function"), [("feeds", "hooks.list_warnings"), ("goal_rooms", "panels.ListRooms")])
@@ -96,7 +96,7 @@ async def test_recovered_records_enable_their_module(node: RunningNode) -> None:
     context = node.node.context
     await node.node.run_action(lambda tx: publish_records(tx, context, [("storefront", b"main", {"name": "Picks"})]))
     await node.node.run_action(lambda tx: run_message_maintenance(tx, context))
-    assert await list_enabled(node) == ["storefronts"]
+    assert await list_enabled(node) == ["assistants", "storefronts"]
 
 
 @pytest.mark.parametrize(("kind", "module"), [("pickup-route", "pickup_routes"), ("license", "storefronts")])
@@ -105,7 +105,7 @@ async def test_recovered_policy_enables_its_module(node: RunningNode, kind: str,
     await node.node.run_action(lambda tx: publish_records(tx, context, [row]))
     await node.node.write(lambda tx: tx.meta.set_int(RESTORED_AT_KEY, context.env.now_ms()))
     await node.node.run_action(lambda tx: run_message_maintenance(tx, context))
-    assert await list_enabled(node) == [module]
+    assert await list_enabled(node) == ["assistants", module]
 
 
 @pytest.mark.parametrize(
