@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from fractions import Fraction
 from typing import Any
 
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import parse_percentage
 from coopnode.common.unicode import normalize_unicode
@@ -41,7 +41,8 @@ def parse_duration(text: str) -> int:
     duration_ms = 0 if cleaned == "0" else -1 if match is None else int(match[1]) * _UNITS_MS[match[2]]
     if not 0 <= duration_ms <= MAX_DURATION_MS:
         raise InvalidInputError(
-            "'{text}' is not a valid duration: use 20s, 10m, 12h, 7d, 2w or 1y, up to 10 years.", text=text
+            "'{text}' is not a valid duration: use 20s, 10m, 12h, 7d, 2w or 1y, up to 10 years.",
+            text=truncate_input(text),
         )
     return duration_ms
 

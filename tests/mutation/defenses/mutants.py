@@ -1985,6 +1985,78 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/modules/partners/client.py",
+        (
+            'verify_offer_proof(data or b"", self._coop_id)',
+            'verify_offer_proof(data or b"", None)',
+            "unit/modules/partners/test_service.py::test_lies_fail_and_the_next_site_answers",
+        ),
+        (
+            " or offer.state.slot < min_slot",
+            "",
+            "unit/modules/partners/test_service.py::test_replays_end_once_an_honest_site_has_shown_a_later_block",
+        ),
+        (
+            "self._allows_loopback and ",
+            "",
+            "unit/modules/partners/test_service.py::test_public_node_calls_no_private_address",
+        ),
+    ),
+    *_in_file(
+        "coopnode/modules/partners/tables.py",
+        (
+            "row.slot >= self.get_state(row.coop_id).slot",
+            "True",
+            "unit/modules/partners/test_service.py::test_replays_end_once_an_honest_site_has_shown_a_later_block",
+        ),
+    ),
+    *_in_file(
+        "coopnode/modules/partners/service.py",
+        (
+            "-1) + 1) %",
+            "-1) * 0) %",
+            "unit/modules/partners/test_service.py::test_sites_take_turns_are_named_and_can_be_disabled",
+        ),
+        (
+            " if shows(",
+            " if True or shows(",
+            "unit/modules/partners/test_service.py::test_illegal_listing_is_reported_and_hidden",
+        ),
+        (
+            "if is_limited or ",
+            "if ",
+            "unit/modules/partners/test_service.py::test_floods_are_limited_for_each_visitor_and_partner",
+        ),
+    ),
+    *_in_file(
+        "coopnode/modules/partners/shop.py",
+        (
+            "fair_queue.release_slot(request)  #",
+            "#",
+            "unit/modules/partners/test_service.py::test_silent_partner_delays_no_local_page",
+        ),
+    ),
+    *_in_file(
+        "coopnode/modules/assistants/profiles.py",
+        ("self._budget.try_consume(now_ms, 1)", "False", "unit/modules/assistants/test_api.py::test_platform_profiles"),
+    ),
+    *_in_file(
+        "coopnode/modules/assistants/shop.py",
+        (
+            "items=items)",
+            "items=items, **request.query)",
+            "unit/modules/assistants/test_api.py::test_permalink_changes_nothing_and_earns_no_commission",
+        ),
+    ),
+    *_in_file(
+        "coopnode/modules/assistants/catalog.py",
+        (
+            '{"plain": terms}',
+            '{"plain": terms + listing.get("text", "")}',
+            "unit/modules/assistants/test_api.py::test_seller_text_stays_in_results_and_no_tool_writes",
+        ),
+    ),
+    *_in_file(
         "coopnode/node/backups/stores.py",
         (
             "GENERATION_MS = RETENTION_MS = 14 * DAY_MS",
