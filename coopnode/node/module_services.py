@@ -87,7 +87,7 @@ class ModuleServices:
         with suppress(StorageError):  # reported by whatever needs the database
             for module in await self._node.read(self._list_due):
                 if module.parameter_prefix:
-                    await self._node.write(lambda tx, module: tx.modules.enable(module), module)
+                    await self._enable(module)
                 if service_type := SERVICES.find(module.name):
                     self.get(service_type)
                 self._unused = [other for other in self._unused if other is not module]
@@ -104,6 +104,10 @@ class ModuleServices:
             or (module.parameter_prefix and self._is_voted(module) and not tx.modules.was_enabled(module))
         ]
 
+    async def _enable(self, module: Module) -> None:
+        with suppress(StorageError):  # a node with a full disk still starts
+            await self._node.write(lambda tx: tx.modules.enable(module))
+
     def _is_voted(self, module: Module) -> bool:
         membership = self._node.context.membership
         policy = {} if membership is None else membership.roster.policy
@@ -114,8 +118,7 @@ class ModuleServices:
         context = self._node.context
         for module in get_modules().values():
             if module.is_configured(context.config, context.data_dir):
-                with suppress(StorageError):  # a node with a full disk still starts
-                    await self._node.write(lambda tx, module: tx.modules.enable(module), module)
+                await self._enable(module)
         await self.update()
         self._is_running = True
         for service in self:

@@ -16,6 +16,7 @@ from playwright.async_api import Browser, Page, expect
 from coopnode.common.features import get_modules
 from tests.browser.conftest import browser as browser
 from tests.e2e.shop_process import ShopProcess, count_yes_no, create_coop, get_proposal_state, start_all, wait_until
+from tests.support import interop
 from tests.unit.sales.order_environment import INVOICE_SETTINGS
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -140,3 +141,12 @@ async def test_module_from_the_guide(start_bare_shops: StartShops, browser: Brow
     expected = {"notices": ["Closed on Monday", "Tasting"]}
     wait_until(lambda: shop.get("/api/v1/notices") == expected, "the job to remove the expired notice")
     assert "Unfinished background jobs: 2" in shop.try_cli("feature", "disable", "notices").stderr
+
+
+async def test_assistants_and_partners_need_no_other_module(start_bare_shops: StartShops, tmp_path: Path) -> None:
+    for name in ("assistants", "partners"):
+        shutil.copytree(ROOT / "coopnode/modules" / name, tmp_path / "coopnode/modules" / name)
+    (shop,) = start_bare_shops("mill")
+    shop.cli("coop", "create", "Valley")
+    assert shop.rpc("partner.check")["partners"] == []
+    assert (await interop.call_with_mcp_client(shop.url, "search_catalog", catalog={}))["products"] == []
