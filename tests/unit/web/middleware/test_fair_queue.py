@@ -36,6 +36,9 @@ class FakeRequest(SimpleNamespace):
     def get(self, _: object) -> Any:
         return getattr(self, "lane", None)
 
+    def __contains__(self, key: object) -> bool:
+        return False
+
 
 NODE = cast(
     Any,
