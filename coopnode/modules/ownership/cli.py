@@ -23,14 +23,15 @@ def ownership() -> None:
     """
 
 
-@add_command(ownership, "divide", "3f2a9c1e purchases.csv --total 60000")
+@add_command(ownership, "divide", "3f2a9c1e purchases.csv --total 60000", "3f2a9c1e --year 2027 --total 60000")
 @click.argument("rebate")
-@click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
+@click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path), required=False)
+@click.option("--year", default="", help="In place of FILE, use this year's group buys with the supplier.")
 @click.option("--total", required=True, help="All members' purchases, as the supplier states them.")
-def divide_rebate(state: CliContext, rebate: str, file: Path, *, total: str) -> None:
+def divide_rebate(state: CliContext, rebate: str, file: Path | None, *, total: str, year: str) -> None:
     """Divide a rebate by a CSV FILE of members and their purchases (treasurer only)."""
-    data = file.read_bytes()
-    result = state.execute(schemas.DivideRebate(rebate, data.decode(detect_encoding(file, data), "replace"), total))
+    report = (data := file.read_bytes()).decode(detect_encoding(file, data), "replace") if file else ""
+    result = state.execute(schemas.DivideRebate(rebate, report, total, year))
     output.exit_if_json(result)
     _print_rebate(result)
 

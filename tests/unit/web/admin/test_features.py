@@ -36,7 +36,7 @@ async def test_menu_follows_the_features(node: RunningNode, member: AdminSession
     assert 20 < len(base) <= 25
     for path in base:
         await member.get(path)
-    assert await list_enabled(node) == []
+    assert await list_enabled(node) == ["assistants"]
     for name, module in get_modules().items():
         assert (await member.post_form("/admin/features/enable", name=name)).status == 303
         settings = (await member.get("/admin/settings")).text
@@ -51,7 +51,7 @@ async def test_obligations_are_named(node: RunningNode, member: AdminSession, tm
     (tmp_path / "stock.csv").write_text("sku,title\nA,Axe\n")
     await node.node.transact(AddFeed("till", str(tmp_path / "stock.csv")))
     refused = await member.post_form("/admin/features/disable", name="feeds")
-    assert (refused.status, await list_enabled(node)) == (400, ["feeds"])
+    assert (refused.status, await list_enabled(node)) == (400, ["assistants", "feeds"])
     assert "Feed: till" in refused.text
     await node.node.execute(RemoveFeed("till"))
     assert (await member.post_form("/admin/features/disable", name="feeds")).status == 303
@@ -67,11 +67,11 @@ async def test_first_row_enables_a_module_unless_it_is_rolled_back(node: Running
 
     assert not await node.node.write(store, True)
     assert await node.node.write(store, False)
-    assert await list_enabled(node) == ["standing_orders"]
+    assert await list_enabled(node) == ["assistants", "standing_orders"]
 
     await node.node.write(lambda tx: tx.connection.execute("DELETE FROM module_states"))
     await node.node.write(salvage.schedule_reprocessing, 0)
-    assert await list_enabled(node) == ["standing_orders"], "a repair finds the modules in use again"
+    assert await list_enabled(node) == ["assistants", "standing_orders"], "a repair finds the modules in use again"
 
 
 @pytest.mark.parametrize(("module", "function"), [("feeds", "hooks.list_warnings"), ("goal_rooms", "panels.ListRooms")])
@@ -96,7 +96,7 @@ async def test_recovered_records_enable_their_module(node: RunningNode) -> None:
     context = node.node.context
     await node.node.run_action(lambda tx: publish_records(tx, context, [("storefront", b"main", {"name": "Picks"})]))
     await node.node.run_action(lambda tx: run_message_maintenance(tx, context))
-    assert await list_enabled(node) == ["storefronts"]
+    assert await list_enabled(node) == ["assistants", "storefronts"]
 
 
 @pytest.mark.parametrize(("kind", "module"), [("pickup-route", "pickup_routes"), ("license", "storefronts")])
@@ -105,7 +105,7 @@ async def test_recovered_policy_enables_its_module(node: RunningNode, kind: str,
     await node.node.run_action(lambda tx: publish_records(tx, context, [row]))
     await node.node.write(lambda tx: tx.meta.set_int(RESTORED_AT_KEY, context.env.now_ms()))
     await node.node.run_action(lambda tx: run_message_maintenance(tx, context))
-    assert await list_enabled(node) == [module]
+    assert await list_enabled(node) == ["assistants", module]
 
 
 @pytest.mark.parametrize(
