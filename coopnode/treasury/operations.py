@@ -183,7 +183,8 @@ def mark_statement_paid(tx: Transaction, context: NodeContext, request: MarkStat
     statement = run.statements.get((member_id, currency), MemberStatement())
     if not statement.get_settlement_entries():
         raise InvalidInputError("This statement has no outstanding balance.")
-    if run.is_reopened(member_id, currency):
+    has_left = not context.require_membership().roster.is_member(member_id)  # this node may lack their sales
+    if run.is_reopened(member_id, currency) or (has_left and statement.fee_paid_minor > statement.fee_minor == 0):
         raise InvalidInputError("This statement has a payment and a discrepancy. Record any further payment by hand.")
     if request.expected_minor not in (None, statement.outstanding_minor):
         raise InvalidInputError(

@@ -164,3 +164,10 @@ def test_leaving_with_a_refund_does_not_raise_the_others(coop: FakeTransport) ->
     record(coop, "patronage_refund", "1000", "blog", period="2027", allow_excess=True)
     leave(coop, "blog", "mill")
     assert get_figure(coop, "tools", "patronage_refund") == 100_000
+
+
+def test_fee_is_not_paid_back_for_lack_of_a_former_members_reports(coop: FakeTransport) -> None:
+    record(coop, "fee", "10", "blog", period=MONTH)
+    leave(coop, "blog", "mill")
+    with pytest.raises(NodeError, match="by hand"):
+        coop.execute("mill", rpc(MarkStatementPaid), member=coop.net["blog"].member_id.hex(), period=MONTH)
