@@ -85,6 +85,7 @@ PREFERRED_NAMES = {
     "quantity": STOCK_NAME,
 }
 _PLACEHOLDER_NAME = re.compile(r"([a-z]{0,2}|col|column|field|spalte|feld|colonne|champ|unnamed) ?\d*")
+_IDENTIFIER_NAME = re.compile(r"\d|id\b|[ck]od|art|sku|plu|ref|item|prod|арт|код")
 _NOT_MONEY = re.compile(r"weight|gewicht|poids|group|gruppe|code|date|datum")
 _FILE_OR_DATE = re.compile(r"(?i)\.(jpe?g|png|webp|gif|pdf)$|^\d{1,4}[-/]\d\d[-/]\d\d(\d\d)?\b")
 _parse_decimal = partial(parse_number, decimal=".,")
@@ -121,6 +122,8 @@ def score_column(name: str, cells: list[str], row_count: int) -> dict[str, tuple
     scores = _score_values(cells, row_count)
     if len(cells) < 0.98 * row_count or len(set(cells)) < 0.9 * len(cells):
         name_scores.pop("sku", None)
+    if not _IDENTIFIER_NAME.search(words) and _is_row_counter(cells):
+        return {}  # As SKUs, they would pass to other products once a row is inserted.
     if name_scores or _NOT_MONEY.search(words) or len(cells) < 0.8 * row_count:
         scores.pop("price", None)
     if "quantity" in name_scores and cells and not is_numeric:  # "yes" or "500 g"
@@ -240,6 +243,10 @@ def _score_values(cells: list[str], row_count: int) -> dict[str, tuple[int, Mapp
     if is_unique and (is_code or not any(" " in cell for cell in cells)):
         scores["sku"] = 40, MappingReason.UNIQUE
     return scores
+
+
+def _is_row_counter(cells: list[str]) -> bool:
+    return len(cells) > 4 and all(cell == str(number) for number, cell in enumerate(cells[:20], 1))
 
 
 def _values_fit_field(field: str, cells: list[str]) -> bool:

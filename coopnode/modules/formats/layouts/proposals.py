@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import product
 from statistics import median
 
 from coopnode.inventory.importers.column_mapping import (
@@ -45,6 +46,7 @@ from coopnode.modules.formats.layouts.evidence import (
 _MAX_PRICE_CANDIDATES = 3
 """With more unnamed columns of numbers, the seller has to choose the price."""
 _MIN_COMPARED_ROWS = 5
+_MARGIN = re.compile(r"marg|profit|mark ?up|gewinn|aufschlag")
 _RECOMMENDED = re.compile(r"\b(rrp|msrp|srp|uvp)\b|recommend|suggest|conseill")
 
 
@@ -95,6 +97,7 @@ def assign_fields(table: TableSource, cells: Sequence[Sequence[str]]) -> dict[in
         _find_price_column(table.header, cells, assignments)
     _find_size_prices(table.header, cells, assignments)
     _compare_prices(cells, assignments)
+    _add_margin(table.header, cells, assignments)
     _reinterpret_amounts(table.header, cells, assignments)
     if all(field != "title" for field, _ in assignments.values()):  # an unnamed code is the only name there is
         for index in (index for index in assignments if assignments[index][1] is MappingReason.UNIQUE):
@@ -170,6 +173,20 @@ def _compare_prices(cells: Sequence[Sequence[str]], assignments: Assignments) ->
         if len(cells[index]) >= _MIN_COMPARED_ROWS and fitting > 0.9 * len(ratios):
             assignments |= dict.fromkeys(rivals, (IGNORED, MappingReason.UNKNOWN))
             assignments[index] = "price", MappingReason.MONEY
+            return
+
+
+def _add_margin(header: Sequence[str], cells: Sequence[Sequence[str]], assignments: Assignments) -> None:
+    """If the price and a margin add up to another price, buyers pay that one."""
+    unread = [index for index in range(len(header)) if not assignments.get(index, (IGNORED,))[0]]
+    totals = [index for index in unread if "price" in score_name(normalize_name(header[index]))]
+    margins = [index for index in unread if _MARGIN.search(normalize_name(header[index]))]
+    for price, margin, total in product(
+        [i for i in assignments if assignments[i][0] == "price"], margins[:3], totals[:9]
+    ):
+        rows = [row for row in zip(*(parse_amounts(cells[i]) for i in (price, margin, total)), strict=True) if all(row)]
+        if len(rows) >= _MIN_COMPARED_ROWS and all(abs(cost + added - paid) < 0.015 for cost, added, paid in rows):
+            assignments |= {price: (IGNORED, MappingReason.NOT_FOR_BUYERS), total: ("price", MappingReason.MONEY)}
             return
 
 

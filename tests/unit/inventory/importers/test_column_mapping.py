@@ -209,3 +209,10 @@ def test_price_column_name_gives_tax_basis_and_scale(
     [row] = read_mapped(open_table(path), mapping, ReadContext("EUR"))
     assert isinstance(row, ImportedListing)
     assert (row.listing["price_minor"], row.listing.get("tax_included")) == (450, tax_included)
+
+
+@pytest.mark.parametrize(("name", "field"), [("Sr No", ""), ("#", ""), ("Item No", "sku")])
+def test_row_numbers_are_no_skus_and_the_price_includes_the_margin(tmp_path: Path, name: str, field: str) -> None:
+    rows = [f"{n},Key ring {n},{10 * n},{12 * n},{2 * n}" for n in range(1, 7)]
+    (path := tmp_path / "list.csv").write_text("\n".join([f"{name},Product,Price,List Price,Profit", *rows]))
+    assert [suggested for suggested, _ in suggest_fields(path).values()] == [field, "title", "", "price", ""]
