@@ -152,7 +152,7 @@ def accept_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
         raise InvalidInputError(
             "The offer's total is {total}. Review it and accept it again.", total=format_minor(*total)
         )
-    if get_text(form, "terms") not in ("", describe_payment(offer)):
+    if "terms" in form and get_text(form, "terms") != describe_payment(offer):
         raise InvalidInputError("The payment terms have changed. Review the offer and accept it again.")
     customer: dict[str, object] = {name: get_line(form, name) for name in ("name", "email") if get_text(form, name)}
     if is_guest and len(customer) < 2:

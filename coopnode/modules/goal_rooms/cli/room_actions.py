@@ -252,11 +252,12 @@ _add_command(
 _add_command(
     "offer accept",
     "accept_offer",
-    "Order the offer KEY for its TOTAL (buyer only). Goods are shipped to your profile's address.",
-    "3fa2 '9000 EUR'",
+    "Order the offer KEY for the TOTAL and payment TERMS shown (buyer only). Goods go to your profile's address.",
+    "3fa2 '9000 EUR' 'Monthly statement'",
     print_offers,
     _KEY,
     click.argument("total"),
+    click.argument("terms"),
 )
 _add_command(
     "hand-over",

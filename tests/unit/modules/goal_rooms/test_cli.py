@@ -101,7 +101,11 @@ def test_buyer_runs_a_room_on_the_command_line(room_env: RoomEnvironment) -> Non
 
     assert "1 room." in run_ok(bakery, "room", "list")
     assert "Energy: does not reach the goal of 2600." in run("scenario choose", "panels")
-    assert ": requested." in run("offer accept", offer[:8], "100 EUR")
+    for other_terms in ([], [""], ["Invoice, due in 60 days"]):
+        with pytest.raises(AssertionError, match=r"TERMS|terms have changed"):
+            run("offer accept", offer[:8], "100 EUR", *other_terms)
+    terms = run("show").partition("Payment terms: ")[2].splitlines()[0]
+    assert ": requested." in run("offer accept", offer[:8], "100 EUR", terms)
     assert "Energy is now -18: target reached." in run("reading add", "-18")
     assert "Budget: 15000.00 EUR" in run("propose", "--budget", "15k EUR")
     assert bakery.run_json("room", "show", "energy")["proposals"][0]["problem"] == GOAL["problem"]
