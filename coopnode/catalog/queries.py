@@ -417,6 +417,11 @@ class CatalogReader:
             names[member_id] = context.get_trading_names(self._tx).get_name(member_id)
         return names[member_id]
 
+    def has_left(self, member_id: bytes) -> bool:
+        """Return whether this is a former member."""
+        entry = self._context.require_membership().roster.members.get(member_id)
+        return entry is not None and not entry.is_current
+
     def get_named_member(self, member_id: bytes) -> NamedMember:
         """Return a member's ID together with its name."""
         return NamedMember(member_id.hex(), self.get_member_name(member_id))

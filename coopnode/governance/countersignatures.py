@@ -23,10 +23,13 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_VALUE_BYTES
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.treasury.journal import JOURNAL_COLLECTION, TREASURER_OFFICE
+from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION
 from coopnode.storage import Transaction
 
 COLLECTIONS = {EDITOR: (GUIDE, HANDBOOK), STEWARD: (BRAND, BRAND_LICENSE), TREASURER_OFFICE: (JOURNAL_COLLECTION,)}
 """The catalog collections (record types) that the holders of each elected office write."""
+MEMBER_OFFICE = "member"
+"""Stands for the office in witness lists of a former member's sales reports."""
 GRACE_MS = 10 * 60 * 1000
 """Wait after a term of office ends, for records in transit. Until twice this, witnesses ignore each other's lists."""
 WITNESS_ROTATION_MS = 3600 * 1000
@@ -50,6 +53,7 @@ class OfficeRecords:
         self._context = context
         self._roster = context.require_membership().roster
         self._office = office
+        self._collections = (ACCOUNT_COLLECTION,) if office == MEMBER_OFFICE else COLLECTIONS[office]
         self._terms = terms
         self._now_ms = context.env.now_ms()
         witness_ids = {*tx.catalogs.get_collection_roots(COUNTERSIGNED), context.member_id}
@@ -88,28 +92,32 @@ class OfficeRecords:
             own_id in countersignatures.order_witnesses(author, {*lists, own_id})[: countersignatures.COPY_HOLDERS]
         )
         if self._get_witness_list(own_id, author) is None:
-            if not self._is_on_duty(author, len(lists)) or not self._has_complete_catalog(author, overdue_ms):
+            rows = self._get_records_to_list(author, overdue_ms) if self._is_on_duty(author, len(lists)) else None
+            if rows is None:
                 return
-            # Other witnesses may lie, so rely on their lists only once the author could have changed its records.
-            is_early = overdue_ms <= GRACE_MS or countersignatures.get_confirmed_digests(lists, author) is None
-            rows = self._get_author_records(author) if is_early else self.get_valid_records(author)
-            if not rows and not self._roster.is_member(author):
-                return  # the author's catalog was never replicated here
             for key, value in countersignatures.build_witness_list(self._office, author, sorted(rows), self._now_ms):
                 yield COUNTERSIGNED, key, value
         elif is_archiver:
             rows = self.get_valid_records(author)
-        if is_archiver:
+        if is_archiver and rows:
             archived_keys = own_records.get_own_records(self._tx, self._context, RECORD_COPIES).keys()
             rows_by_key = {countersignatures.make_copy_key(author, digest): row for digest, row in rows.items()}
             for key in sorted(rows_by_key.keys() - archived_keys)[:MAX_ARCHIVE_BATCH]:
                 if len(rows_by_key[key][2]) <= MAX_VALUE_BYTES - _ARCHIVE_OVERHEAD_BYTES:
                     yield RECORD_COPIES, key, countersignatures.make_record_copy(rows_by_key[key])
 
+    def _get_records_to_list(self, author: bytes, overdue_ms: int) -> dict[bytes, RawRecord] | None:
+        if not self._has_complete_catalog(author, overdue_ms):
+            return None
+        # Other witnesses may lie, so rely on their lists only once the author could have changed its records.
+        is_early = overdue_ms <= GRACE_MS or len(self._get_witness_lists(author)) < countersignatures.MIN_WITNESSES
+        rows = self._get_author_records(author) if is_early else self.get_valid_records(author)
+        return rows if rows or self._roster.is_member(author) else None  # or the catalog was never replicated here
+
     def _get_author_records(self, author: bytes) -> dict[bytes, RawRecord]:
         """Return an officeholder's records for this office by hash, including unpublished ones if they are ours."""
         by_digest: dict[bytes, RawRecord] = {}
-        for collection in COLLECTIONS[self._office]:
+        for collection in self._collections:
             if author == self._context.member_id:
                 rows: Iterable[tuple[bytes, bytes]] = own_records.get_own_records(
                     self._tx, self._context, collection
@@ -153,7 +161,8 @@ class OfficeRecords:
                 except ProtocolError:
                     continue  # invalid records are treated as absent
                 wanted_keys.discard(key)
-                yield countersignatures.compute_record_digest(*row), row
+                if row[0] in self._collections:
+                    yield countersignatures.compute_record_digest(*row), row
 
     def _get_witness_lists(self, author: bytes) -> WitnessLists:
         """Return the hashes of a former officeholder's records, grouped by the member who countersigned them.
@@ -226,7 +235,7 @@ class OfficeRecords:
             if (
                 stream_state is None
                 or stream_state.head is None
-                or not stream_state.remote_summaries.keys().isdisjoint(COLLECTIONS[self._office])
+                or not stream_state.remote_summaries.keys().isdisjoint(self._collections)
             ):
                 return False
             if stream_state.head != item.data and overdue_ms < CATALOG_WAIT_MS and self._roster.is_member(author):

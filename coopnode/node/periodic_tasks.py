@@ -35,6 +35,7 @@ def list_periodic_tasks(host: NodeHost) -> list[tuple[str, TaskWork]]:
     return [
         ("treasury totals", partial(update_treasury_totals, host)),
         ("countersignatures", repeat(MAINTENANCE_INTERVAL_S, partial(_countersign, host))),
+        ("former members", repeat(IDLE_INTERVAL_S, partial(_preserve_accounts, host))),
         ("audit log expiry", repeat(MAINTENANCE_INTERVAL_S, expire_audit_log)),
         ("integration expiry", repeat(MAINTENANCE_INTERVAL_S, expire_idempotency_keys)),
         ("report expiry", repeat(MAINTENANCE_INTERVAL_S, lambda: host.write(_erase_expired_reports, context))),
@@ -63,6 +64,14 @@ async def _countersign(host: NodeHost) -> None:
     from coopnode.governance import countersignatures
 
     await host.run_action(lambda tx: countersignatures.countersign_ended_terms(tx, host.context))
+
+
+async def _preserve_accounts(host: NodeHost) -> None:
+    membership = host.context.membership
+    if membership is not None and len(membership.roster.members) > len(membership.roster.current):
+        from coopnode.treasury import former_members
+
+        await host.run_action(lambda tx: former_members.preserve_accounts(tx, host.context))
 
 
 def _erase_expired_reports(tx: Transaction, context: NodeContext) -> int:

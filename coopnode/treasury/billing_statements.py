@@ -205,6 +205,10 @@ def build_discrepancy_view(
     trade: AccountDiscrepancy | StatementDiscrepancy, sold: int | None, bought: int | None, catalog: CatalogReader
 ) -> TradeDiscrepancyView:
     """Format a mismatch between a seller's and a buyer's monthly totals, in minor units; None if unreported."""
+    advice = _(
+        "One of them has left the co-op and can no longer report. To bill the difference, the treasurer must request "
+        "proof of the signed orders."
+    )
     return TradeDiscrepancyView(
         month=trade.month,
         seller=trade.seller.hex(),
@@ -213,4 +217,5 @@ def build_discrepancy_view(
         buyer_name=catalog.get_member_name(trade.buyer),
         sold=None if sold is None else PriceSchema.from_minor(sold, trade.currency),
         bought=None if bought is None else PriceSchema.from_minor(bought, trade.currency),
+        advice=advice if catalog.has_left(trade.seller) or catalog.has_left(trade.buyer) else "",
     )

@@ -120,6 +120,8 @@ class TradeDiscrepancyView(Struct):
     """The total according to the seller, or None if they reported none."""
     bought: PriceSchema | None
     """The total according to the buyer, or None if they reported none."""
+    advice: str
+    """What to do if one of them has left the co-op; otherwise empty."""
 
 
 class DisputedTradeView(TradeDiscrepancyView):

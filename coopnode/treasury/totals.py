@@ -8,7 +8,7 @@ member's trades are recomputed.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import astuple
 
 from msgspec import Struct
@@ -63,20 +63,25 @@ class LedgerSnapshot:
         self._discrepancies: dict[TradeKey, bool] = {}
         published_roots = tx.catalogs.get_collection_roots(ACCOUNT_COLLECTION)
         stored_roots = tx.treasury_totals.get_roots()
-        # A former member's account is final. After a restore, only the stored copy of it is left.
+        # Only witnesses can replace a former member's stored account; see `former_members`.
         published_roots |= {member: root for member, root in stored_roots.items() if not self._roster.is_member(member)}
-        self._reporters = published_roots.keys()
         stale = sorted(
             member_id
             for member_id in published_roots.keys() | stored_roots.keys()
             if published_roots.get(member_id) != stored_roots.get(member_id)
         )
-        self._roots = {member_id: published_roots.get(member_id) for member_id in stale[:max_members]}
+        self._roots: dict[bytes, bytes | None] = {}
+        self._previous: dict[bytes, MemberAccount] = {}
+        for member_id in stale[:max_members]:
+            root, stream = published_roots.get(member_id), StreamId(member_id, STREAM_MEMBERS)
+            self.set_account(member_id, root, tx.catalogs.iter_records(stream, ACCOUNT_COLLECTION) if root else ())
         self.pending_count = len(stale) - len(self._roots)
         """Number of members whose changes are not included."""
-        self._previous = {member_id: tx.treasury_totals.get_member_entries(member_id) for member_id in self._roots}
-        for member_id, root in self._roots.items():
-            self._replace_account(member_id, {} if root is None else _load_account(tx, member_id))
+
+    def set_account(self, member_id: bytes, root: bytes | None, rows: Iterable[tuple[bytes, bytes]]) -> None:
+        """Replace a member's stored account with the (key, value) records that *root* identifies. Once per member."""
+        self._roots[member_id], self._previous[member_id] = root, self._tx.treasury_totals.get_member_entries(member_id)
+        self._replace_account(member_id, _parse_account(rows))
 
     def reconcile(self, period: AccountingPeriod) -> AccountReconciliation:
         """Compare sellers' and buyers' reports of their trade in a period; return member totals and mismatches."""
@@ -100,7 +105,7 @@ class LedgerSnapshot:
     def list_disputed_trades(self, period: AccountingPeriod) -> list[TradeKey]:
         """Return the trades in a period whose two reports differ, sorted.
 
-        A node may never have received a former member's reports. That is no dispute, except for an organizer's goods.
+        Someone who never was a member has no reports. That is no dispute, except for an organizer's goods.
         """
         trades = {*self._tx.treasury_totals.list_discrepancies(period.first, period.last)}
         for trade, is_mismatch in self._discrepancies.items():
@@ -109,7 +114,7 @@ class LedgerSnapshot:
         return sorted(
             trade
             for trade in trades
-            if all(side in self._reporters or self._roster.is_member(side) for side in trade[2:])
+            if all(side in self._roster.members for side in trade[2:])
             or self._get_reports(trade)[1].group_buy_fees.goods_minor
         )
 
@@ -255,13 +260,13 @@ def _diff_keys(
     return sorted(key for key in previous.keys() | current.keys() if previous.get(key) != current.get(key))
 
 
-def _load_account(tx: Transaction, member_id: bytes) -> MemberAccount:
-    """Load a member's reported sales and purchases, skipping invalid records.
+def _parse_account(rows: Iterable[tuple[bytes, bytes]]) -> MemberAccount:
+    """Parse a member's reported sales and purchases, skipping invalid records.
 
     The result is empty if the amounts add up to more than `MAX_ACCOUNT_MINOR`.
     """
     entries = {}
-    for key, value in tx.catalogs.iter_records(StreamId(member_id, STREAM_MEMBERS), ACCOUNT_COLLECTION):
+    for key, value in rows:
         try:
             entries[sales_reports.parse_account_key(key)] = sales_reports.parse_account_entry(
                 records.decode_record(ACCOUNT_COLLECTION, key, value)

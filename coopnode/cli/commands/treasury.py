@@ -101,7 +101,7 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
         output.print_line(
             f"Discrepancy: {trade.seller_name} reports billable sales of {_format_report(trade.sold)} to "
             f"{trade.buyer_name}, who reports {_format_report(trade.bought)}. Only amounts that both confirm are "
-            "included."
+            f"included. {trade.advice}".rstrip()
         )
 
 
@@ -163,7 +163,8 @@ def _print_dispute(trade: rpc_schemas.DisputedTradeView) -> None:
     elif trade.proof_deadline_ms is not None:
         output.print_line("  Unproven. Proof has been requested; both members have a week to respond.")
     elif not trade.is_awaiting_confirmation:
-        output.print_line("  Unproven: each report binds only its author. The treasurer can ask for the signed orders:")
+        advice = trade.advice or "The treasurer can ask for the signed orders:"
+        output.print_line(f"  Unproven: each report binds only its author. {advice}")
         output.print_line(
             f"  coopnode treasury request-proof {trade.seller} {trade.buyer} {month} --currency {trade.currency}"
         )

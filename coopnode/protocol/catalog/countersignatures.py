@@ -29,6 +29,8 @@ MAX_WITNESSES = 7
 """Only this many witnesses' lists count, chosen by `order_witnesses`."""
 MIN_WITNESSES = 2
 """With fewer witnesses the lists are ignored, so that no single member decides what another has written."""
+ACCOUNT_SEATS = 5
+"""A former member's sales reports need a majority of at least this many witnesses, if the co-op had that many."""
 COPY_HOLDERS = 3
 """Number of witnesses that also keep copies of the records that they list."""
 DIGEST_BYTES = 16
@@ -188,3 +190,17 @@ def get_confirmed_digests(
         return None
     counts = Counter(digest for member_id in witnesses for digest in lists[member_id])
     return frozenset(digest for digest, count in counts.items() if 2 * count >= len(witnesses) + is_deleted)
+
+
+def tally_account_digests(
+    lists: Mapping[bytes, frozenset[bytes]], author_id: bytes, peer_count: int
+) -> tuple[frozenset[bytes], bool]:
+    """Return the digests of a former member's reports that a majority lists, and whether one omits every other.
+
+    `peer_count` is the number of current members who were members with the author. Their missing lists are abstentions.
+    """
+    witnesses = order_witnesses(author_id, lists)[:MAX_WITNESSES]
+    majority = max(len(witnesses), min(peer_count, ACCOUNT_SEATS)) // 2 + 1
+    counts = Counter(digest for member_id in witnesses for digest in lists[member_id])
+    is_decided = all(max(count, len(witnesses) - count) >= majority for count in (0, *counts.values()))
+    return frozenset(digest for digest, count in counts.items() if count >= majority), is_decided

@@ -17,6 +17,9 @@ def op_countersignatures(inputs: VectorInput) -> VectorOutput:
     }
     author_id = unhex(inputs["about"])
     listed = countersignatures.merge_witness_lists(by_witness, inputs["office"], author_id, inputs["since_ms"])
+    if inputs["office"] == "member":
+        digests, is_decided = countersignatures.tally_account_digests(listed, author_id, inputs["peers"])
+        return {"digests": sorted(digest.hex() for digest in digests), "decided": is_decided}
     results = {
         name: countersignatures.get_confirmed_digests(listed, author_id, is_deleted=is_gone)
         for name, is_gone in (("digests", False), ("deleted_digests", True))

@@ -41,10 +41,14 @@ def op_countersignatures(inputs: VectorInput) -> VectorOutput:
     witnesses = sorted(
         marks_by_witness, key=lambda name: sha256(b"coopnode/witness/v1\0" + unhex(inputs["about"]) + unhex(name))
     )[:7]
-    if len(witnesses) < 2:
-        return {"digests": None, "deleted_digests": None}
     all_marks = {mark for name in witnesses for mark in marks_by_witness[name]}
     counts = {mark.hex(): sum(mark in marks_by_witness[name] for name in witnesses) for mark in all_marks}
+    if inputs["office"] == "member":
+        half = max(len(witnesses), min(5, inputs["peers"])) / 2
+        rest = max((count for count in counts.values() if count <= half), default=0)
+        return {"digests": sorted(m for m in counts if counts[m] > half), "decided": len(witnesses) - rest > half}
+    if len(witnesses) < 2:
+        return {"digests": None, "deleted_digests": None}
     return {
         "digests": sorted(mark for mark in counts if counts[mark] * 2 >= len(witnesses)),
         "deleted_digests": sorted(mark for mark in counts if counts[mark] * 2 > len(witnesses)),

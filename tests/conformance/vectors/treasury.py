@@ -193,7 +193,12 @@ def build_treasury_vectors() -> list[Vector]:
     add_rebate("division of a contribution", "it has no effect", (A, 1, 2), kind="contribution")
 
     def add_witnesses(
-        name: str, description: str, lists: Mapping[str, tuple[int, ...]], at_ms: int = 600, office: str = ""
+        name: str,
+        description: str,
+        lists: Mapping[str, tuple[int, ...]],
+        at_ms: int = 600,
+        office: str = "",
+        **extra: Any,
     ) -> None:
         countersignatures = {
             make_member_id(witness).hex(): [
@@ -209,10 +214,11 @@ def build_treasury_vectors() -> list[Vector]:
                 name,
                 description,
                 "countersignatures",
-                office="treasurer",
+                office=office if extra else "treasurer",
                 about=A.hex(),
                 since_ms=500,
                 data=countersignatures,
+                **extra,
             )
         )
 
@@ -230,6 +236,15 @@ def build_treasury_vectors() -> list[Vector]:
     add_witnesses(
         "long list", "it is split into two records", {"bert": tuple(range(501)), "cleo": (500,), "dora": (499, 500)}
     )
+    for name, description, peers, marks in (
+        ("only peer", "their list decides", 1, [(1,)]),
+        ("tie", "record 1 is confirmed, record 2 undecided", 2, [(1,), (1, 2)]),
+        ("one liar", "decided for record 1", 3, [(1,), (1,), (2,)]),
+        ("two early lists", "undecided", 50, [(), ()]),
+        ("three lists", "decided for record 1", 50, [(1,)] * 3),
+    ):
+        lists = dict(zip(many, marks, strict=False))
+        add_witnesses(f"former member, {name}", description, lists, office="member", peers=peers)
     return vectors + build_mandate_vectors() + build_bill_vectors()
 
 

@@ -61,7 +61,9 @@ def write_account(tx: Transaction, member_id: bytes, changes: dict[AccountKey, A
 
 def fake_membership(*former_members: bytes) -> Any:
     """Return a membership that includes everyone except the given members."""
-    return SimpleNamespace(roster=SimpleNamespace(is_member=lambda member_id: member_id not in former_members))
+    return SimpleNamespace(
+        roster=SimpleNamespace(members=MEMBERS, is_member=lambda member_id: member_id not in former_members)
+    )
 
 
 def assert_totals_match(tx: Transaction, membership: Any, expected_accounts: AccountsByMember) -> None:

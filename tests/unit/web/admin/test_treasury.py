@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterator
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -195,3 +196,17 @@ async def test_treasurer_divides_a_rebate_and_prints_the_reports(member: AdminSe
     assert "€900.00" in parse_page(await member.get(path)).text
     assert "€30.00" in parse_page(await member.get("/admin/ownership/report")).text
     assert "voted price of €0.00" in parse_page(await member.get("/admin/ownership/shares")).text
+
+
+async def test_treasurer_repays_a_former_members_share(
+    node: RunningNode, member: AdminSession, treasurer: None
+) -> None:
+    members, former = node.node.context.require_membership().roster.members, b"f" * 20
+    members[former] = replace(members[node.node.context.member_id], member_id=former, status="left")  # type: ignore[index]
+    post = partial(member.post_form, "/admin/treasury", member=former.hex(), amount="200")
+    assert (await post(kind="share_payment", allow_excess="1")).status == 303
+    form = (await member.get("/admin/treasury")).text
+    assert all(f'<option value="{value}"' in form for value in (former.hex(), "share_repayment"))
+    assert (await post(kind="share_repayment")).status == 303
+    assert "Only 0.00 EUR" in (await post(kind="share_repayment")).text
+    assert "€0.00 balance" in parse_page(await member.get("/admin/treasury")).text
