@@ -185,6 +185,7 @@ def list_direct_messages(own_id: bytes, other_id: bytes, rfq_key: str) -> list[t
             )
             for event in ("document", "paid")
         ),
+        ("commission_dispute", {"order": bytes(16), "reason": "Paid"}),
         ("license", {"storefront": "s0", "text": "Please"}),
         ("license", {"reason": "No"}),
         ("mandate", {"event": "request", "creditor_name": "North", **creditor}),
