@@ -192,6 +192,8 @@ class ReadContext:
         self.doubts.setdefault(topic, doubt)
 
 
+ASSUMED_TOLERANCE_BP = 1_000
+ASSUMED_TOLERANCE = Message("The file does not say how much weights may vary. Buyers will pay for up to a tenth more.")
 RowResult: TypeAlias = ImportedListing | BadRow | SkippedRow
 
 

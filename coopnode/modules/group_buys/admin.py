@@ -29,6 +29,7 @@ from coopnode.modules.group_buys.rpc_schemas import (
     ListGroupBuys,
     ListOutsideSuppliers,
     ReceiveDelivery,
+    RemoveSupplierList,
     SendPurchaseOrder,
 )
 from coopnode.storage import Transaction
@@ -63,7 +64,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """List group buys."""
         group_buys = (await admin.execute(request, ListGroupBuys())).group_buys
         outside = [(name, name) for name in (await admin.execute(request, ListOutsideSuppliers())).names]
-        return lambda _tx, catalog: {"group_buys": group_buys, "sellers": [*outside, *list_sellers(catalog).items()]}
+        values = {"group_buys": group_buys, "outside": outside}
+        return lambda _tx, catalog: {**values, "sellers": [*outside, *list_sellers(catalog).items()]}
 
     async def import_price_list(request: web.Request, form: Form) -> web.StreamResponse:
         """Import an outside supplier's price list, or show what has to be confirmed first."""
@@ -127,6 +129,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     overview = AdminPage(admin, PATH, "admin/group_buys.html", load_list)
     yield overview.route(ListGroupBuys)
     yield overview.form("/import", import_price_list, ImportSupplierList, max_bytes=MAX_UPLOAD_BYTES)
+    yield overview.form("/remove", create_handler(admin, RemoveSupplierList, PATH, SAVED), RemoveSupplierList)
     page = AdminPage(admin, f"{PATH}/view", "admin/group_buy.html", load_group_buy)
     yield page.route(GetGroupBuy)
     editor = AdminPage(admin, f"{PATH}/new", "admin/group_buy_new.html", load_new, inputs=CreateGroupBuy)

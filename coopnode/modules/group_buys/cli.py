@@ -11,7 +11,7 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.money import parse_quantity_input
+from coopnode.common.money import parse_price_input, parse_quantity_input
 from coopnode.common.rpc import parse_request
 from coopnode.modules.group_buys.rpc_schemas import (
     CancelGroupBuy,
@@ -28,6 +28,7 @@ from coopnode.modules.group_buys.rpc_schemas import (
     ListGroupBuys,
     ListOutsideSuppliers,
     ReceiveDelivery,
+    RemoveSupplierList,
     SendPurchaseOrder,
 )
 from coopnode.protocol.decimals import Quantity
@@ -64,7 +65,7 @@ def group_buy() -> None:
 @click.option("--max-price", "max_piece_price", default="", help="Maximum price per piece. Default: the current price.")
 @click.option("--allow-withdrawal", "allows_withdrawal", is_flag=True, help="Allow members to leave until it closes.")
 @click.option("--pickup-location", default="", help="Where members collect their shares. Default: your address.")
-@click.option("--max-freight", default="", help="Percentage allowed for an outside supplier's freight and for fees.")
+@click.option("--max-freight", default="", help="Percentage allowed for an outside supplier's freight.")
 def add_group_buy(state: CliContext, /, member: str, products: tuple[str, ...], **options: Any) -> None:
     """Start a group buy for products of MEMBER, or of an outside supplier of that name.
 
@@ -90,14 +91,18 @@ def add_group_buy(state: CliContext, /, member: str, products: tuple[str, ...], 
 @add_command(group_buy, "join", "olive 6", "spring oil=6 flour=2")
 @click.argument("key", metavar="GROUP_BUY")
 @click.argument("items", nargs=-1, required=True, metavar="[SKU=]PIECES...")
-def join_group_buy(state: CliContext, key: str, items: tuple[str, ...]) -> None:
+@click.option("--max-price", "limits", multiple=True, metavar="SKU=PRICE", help="Refuse if its maximum price differs.")
+def join_group_buy(state: CliContext, key: str, items: tuple[str, ...], limits: tuple[str, ...]) -> None:
     """Commit to PIECES of GROUP_BUY, or change your share.
 
     This is binding: your node orders automatically when the goods are bought.
     """
-    if len(items) == 1 and "=" not in items[0] and len(products := state.execute(GetGroupBuy(key)).products) == 1:
-        items = (f"{products[0].sku}={items[0]}",)
-    view = state.execute(JoinGroupBuy(key, _parse_pieces(items)))
+    view = state.execute(GetGroupBuy(key))
+    if len(items) == len(view.products) == 1 and "=" not in items[0]:
+        items = (f"{view.products[0].sku}={items[0]}",)
+    pieces, currency = _parse_pieces(items), view.freight.currency
+    prices = {sku: str(parse_price_input(text, currency, "max_price")) for sku, text in _parse_pairs(limits).items()}
+    view = state.execute(JoinGroupBuy(key, pieces, prices))
     output.exit_if_json(view)
     output.print_line(_format_own_share(view))
 
@@ -224,7 +229,8 @@ def _print_products(view: GroupBuyView) -> None:
             output.print_line(f"{row.sku}: {'; '.join(hints)}")
     if (view.match_count or 0) > len(rows):
         output.print_line(f"{view.match_count} products in all. Use --search or --page.")
-    output.print_line(view.summary)
+    for line in (view.summary, *view.notes):
+        output.print_line(line)
 
 
 def _format_pieces(view: GroupBuyView, pieces: dict[str, Quantity]) -> str:
@@ -245,7 +251,8 @@ add_operation(group_buy, GetGroupBuy, _print_group_buy, "olive")
 add_operation(group_buy, LeaveGroupBuy, "You left the group buy: {result.title}", "olive")
 add_operation(group_buy, CloseGroupBuy, "{result.summary}", "olive")
 add_operation(group_buy, CancelGroupBuy, "{result.summary}", "olive")
-add_operation(group_buy, SendPurchaseOrder, "{result.summary}", "spring")
+add_operation(group_buy, SendPurchaseOrder, _print_group_buy, "spring")
+add_operation(group_buy, RemoveSupplierList, "Removed the price list.", "'Outside Wholesale'")
 add_operation(
     group_buy,
     ListOutsideSuppliers,

@@ -8,12 +8,13 @@ from pathlib import Path
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import parse_date_ms
+from coopnode.inventory.importers.models import ASSUMED_TOLERANCE, ASSUMED_TOLERANCE_BP
 from coopnode.inventory.importers.patch_merging import apply_patch
 from coopnode.inventory.importers.patches import decode_patch
 from coopnode.inventory.importers.pipeline import ImportOptions
 from coopnode.inventory.importers.review import FileReading
 from coopnode.inventory.rpc_schemas import ImportReport
-from coopnode.modules.group_buys.price_lists import MAX_LISTINGS, TERMS
+from coopnode.modules.group_buys.price_lists import MAX_LISTINGS, TERMS, get_piece_step
 from coopnode.modules.group_buys.rpc_schemas import OutsideSupplierList
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.encoding import encode, unpack
@@ -26,10 +27,12 @@ def read_price_list(
     """Return the listings that have a price on *day* or now, and what the organizer must confirm. Raises NodeError."""
     at_ms, report = parse_date_ms(day, "day") if day else defaults.now_ms, ImportReport()
     reading = FileReading(data_dir, file, ImportOptions(defaults.currency), defaults.country, report, at_ms)
-    listings, doubts = dict[str, bytes](), []
+    listings, doubts, assumed = dict[str, bytes](), [], []
     for collection, key, value in reading.records:
         state = apply_patch(key, None, decode_patch(value), at_ms, lambda: UTC) if collection == LISTING else None
         if state and len(listings) <= MAX_LISTINGS and "price_minor" in (listing := unpack(state.get_record(at_ms))):
+            if get_piece_step(listing) < 1 and "weight_tolerance_bp" not in listing:
+                listing["weight_tolerance_bp"], assumed = ASSUMED_TOLERANCE_BP, [ASSUMED_TOLERANCE]
             listings[key.decode()] = encode(select_fields(listing, *TERMS))
             if "tax_included" not in listing:
                 doubts = [
@@ -37,4 +40,5 @@ def read_price_list(
                 ]
     if count := report.invalid + report.imported - len(listings):
         doubts.append(Message("Rows that are invalid or have no price on this day are left out: {count}.", count=count))
-    return listings, [*reading.ask(), *doubts, *report.bad_rows]
+    questions = reading.ask()
+    return listings, [*questions, *(row for row in assumed if row not in questions), *doubts, *report.bad_rows]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from decimal import Decimal
 from typing import Any
@@ -10,9 +10,11 @@ from typing import Any
 from coopnode.common.i18n import _, ngettext
 from coopnode.common.money import format_money, format_number
 from coopnode.common.units import get_unit_symbol
-from coopnode.modules.group_buys.price_lists import get_piece_price_minor
+from coopnode.modules.group_buys.price_lists import compute_purchase, get_piece_price_minor
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyProduct, GroupBuyStatus
+from coopnode.protocol.orders.totals import BP_SCALE
+from coopnode.storage.tables.orders import OrderRow
 
 
 def describe_group_buy(group_buy: GroupBuy, supplier_name: str) -> str:
@@ -47,6 +49,29 @@ def describe_group_buy(group_buy: GroupBuy, supplier_name: str) -> str:
         GroupBuyStatus.BUYING: _("Closed and ordered from {name}.", name=supplier_name),
         GroupBuyStatus.BOUGHT: _("Purchased. The organizer will tell you when your share is ready for pickup."),
     }[group_buy.status]
+
+
+def iter_notes(group_buy: GroupBuy, shares: Sequence[OrderRow], fee_bp: int) -> Iterator[str]:
+    """Tell the organizer what a round with an outside supplier costs them."""
+    if not group_buy.supplier or group_buy.status is GroupBuyStatus.CANCELED:
+        return
+    is_received, currency = group_buy.status is GroupBuyStatus.BOUGHT, group_buy.currency
+    total = compute_purchase(group_buy, is_received=is_received)
+    if is_received:
+        accepted_minor = sum(row.total_minor for row in shares if row.number)
+        yield _(
+            "With tax, freight and fees, the delivery costs {total}. After the accepted shares, you pay {rest}.",
+            total=format_money(total.total_minor, currency),
+            rest=format_money(total.total_minor - accepted_minor, currency),
+        )
+    if fee_bp:
+        goods_minor = sum(line.gross_minor for line in total.lines if not line.is_deposit)
+        yield _(
+            "You owe the co-op's fee on the shares. To pass it on, include {rate} percent of the goods (now {amount}) "
+            "in the delivery's freight and fees.",
+            rate=format_number(Decimal(fee_bp) / 100),
+            amount=format_money(goods_minor * fee_bp // BP_SCALE, currency),
+        )
 
 
 def describe_unit(listing: Mapping[str, Any]) -> str:

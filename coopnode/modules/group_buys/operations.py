@@ -43,19 +43,19 @@ from coopnode.modules.group_buys.rpc_schemas import (
     ListGroupBuys,
     ListOutsideSuppliers,
     ReceiveDelivery,
+    RemoveSupplierList,
     SendPurchaseOrder,
 )
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.limits import (
-    MAX_TITLE_BYTES,
-)
+from coopnode.protocol.governance.parameters import get_int_parameter
+from coopnode.protocol.limits import MAX_TITLE_BYTES
 from coopnode.protocol.orders.bodies import RequestBody
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyProduct, GroupBuyStatus
 from coopnode.protocol.orders.models import compute_quote_total
-from coopnode.protocol.orders.totals import is_tax_included
+from coopnode.protocol.orders.totals import BP_SCALE, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests import emails
@@ -101,6 +101,7 @@ def create_group_buy(tx: Transaction, context: NodeContext, request: CreateGroup
     terms = SellerTerms(tx, context, supplier)
     terms.prefetch(row.sku for row in request.products)
     name, freight_bp = outside.get("name", ""), parse_percentage(request.max_freight or "0", "max_freight")
+    freight_bp = min(BP_SCALE, freight_bp + _get_fee_bp(context)) if outside else 0
     products = tuple(_build_product(mailbox, name or terms, row, destination, freight_bp) for row in request.products)
     currencies = [product.listing["currency"] for product in products] or [outside["currency"]]
     if len(set(currencies)) > 1:
@@ -123,10 +124,10 @@ def create_group_buy(tx: Transaction, context: NodeContext, request: CreateGroup
         offers_price_list=not products,
         max_freight_bp=freight_bp,
     )
-    key = slugify(group_buy.title, context.env.random_bytes(2).hex())
+    stem = slugify(group_buy.title).encode()[:50].decode(errors="ignore")
+    key = slugify(stem, (context.env.random_bytes(2) + context.member_id[:4]).hex())
     queries.publish_group_buy(mailbox, key, group_buy)
-    view = _build_view(mailbox, GroupBuyEntry(context.member_id, key, group_buy), catalog)
-    return CreatedGroupBuy(get_publication_status(tx, context), view)
+    return CreatedGroupBuy(get_publication_status(tx, context), get_group_buy(tx, context, GetGroupBuy(key)))
 
 
 def list_group_buys(tx: Transaction, context: NodeContext, request: ListGroupBuys) -> GroupBuyList:
@@ -160,10 +161,9 @@ def get_group_buy(tx: Transaction, context: NodeContext, request: GetGroupBuy) -
             view.products = [product for product in view.products if product.sku in skus[start : start + PAGE_SIZE]]
     if view.is_organizer:
         view.supplier_email = (price_lists.get_supplier(mailbox, entry.group_buy.supplier) or {}).get("email", "")
-        view.shares = [
-            _build_share_view(mailbox, entry, row, catalog.get_named_member(row.member_id))
-            for row in tx.orders.list_sales_by_cart(entry.checkout_id)
-        ]
+        rows = tx.orders.list_sales_by_cart(entry.checkout_id)
+        view.shares = [_build_share_view(mailbox, entry, row, catalog.get_named_member(row.member_id)) for row in rows]
+        view.notes = list(labels.iter_notes(entry.group_buy, rows, _get_fee_bp(context)))
         for product in view.products if view.status == GroupBuyStatus.BOUGHT else ():
             allotted = sum((share.allotted or {}).get(product.sku, 0) for share in view.shares)
             product.own_allotted = decode_decimal(max(0, product.bought_pieces - allotted))
@@ -212,6 +212,8 @@ def cancel_group_buy(tx: Transaction, context: NodeContext, request: CancelGroup
     """Cancel one of this member's group buys before the goods are bought."""
     mailbox = MessageBox(tx, context)
     entry = _require_organized(tx, context, request.group_buy, GroupBuyStatus.OPEN, GroupBuyStatus.BUYING)
+    if entry.group_buy.sent_ms and not request.supplier_agreed:
+        raise InvalidInputError("The supplier has your purchase order. Cancel it with them first, and confirm that.")
     service.cancel_group_buy(mailbox, entry.key, entry.group_buy, "by_organizer")
     return _reload_view(mailbox, entry)
 
@@ -219,6 +221,7 @@ def cancel_group_buy(tx: Transaction, context: NodeContext, request: CancelGroup
 def send_purchase_order(tx: Transaction, context: NodeContext, request: SendPurchaseOrder) -> GroupBuyView:
     """Email the purchase order. A person does this, since nobody has checked the members' quantities yet."""
     mailbox, entry = MessageBox(tx, context), _require_purchase(tx, context, request.group_buy)
+    seller_automation.require_current_stock(mailbox)
     if not entry.group_buy.is_unsent:
         raise InvalidInputError("This purchase order has already been sent.")
     if not request.by_hand:
@@ -231,16 +234,17 @@ def send_purchase_order(tx: Transaction, context: NodeContext, request: SendPurc
         email = emails.QueuedEmail(address, language, *texts, purpose=EmailPurpose.BILLING, event_id="purchase_order")
         emails.queue_email(tx, context, email, key=f"purchase order {entry.key}", thread_id=entry.key.encode())
     queries.publish_group_buy(mailbox, entry.key, replace(entry.group_buy, sent_ms=context.env.now_ms()))
-    return _reload_view(mailbox, entry)
+    return get_group_buy(tx, context, GetGroupBuy(entry.key))
 
 
 def receive_delivery(tx: Transaction, context: NodeContext, request: ReceiveDelivery) -> GroupBuyView:
     """Record what an outside supplier has delivered and charged, and quote or amend the shares."""
     mailbox, entry = MessageBox(tx, context), _require_purchase(tx, context, request.group_buy)
-    seller_automation.require_current_stock(mailbox)  # after a restore, shares may still be missing
+    seller_automation.require_current_stock(mailbox)
     group_buy = suppliers.apply_delivery(entry.group_buy, request)
+    service.check_handed_out(mailbox, entry, group_buy)
     queries.publish_group_buy(mailbox, entry.key, group_buy)
-    service.advance_group_buy(mailbox, entry.key, group_buy)
+    service.advance_group_buy(mailbox, entry.key, group_buy, is_received=True)
     return get_group_buy(tx, context, GetGroupBuy(entry.key))
 
 
@@ -270,7 +274,7 @@ def _require_organized(tx: Transaction, context: NodeContext, text: str, *status
     entry = _find_group_buy(tx, context, text)
     if entry.organizer != context.member_id:
         raise InvalidInputError("Only the organizer can close a group buy.")
-    seller_automation.require_synced(context)
+    seller_automation.require_current_stock(MessageBox(tx, context))  # after a restore, shares may still be missing
     if entry.group_buy.status not in statuses:
         raise InvalidInputError("This group buy is already closed.")
     return entry
@@ -289,6 +293,8 @@ def _find_group_buy(
         raise NotFoundError(
             "Group buy '{text}' does not exist. Run `coopnode group-buy list` to see all.", text=truncate_input(text)
         )
+    # Anyone can copy a key, but it ends with the start of its real organizer's ID.
+    matches = [entry for entry in matches if entry.key.endswith(entry.organizer[:4].hex())] or matches
     if len(matches) > 1:
         raise InvalidInputError(
             "Several group buys start with '{text}'. Enter more characters.", text=truncate_input(text)
@@ -353,6 +359,10 @@ def _compute_piece_price(draft: QuoteDraft, pieces: Quantity) -> int:
         key=lambda index: draft.shipping_methods[index]["kind"] == ShippingKind.PICKUP,
     )
     return ceil(compute_quote_total(quote_body, method_index).total_minor / Decimal(pieces))
+
+
+def _get_fee_bp(context: NodeContext) -> int:
+    return get_int_parameter(context.require_membership().roster.policy, "fee_bp")
 
 
 def _reload_view(mailbox: MessageBox, entry: GroupBuyEntry) -> GroupBuyView:
@@ -448,6 +458,7 @@ OPERATIONS = (
     mutation(CancelGroupBuy, cancel_group_buy),
     query(ListOutsideSuppliers, suppliers.list_suppliers),
     mutation(ImportSupplierList, suppliers.import_price_list),
+    mutation(RemoveSupplierList, suppliers.remove_price_list),
     mutation(SendPurchaseOrder, send_purchase_order),
     mutation(ReceiveDelivery, receive_delivery),
     query(ExportGroupBuy, export_group_buy),

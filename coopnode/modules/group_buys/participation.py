@@ -58,6 +58,15 @@ def set_share(
         raise InvalidInputError("Enter a quantity for at least one product.")
     if not (queries.covers(after, counted) or group_buy.allows_withdrawal or is_organizer):
         raise InvalidInputError("You can increase your share in this group buy, but not reduce it.")
+    agreed: Mapping[str, Any] = queries.list_requests(order)[-1].body if order else {}
+    for (sku, _), *terms in zip(
+        *(agreed.get(name, ()) for name in ("items", "max_prices", "tolerances_bp")), strict=False
+    ):
+        if after[sku] and terms != [products[sku].max_piece_price_minor, products[sku].tolerance_bp]:
+            raise InvalidInputError(  # a change signs the terms of all products again
+                "The terms of '{title}' have changed since you joined. Remove it, or keep your share as it is.",
+                title=products[sku].title,
+            )
     fields = queries.build_share_terms(group_buy, dict(items))
     fields |= {GROUP_BUY: entry.key, "items": [[sku, encode_decimal(quantity)] for sku, quantity in items]}
     if is_organizer:

@@ -92,6 +92,8 @@ class GroupBuyView(Struct):
     match_count: int | None = None
     """How many products of the price list match. One page of them is among `products`. None without a price list."""
     supplier_email: str = ""
+    notes: list[str] = field(default_factory=list)
+    """What the round costs the organizer."""
     shares: list[GroupBuyShareView] | None = None
     """All shares; only `GetGroupBuy` returns them, and only to the organizer."""
 
@@ -142,7 +144,7 @@ class CreateGroupBuy(RpcRequest[CreatedGroupBuy], tag="group_buy.create"):
     pickup_location: Annotated[str, Input("Pickup location", max_length=200)] = ""
     """Defaults to the organizer's address."""
     max_freight: str = ""
-    """The percentage that is added to an outside supplier's prices to give the maximum prices."""
+    """The percentage added to an outside supplier's prices, besides the co-op's fee, to give the maximum prices."""
 
 
 class ListGroupBuys(RpcRequest[GroupBuyList], tag="group_buy.list"):
@@ -193,6 +195,7 @@ class CancelGroupBuy(RpcRequest[GroupBuyView], tag="group_buy.cancel"):
 
     permission = Permission.PURCHASING_WRITE
     group_buy: str
+    supplier_agreed: Annotated[bool, Option("The supplier has canceled the purchase order that you sent.")] = False
 
 
 class OutsideSupplierList(Struct):
@@ -228,6 +231,13 @@ class ImportSupplierList(RpcRequest[ImportedSupplierList], tag="group_buy.import
     email: str = ""
     tax: str = ""
     """The percentage for products that state none."""
+
+
+class RemoveSupplierList(RpcRequest[OutsideSupplierList], tag="group_buy.remove"):
+    """Remove an outside SUPPLIER's price list. Past purchases still count for rebates."""
+
+    permission = Permission.PURCHASING_WRITE
+    supplier: str
 
 
 class SendPurchaseOrder(RpcRequest[GroupBuyView], tag="group_buy.send"):

@@ -177,21 +177,25 @@ def advance_group_buys(mailbox: MessageBox) -> None:
     cutoff_ms = mailbox.context.env.now_ms() - RETENTION_MS
     for key, group_buy in queries.list_own_group_buys(mailbox.tx, mailbox.context).items():
         if group_buy.status in (GroupBuyStatus.BOUGHT, GroupBuyStatus.CANCELED) and group_buy.closes_ms < cutoff_ms:
-            queries.publish_group_buy(mailbox, key, None)
+            rows = mailbox.tx.orders.list_sales_by_cart(queries.derive_checkout_id(mailbox.context.member_id, key))
+            if all(row.updated_at_ms < cutoff_ms for row in rows):  # goods may come months after closing
+                queries.publish_group_buy(mailbox, key, None)
         elif group_buy.status in (GroupBuyStatus.OPEN, GroupBuyStatus.BUYING):  # later, only messages change anything
             with mailbox.isolate(MODULE.name, part=f"group buy {key}"):
                 entry = GroupBuyEntry(mailbox.context.member_id, key, group_buy)
                 advance_group_buy(mailbox, key, queries.load_products(mailbox.tx, mailbox.context, entry).group_buy)
 
 
-def advance_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, *, must_divide: bool = False) -> None:
-    """Take the action that a group buy's status requires."""
+def advance_group_buy(
+    mailbox: MessageBox, key: str, group_buy: GroupBuy, *, must_divide: bool = False, is_received: bool = False
+) -> None:
+    """Take the action that a group buy's status requires. *is_received*: a delivery has just been entered."""
     purchase = _find_bulk_order(mailbox, key)
     if group_buy.status is GroupBuyStatus.OPEN and _is_due_to_close(mailbox, key, group_buy):
         close_and_purchase(mailbox, key, group_buy)
     elif group_buy.supplier:
         if group_buy.status is GroupBuyStatus.BOUGHT:
-            _divide(mailbox, key, group_buy, None)
+            _divide(mailbox, key, group_buy, None, may_propose=is_received)
             _publish_purchases(mailbox, key, group_buy)
     elif group_buy.status is GroupBuyStatus.BUYING:
         _track_bulk_order(mailbox, key, group_buy, purchase)
@@ -336,7 +340,9 @@ def _review_quote(mailbox: MessageBox, key: str, group_buy: GroupBuy, thread_id:
     cancel_group_buy(mailbox, key, group_buy, "terms_changed")
 
 
-def _divide(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: OrderState | None) -> None:
+def _divide(
+    mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: OrderState | None, *, may_propose: bool = False
+) -> None:
     """Divide what the supplier delivers: quote the shares that have no quote, and amend those that differ.
 
     Idempotent, so it runs again whenever the bulk order changes. *purchase* is None for an outside supplier.
@@ -357,6 +363,8 @@ def _divide(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: OrderS
         share = replace(share, order=load_order(mailbox, share.thread_id))
         if share.order.number:
             _amend_share(mailbox, share, parts)
+            if may_propose and parts:
+                _propose_costs(mailbox, load_order(mailbox, share.thread_id), parts)
         elif share.order.status is not OrderStatus.ORDERED and not parts:
             reject_order(mailbox, share.order, SHORTAGE_MESSAGE.id)
         elif share.order.status is OrderStatus.REQUESTED or _awaits_consent(share):
@@ -443,6 +451,27 @@ def _amend_share(mailbox: MessageBox, share: _Share, parts: Mapping[str, Product
         sending.send_event(mailbox, share.order, OrderSide.SELLER, body)
 
 
+def _propose_costs(mailbox: MessageBox, order: OrderState, parts: Mapping[str, ProductCost]) -> None:
+    """Ask a participant to accept prices or freight that were corrected upward, or withdraw that request."""
+    draft, pending = order, order.pending_amendment
+    for number, line in enumerate(order.lines):
+        part = _split_deposit(parts.get(line.quoted["sku"], ProductCost()))[0]
+        if (
+            not is_deposit(line.quoted)
+            and part.goods_minor > compute_line_amount(line.quoted, part.pieces) + ROUNDING_MINOR
+        ):
+            price = get_price(line.quoted) | {"unit_price_minor": encode_decimal(compute_piece_price(part))}
+            draft = drafts.set_prices(draft, {number: price})
+    fee_minor = sum(row.shipping_minor for row in parts.values())
+    if fee_minor > (order.shipping_method or {})["fee_minor"] + ROUNDING_MINOR * len(parts):
+        draft = drafts.set_shipping_fee(draft, {"fee_minor": fee_minor})
+    body = drafts.build_event(order, draft, DIVIDED_AGAIN_MESSAGE.id)
+    if not body and pending and pending.body.get("reason") == DIVIDED_AGAIN_MESSAGE.id:
+        body = {"event": OrderEventKind.REJECT_AMENDMENT.value, "amendment": pending.message_id}
+    if body and not (pending and pending.body == body):
+        sending.send_event(mailbox, order, OrderSide.SELLER, body)
+
+
 def _split_deposit(part: ProductCost) -> list[ProductCost]:
     """Return the cost of the goods alone, and that of their deposit."""
     deposit_minor = min(part.deposit_minor, part.goods_minor)
@@ -510,6 +539,15 @@ def get_allotted(order: OrderState) -> dict[str, Quantity]:
     """Return the pieces that a share gets, by SKU."""
     goods = (line for line in order.lines if not is_deposit(line.quoted))
     return sum_by_sku((line.quoted["sku"], order.get_billable_quantity(line)) for line in goods)
+
+
+def check_handed_out(mailbox: MessageBox, entry: GroupBuyEntry, corrected: GroupBuy) -> None:
+    """Raise InvalidInputError if a delivery is lowered below what members have, who would get it for less."""
+    lines = (line for share in _load_shares(mailbox, entry.key, corrected) for line in share.order.lines)
+    taken = sum_by_sku((row.quoted["sku"], row.fulfilled - row.returned) for row in lines if not is_deposit(row.quoted))
+    for old, new in zip(entry.group_buy.products, corrected.products, strict=True):
+        if new.bought_pieces < min(old.bought_pieces, taken.get(new.sku, 0)):
+            raise InvalidInputError("More '{title}' has been handed out. Record the returns first.", title=new.title)
 
 
 def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Share]:

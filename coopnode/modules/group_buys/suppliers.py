@@ -8,7 +8,7 @@ from dataclasses import replace
 from coopnode.catalog.schemas import ListingPriceSchema
 from coopnode.catalog.unit_prices import format_price
 from coopnode.common.email_addresses import parse_email
-from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import _
 from coopnode.common.money import parse_price_input, parse_tax_rate_input
 from coopnode.core import own_records
@@ -22,6 +22,7 @@ from coopnode.modules.group_buys.rpc_schemas import (
     ListOutsideSuppliers,
     OutsideSupplierList,
     ReceiveDelivery,
+    RemoveSupplierList,
 )
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -34,9 +35,6 @@ from coopnode.sales.orders import seller_automation
 from coopnode.sales.orders.offers import check_quantity
 from coopnode.sales.orders.quotes import build_lines
 from coopnode.storage import Transaction
-
-WEIGHT_TOLERANCE_BP = 1_000
-"""For loose goods whose price list states none. Members see it before they order."""
 
 
 def list_suppliers(tx: Transaction, context: NodeContext, _request: ListOutsideSuppliers) -> OutsideSupplierList:
@@ -67,6 +65,20 @@ def import_price_list(tx: Transaction, context: NodeContext, request: ImportSupp
     return ImportedSupplierList(len(listings), list(_reprice(mailbox, supplier["name"], listings)))
 
 
+def remove_price_list(tx: Transaction, context: NodeContext, request: RemoveSupplierList) -> OutsideSupplierList:
+    """Delete a supplier and their listings. Closed group buys have their own copy of the terms."""
+    seller_automation.require_synced(context)
+    if (supplier := price_lists.get_supplier(MessageBox(tx, context), request.supplier)) is None:
+        raise NotFoundError("You have no price list of '{name}'.", name=truncate_input(request.supplier))
+    for row in queries.list_own_group_buys(tx, context).values():
+        if row.supplier == supplier["name"] and (row.status is GroupBuyStatus.OPEN or row.is_unsent):
+            raise InvalidInputError("'{title}' uses this price list. Send its order or cancel it.", title=row.title)
+    prefix = price_lists.make_key(request.supplier)
+    keys = (key for key in own_records.get_own_records(tx, context, SUPPLIER_LISTING) if key.startswith(prefix))
+    own_records.publish_records(tx, context, [(SUPPLIER, prefix, None), *((SUPPLIER_LISTING, k, None) for k in keys)])
+    return list_suppliers(tx, context, ListOutsideSuppliers())
+
+
 def _parse_listing(sku: str, value: bytes, tax: str) -> ListingRecord:
     try:
         listing = decode_listing(sku.encode(), value)
@@ -76,8 +88,6 @@ def _parse_listing(sku: str, value: bytes, tax: str) -> ListingRecord:
         if not tax:
             raise InvalidInputError("The file has no tax rate for '{sku}'. Enter one.", sku=sku).for_field("tax")
         listing["tax_bp"] = parse_tax_rate_input(tax, "tax")
-    if price_lists.get_piece_step(listing) < 1:
-        listing.setdefault("weight_tolerance_bp", WEIGHT_TOLERANCE_BP)
     return listing
 
 

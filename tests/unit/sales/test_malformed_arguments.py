@@ -185,6 +185,7 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "group_buy.import": {"supplier": "Far", "listings": {"flour": "gA=="}, "email": "", "tax": "7"},
     "group_buy.list": {},
     "group_buy.receive": {"group_buy": "a", "pieces": {"flour": 1}, "prices": {"flour": "1"}, "freight": "1"},
+    "group_buy.remove": {"supplier": "Far"},
     "group_buy.send": {"group_buy": "a", "email": "a@example.org"},
     "group_buy.suppliers": {},
     "group_buy.show": {"group_buy": "a"},

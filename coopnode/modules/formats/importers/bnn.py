@@ -17,6 +17,8 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number, parse_price
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.models import (
+    ASSUMED_TOLERANCE,
+    ASSUMED_TOLERANCE_BP,
     PRICE_FIELDS,
     ImportFormat,
     ReadContext,
@@ -164,8 +166,8 @@ def _parse_terms(record: LineRecord, price_list: _PriceList) -> ListingRecord:
             "quantity_step": encode_decimal(round(case_size, 3))
         }
     if record[_IS_WEIGHED] == "J":
-        terms["weight_tolerance_bp"] = 1_000
-        context.report_remark(Message("sold by final weight, which may be up to a tenth more"), record.number)
+        terms["weight_tolerance_bp"] = ASSUMED_TOLERANCE_BP
+        context.report_doubt("tolerance", ASSUMED_TOLERANCE)
     if tax_bp is None:
         doubt = Message(
             "The tax rate of '{sku}' is not known. Its net price is imported without one.", sku=record[_SKU][:64]

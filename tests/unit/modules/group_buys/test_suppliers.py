@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -11,9 +12,13 @@ import pytest
 from coopnode.common.errors import NodeError
 from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.inventory.rpc_schemas import AddListing
+from coopnode.modules.group_buys import queries
 from coopnode.modules.group_buys import rpc_schemas as schemas
 from coopnode.modules.ownership.rpc_schemas import DivideRebate
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.encoding import encode
+from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.sales.amendments.rpc_schemas import AmendOrder
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
@@ -26,7 +31,7 @@ from tests.unit.modules.group_buys.test_service import back_up_organizer, restor
 from tests.unit.treasury.test_reports import appoint_treasurer
 
 NET = {"currency": "EUR", "tax_bp": 1_000, "tax_included": False}
-GOUDA = {"title": "Gouda", "price_minor": 2_000, "unit": "KGM", "quantity_step": 4, **NET}
+GOUDA = {"title": "Gouda", "price_minor": 2_000, "unit": "KGM", "quantity_step": 4, "weight_tolerance_bp": 1_000, **NET}
 JUICE = {
     "title": "Juice",
     "price_minor": 200,
@@ -104,6 +109,85 @@ def test_organizer_changes_the_order_until_it_is_sent(env: GroupBuyEnvironment) 
         act(env, schemas.SendPurchaseOrder, by_hand=True)
     with pytest.raises(NodeError, match="has closed"):
         act(env, schemas.JoinGroupBuy, pieces={"juice": 8})
+    with pytest.raises(NodeError, match="Cancel it with them"):
+        act(env, schemas.CancelGroupBuy)
+    assert act(env, schemas.CancelGroupBuy, supplier_agreed=True)["status"] == "canceled"
+
+
+def publish_copy(env: GroupBuyEnvironment, name: str, **terms: Any) -> None:
+    """Publish bert's round as a modified node could, with other terms for the gouda."""
+    key = act(env, schemas.GetGroupBuy)["key"]
+    real = env.execute("bert", lambda tx, context: queries.get_own_group_buy(tx, context, key))
+    forged = replace(real, products=(replace(real.products[0], **terms), real.products[1]))
+    env.execute(name, lambda tx, context: queries.publish_group_buy(MessageBox(tx, context), key, forged))
+
+
+@pytest.mark.parametrize(
+    "terms", [{"max_piece_price_minor": 99_000}, {"listing": GOUDA | {"weight_tolerance_bp": 9_000}}]
+)
+def test_changing_a_share_does_not_sign_raised_terms(env: GroupBuyEnvironment, terms: Any) -> None:
+    open_round(env)
+    publish_copy(env, "bert", **terms)
+    with pytest.raises(NodeError, match="'Gouda' have changed"):
+        act(env, schemas.JoinGroupBuy, "dora", pieces={"juice": 14})
+
+
+def test_copied_key_does_not_block_a_round(env: GroupBuyEnvironment) -> None:
+    open_round(env)
+    publish_copy(env, "anna")
+    assert act(env, schemas.JoinGroupBuy, "dora", pieces={"juice": 14})["organizer"]["member_name"] == "bert"
+    assert act(env, schemas.CloseGroupBuy)["is_unsent"]
+
+
+def test_round_stays_open_while_orders_are_recovered(env: GroupBuyEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
+    open_round(env)
+    monkeypatch.setattr(MessageBox, "can_auto_reply", False)
+    with pytest.raises(NodeError, match="still recovering"):
+        act(env, schemas.CloseGroupBuy)
+
+
+def test_late_and_mistyped_delivery_can_be_corrected(env: GroupBuyEnvironment) -> None:
+    open_round(env)
+    act(env, schemas.CloseGroupBuy)
+    env.advance_time(95 * 24 * 60)
+    act(env, schemas.ReceiveDelivery, pieces={"juice": 0}, prices={"gouda": "2"})
+    env.advance_time(70)
+    act(env, schemas.ReceiveDelivery, prices={"gouda": "200"})
+    act(env, schemas.ReceiveDelivery, prices={"gouda": "2"})
+    assert env.get_share_order("dora", "")["pending_amendment"] is None
+    assert "you pay €87.20" in act(env, schemas.ReceiveDelivery, prices={"gouda": "20"}, freight="8")["notes"][0]
+    order = env.get_share_order("dora", "")
+    consent = {"action": "accept_amendment", "data": {"amendment": order["pending_amendment"]["id"]}}
+    env.execute("dora", rpc(SubmitOrderAction), order=order["id"], side="buyer", **consent)
+    env.execute("bert", rpc(SubmitOrderAction), order=order["id"], action="shipment")
+    with pytest.raises(NodeError, match="handed out"):
+        act(env, schemas.ReceiveDelivery, pieces={"gouda": "0.4"})
+    act(env, schemas.ReceiveDelivery)
+    assert get_shares(env) == [("accepted", "0.5", 110), ("shipped", "3.5", 7_700 + 700)]
+
+
+def test_organizer_can_pass_on_the_fee(env: GroupBuyEnvironment) -> None:
+    roster = env.execute("bert", lambda _tx, context: context.require_membership().roster)
+    roster.policy_entries["fee_bp"] = PolicyEntry(500, 0, 0)
+    roster.__dict__.pop("policy", None)
+    open_round(env)
+    act(env, schemas.CloseGroupBuy)
+    assert "5 percent of the goods (now €5.72)" in act(env, schemas.SendPurchaseOrder, by_hand=True)["notes"][0]
+    act(env, schemas.ReceiveDelivery, freight="5.72")
+    assert "costs €121.44. After the accepted shares, you pay €0.00" in act(env, schemas.GetGroupBuy)["notes"][0]
+
+
+def test_price_list_can_be_removed_once_the_order_is_sent(env: GroupBuyEnvironment) -> None:
+    open_round(env)
+    stream = StreamId(bytes.fromhex(act(env, schemas.CloseGroupBuy)["organizer"]["member"]), 1)
+    for name, message in (("far foods", "uses this price list"), ("Near", "no price list")):
+        with pytest.raises(NodeError, match=message):
+            env.execute("bert", rpc(schemas.RemoveSupplierList), supplier=name)
+    act(env, schemas.SendPurchaseOrder, by_hand=True)
+    assert env.execute("bert", rpc(schemas.RemoveSupplierList), supplier="far foods")["names"] == []
+    assert not env.execute("cora", lambda tx, _: list(tx.catalogs.iter_records(stream, "supplier-listing")))
+    act(env, schemas.ReceiveDelivery)
+    assert get_shares(env)[0] == ("accepted", "0.5", "4", 1_100 + 924)
 
 
 def test_short_and_heavier_delivery_after_a_restore(env: GroupBuyEnvironment) -> None:
@@ -212,11 +296,14 @@ def test_round_in_the_terminal(env: GroupBuyEnvironment, tmp_path: Path, monkeyp
     bert.invoke("group-buy", "import", "Far", str(file), "--yes", "--tax", "7")
     bert.invoke("group-buy", "add", "Far", "tea=4", "--title", "Tea")
     (bnn := tmp_path / "pl.bnn").write_bytes(BNN.read_bytes().replace(b"Laib;4;kg;0,1;", b"Laib;2,5;kg;0,1;J"))
-    assert "3 products" in bert.invoke("group-buy", "import", "Far", str(bnn)).stdout
+    for command in (("stock", "import", bnn), ("group-buy", "import", "Far", bnn), ("group-buy", "import", "Far", BNN)):
+        assert bert.invoke(*map(str, command)).output.count("up to a tenth more") == 1
+    assert "3 products" in bert.invoke("group-buy", "import", "Far", str(bnn), "--yes").stdout
     assert "Far" in bert.invoke("group-buy", "suppliers").stdout
     bert.invoke("group-buy", "add", "Far")
     assert "Tea" not in bert.invoke("group-buy", "show", "far").stdout
-    assert "2.7 kg 1002" in bert.invoke("group-buy", "join", "far", "1002=2,7").stdout
+    assert "has changed" in bert.run_failing("group-buy", "join", "far", "1002=1", "--max-price", "1002=19")
+    assert "2.7 kg 1002" in bert.invoke("group-buy", "join", "far", "1002=2,7", "--max-price", "1002=19.26").stdout
     bert.invoke("group-buy", "close", "far")
     bert.invoke("group-buy", "send", "far", "--by-hand")
     bert.invoke("group-buy", "receive", "far", "1002=2.4", "--price", "1002=17")
