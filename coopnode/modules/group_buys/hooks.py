@@ -20,10 +20,12 @@ from coopnode.storage.tables.orders import OrderRow
 
 @sales_hooks.order_changed.implement
 def order_changed(tx: Transaction, local: LocalOrder, row: OrderRow, previous: OrderRow | None) -> None:
-    """Link a share or a bulk order to its group buy."""
+    """Link a share or a bulk order to its group buy, and report what this member has bought."""
     checkout_id = queries.get_group_buy_checkout_id(local.order, local.side)
     if checkout_id not in (None, row.cart_id):
         tx.orders.save(replace(row, cart_id=checkout_id))
+    if row.side == OrderSide.BUYER and not row.for_guest and is_group_buy_share(local.order):
+        participation.report_purchase(local.mailbox, local.thread_id, local.order)
 
 
 @sales_hooks.take_over_sale.implement

@@ -7,13 +7,16 @@ so the organizer can rely on the share.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
+from coopnode.core import own_records
 from coopnode.modules.group_buys import price_lists, queries, service
 from coopnode.modules.group_buys.queries import GroupBuyEntry, Pieces
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.catalog.records import SUPPLIER_PURCHASES
 from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.limits import MAX_GROUP_BUY_PRODUCTS
 from coopnode.protocol.messaging.messages import get_party_member_id
@@ -103,6 +106,22 @@ def find_own_share(tx: Transaction, entry: GroupBuyEntry) -> OrderRow | None:
     """Return this member's active share in another member's group buy, if any."""
     rows = tx.orders.list_by_cart(entry.checkout_id)
     return next((row for row in rows if row.side == OrderSide.BUYER and row.status not in _ENDED_STATUSES), None)
+
+
+def report_purchase(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Publish this member's own figure for a share, so that the organizer cannot take its part of a rebate."""
+    tx, context, key = mailbox.tx, mailbox.context, f"share/{thread_id.hex()}".encode()
+    organizer = get_party_member_id(order.seller)
+    group_buy = queries.get_member_group_buy(tx, organizer, queries.get_initial_request(order)[GROUP_BUY])
+    value = queries.read_record(tx, context, context.member_id, SUPPLIER_PURCHASES, key)
+    if group_buy and group_buy.supplier:  # the supplier stays the one that was shown on joining
+        at_ms = max(order.history[0].message.sent_at_ms, min(group_buy.closes_ms, context.env.now_ms()))
+        value = (value or {"currency": group_buy.currency, "supplier": group_buy.supplier}) | {"at_ms": at_ms}
+    net_minor = sum(line.net_minor for line in order.total.lines if not line.is_deposit) if order.number else 0
+    purchases = [[context.member_id, max(0, net_minor)]]
+    if value and purchases != value.get("purchases"):
+        with suppress(NodeError):  # a host's quota must not hold up the order
+            own_records.publish_records(tx, context, [(SUPPLIER_PURCHASES, key, value | {"purchases": purchases})])
 
 
 def check_can_withdraw(mailbox: MessageBox, order: OrderState) -> None:

@@ -64,15 +64,21 @@ def sum_group_buys(
 ) -> dict[bytes, int]:
     """Return the net purchases by member in a year's group buys with a rebate's supplier.
 
-    These are the organizers' claims, so this raises InvalidInputError unless they add up to the supplier's total.
+    These are the organizers' claims, so this raises InvalidInputError unless they add up to the supplier's total
+    and cover what each member reports themselves.
     """
     purchases, by_organizer, supplier = Counter[bytes](), Counter[str](), rebate.record.get("name", "")
+    own_figures = Counter[bytes]()
     for organizer, name in names.items():
         for key, value in tx.catalogs.iter_records(StreamId(organizer, STREAM_MEMBERS), SUPPLIER_PURCHASES):
             with suppress(ProtocolError):
                 row = decode_record(SUPPLIER_PURCHASES, key, value)
                 subject = _normalize(row["supplier"]), row["currency"], str(to_month(row["at_ms"]) // 100)
-                if subject == (_normalize(supplier), rebate.currency, year):
+                if subject != (_normalize(supplier), rebate.currency, year):
+                    continue
+                if key.startswith(b"share/"):
+                    own_figures[organizer] += dict(row["purchases"]).get(organizer, 0)
+                else:
                     purchases.update(parts := {member: minor for member, minor in row["purchases"] if member in names})
                     by_organizer[name] += sum(parts.values())
     if not 0 < purchases.total() == total_minor:
@@ -85,6 +91,15 @@ def sum_group_buys(
             parts=", ".join(f"{name} {format_minor(minor, rebate.currency)}" for name, minor in by_organizer.items())
             or "-",
         )
+    for member, minor in own_figures.items():
+        if purchases[member] < minor * 99 // 100 - 5:  # shares are rounded with tax, and weighed again
+            raise InvalidInputError(
+                "{name} reports purchases of {own}, but the organizers report {sum}. Check the invoices, and enter "
+                "the purchases by member.",
+                name=names[member],
+                own=format_minor(minor, rebate.currency),
+                sum=format_minor(purchases[member], rebate.currency),
+            )
     return +purchases
 
 

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import NodeError
+from coopnode.core import own_records
 from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.group_buys import queries
@@ -17,7 +18,7 @@ from coopnode.modules.group_buys import rpc_schemas as schemas
 from coopnode.modules.ownership.rpc_schemas import DivideRebate
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.head import StreamId
-from coopnode.protocol.encoding import encode
+from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.sales.amendments.rpc_schemas import AmendOrder
 from coopnode.sales.cart.pricing_inputs import SellerTerms
@@ -259,6 +260,22 @@ def test_rebate_follows_the_rounds_and_reaches_a_former_member(env: GroupBuyEnvi
         env.execute("anna", rpc(DivideRebate), rebate=rebate, report="bert;80", year="2027", total="80")
     parts = env.execute("anna", rpc(DivideRebate), rebate=rebate, report="", year="2027", total="80")["parts"]
     assert [row["amount"]["minor"] for row in parts] == [75_000, 37_500, 187_500]
+
+
+def test_organizer_cannot_claim_the_members_purchases(env: GroupBuyEnvironment) -> None:
+    def forge(tx: Any, context: Any) -> None:
+        ((key, value),) = own_records.get_own_records(tx, context, "supplier-purchases").items()
+        forged = unpack(value) | {"purchases": [[context.member_id, 10_400]]}
+        own_records.publish_records(tx, context, [("supplier-purchases", key, forged)])
+
+    open_round(env)
+    act(env, schemas.CloseGroupBuy)
+    act(env, schemas.ReceiveDelivery)
+    env.execute("bert", forge)
+    appoint_treasurer(env.net, "anna")
+    rebate = env.execute("anna", rpc(RecordJournalEntry), kind="rebate", amount="3000", name="Far Foods")["id"]
+    with pytest.raises(NodeError, match=r"(cora .* 18|dora .* 86).00 EUR, but the organizers report 0.00"):
+        env.execute("anna", rpc(DivideRebate), rebate=rebate, report="", year="2027", total="104")
 
 
 def test_members_supply_fractions_and_final_weights(env: GroupBuyEnvironment) -> None:
