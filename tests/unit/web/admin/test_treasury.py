@@ -202,7 +202,7 @@ async def test_treasurer_repays_a_former_members_share(
     node: RunningNode, member: AdminSession, treasurer: None
 ) -> None:
     members, former = node.node.context.require_membership().roster.members, b"f" * 20
-    members[former] = replace(members[node.node.context.member_id], member_id=former, status="left")  # type: ignore[index]
+    members[former] = replace(members[node.node.context.member_id], member_id=former, status="left")
     post = partial(member.post_form, "/admin/treasury", member=former.hex(), amount="200")
     assert (await post(kind="share_payment", allow_excess="1")).status == 303
     form = (await member.get("/admin/treasury")).text
