@@ -213,8 +213,8 @@ def leave(transport: FakeTransport, name: str, treasurer: str = "cara") -> None:
     appoint_treasurer(transport.net, treasurer)
 
 
-def list_outstanding(transport: FakeTransport) -> list[int]:
-    [summary] = transport.net.run_operation("cara", rpc(GetStatement), period=MONTH)["currencies"]
+def list_outstanding(transport: FakeTransport, name: str = "cara") -> list[int]:
+    [summary] = transport.net.run_operation(name, rpc(GetStatement), period=MONTH)["currencies"]
     return [row["outstanding"]["minor"] for row in summary["members"]]
 
 

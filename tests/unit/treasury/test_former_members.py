@@ -21,8 +21,8 @@ from tests.support.voting import advance_time
 from tests.unit.governance.members.test_key_recovery import start_recovery
 from tests.unit.governance.test_countersignatures import get_record_keys, publish_rows
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
-from tests.unit.treasury.test_audits import ANVIL, MONTH, buy_anvil, leave, list_outstanding, pass_days, request_proof
-from tests.unit.treasury.test_reports import publish_all_accounts
+from tests.unit.treasury.test_audits import ANVIL, MONTH, buy_anvil, list_outstanding, pass_days, request_proof
+from tests.unit.treasury.test_reports import appoint_treasurer, publish_all_accounts
 
 BILLED = [118_000, -119_000]
 
@@ -40,6 +40,10 @@ def transport(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> FakeTranspo
 def sell_and_leave(transport: FakeTransport, name: str) -> None:
     buy_anvil(transport, "shipment", "complete")
     publish_all_accounts(transport)
+    leave(transport, name)
+
+
+def leave(transport: FakeTransport, name: str) -> None:
     transport.execute(name, rpc(LeaveCoop))
     transport.net.clock.tick(15 * 24 * 60)
     advance_time(transport.net, 10)
@@ -96,15 +100,18 @@ def test_unreported_trade_is_pointed_out_and_billed(transport: FakeTransport, na
     buy_anvil(transport, "shipment")
     leave(transport, name)
     transport.net.offline.add(name)
+    join(transport.net, "dora")
+    transport.net.run_operation("dora", lambda tx, context: context.publish_contact(tx, []))
+    appoint_treasurer(transport.net, "dora")
     for _ in range(2):  # the sale accrues, then it is published
         pass_days(transport, 1)
-    for reader in (partner, "cara"):
+    for reader in (partner, "dora"):
         for request in (GetStatement, GetTreasuryReport):
             [row] = transport.net.run_operation(reader, rpc(request), period=MONTH)["discrepancies"]
             assert "has left the co-op" in row["advice"]
-    request_proof(transport)
+    request_proof(transport, "dora")
     pass_days(transport, 8)
-    assert list_outstanding(transport) == BILLED
+    assert list_outstanding(transport, "dora") == BILLED
 
 
 def test_node_recovered_by_key_gets_the_same_figures(transport: FakeTransport, net: InMemoryCoop) -> None:
