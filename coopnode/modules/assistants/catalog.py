@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
 
@@ -56,12 +56,12 @@ class UcpCatalog:
         )
         results, products = self.search.search(self.tx, query), []
         for hit in results.products:
-            listings = self._load([hit.offer], request)
-            if not listings and hit.offer_count > 1:
+            listing = next(self._load([hit.offer], request), None)
+            if not listing and hit.offer_count > 1:
                 require_thread()
-                listings = self._resolve(str(hit.product_id), request)[:1]
-            if listings:
-                product = self._format_product(hit.product_id, listings)
+                listing = self._resolve(str(hit.product_id), request)
+            if listing:
+                product = self._format_product(hit.product_id, [listing])
                 product["metadata"] = {"offer_count": hit.offer_count, "variant_count": hit.variant_count}
                 products.append(product)
         partial = {"type": "info", "code": "partial_match", "content": "No product matches all keywords."}
@@ -79,11 +79,11 @@ class UcpCatalog:
         inputs: dict[str, list[Json]] = {}
         messages = []
         for text in dict.fromkeys(request.ids):
-            if not (listings := self._resolve(text, request)):
+            if not (listing := self._resolve(text, request)):
                 messages.append({"type": "info", "code": "not_found", "content": text})
                 continue
-            variant_id = _get_variant_id(listings[0])
-            groups.setdefault(product_details.get_product_id(listings[0]), {})[variant_id] = listings[0]
+            variant_id = _get_variant_id(listing)
+            groups.setdefault(product_details.get_product_id(listing), {})[variant_id] = listing
             inputs.setdefault(variant_id, []).append(
                 {"id": text, "match": "exact" if text == variant_id else "featured"}
             )
@@ -94,9 +94,8 @@ class UcpCatalog:
 
     def get_product(self, request: ProductLookup) -> Json:
         """Return a product with all offers, the requested one first. Raises NotFoundError."""
-        if not (listings := self._resolve(request.id, request)):
+        if not (featured := self._resolve(request.id, request)):
             raise NotFoundError("This product is not currently available from any seller.")
-        featured = listings[0]
         family = product_details.load_variants(self.search, self.tx, self.reader, featured)
         by_sku = {listing["sku"]: listing for listing in (featured, *family) if _passes(self.reader, listing, request)}
         family, ranks = list(by_sku.values()), {name: rank for rank, name in enumerate(request.preferences)}
@@ -115,22 +114,19 @@ class UcpCatalog:
         product["categories"] = [{"value": category.id, "taxonomy": "merchant"} for category in categories]
         return {"product": product | _format_options(featured, family)}
 
-    def _resolve(self, text: str, request: CatalogRequest) -> list[ListingView]:
-        """Return a variant's listing, or a product's with the one that describes it first."""
+    def _resolve(self, text: str, request: CatalogRequest) -> ListingView | None:
+        """Return a variant's listing, or the first of a product's, starting with the one that describes it."""
         if lot := parse_variant_id(text):
             listing = self.reader.get_listing(*lot.key)
-            return [listing] if listing and _passes(self.reader, listing, request) else []
+            return listing if listing and _passes(self.reader, listing, request) else None
         is_product_id = text.isascii() and text.isdigit() and int(text) < 2**64
         comparison = self.search.compare_offers(self.tx, int(text), SearchQuery()) if is_product_id else None
-        return self._load((comparison.reference, *comparison.offers[:MAX_LIMIT]), request) if comparison else []
+        offers = (comparison.reference, *comparison.offers[:MAX_LIMIT]) if comparison else ()
+        return next(self._load(offers, request), None)
 
-    def _load(self, offers: Iterable[OfferHit], request: CatalogRequest) -> list[ListingView]:
-        return [
-            listing
-            for offer in offers
-            if (listing := self.reader.get_listing(offer.member_id, offer.sku))
-            and _passes(self.reader, listing, request)
-        ]
+    def _load(self, offers: Iterable[OfferHit], request: CatalogRequest) -> Iterator[ListingView]:
+        listings = (self.reader.get_listing(offer.member_id, offer.sku) for offer in offers)
+        return (listing for listing in listings if listing and _passes(self.reader, listing, request))
 
     def _format_product(self, product_id: int, listings: Sequence[ListingView], is_detailed: bool = False) -> Json:
         featured, rows = listings[0], [self._format_variant(listing, is_detailed) for listing in listings]
@@ -160,6 +156,8 @@ class UcpCatalog:
             terms += f", plus {format_minor(deposit_minor, currency)} deposit"
         if "min_quantity" in listing:
             terms += f", minimum order {listing['min_quantity']}"
+        if "quantity_step" in listing:
+            terms += f", sold in multiples of {listing['quantity_step']}"
         if "weight_tolerance_bp" in listing:
             terms += ", billed by final weight"
         metadata: Json = {"quantity": lot_size, "tax_included": is_gross, "deposit": deposit_minor}

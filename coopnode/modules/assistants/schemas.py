@@ -32,7 +32,7 @@ class ToolArguments(Struct, frozen=True, kw_only=True):
 
 
 class PriceFilter(Struct, frozen=True):
-    """In `context.currency`."""
+    """In `context.currency`. A search compares `min` with the price of one unit, even if a variant has 100."""
 
     min: MinorUnits | None = None
     max: MinorUnits | None = None
@@ -115,6 +115,7 @@ class PlanShoppingList(ToolArguments, frozen=True):
     """Find the cheapest offer for each line of a shopping list, and get a link at which the buyer reviews the cart.
 
     A line with the status needs_choice is not in the link. Ask the buyer, and call again with `choices`.
+    Tell the buyer about each item with an unavailable_reason: its quantity is not the requested one.
     """
 
     text: Annotated[str, Meta(min_length=1, max_length=10_000, description="One item per line: 2 kg wheat flour")]

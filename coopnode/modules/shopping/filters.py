@@ -47,9 +47,7 @@ def get_plan_cart_fields(plan: ShoppingTrip) -> list[tuple[str, str]]:
 
 
 def _format_cart_item(offer: SellerOffer, quantity: int) -> str:
-    if offer.pack.bulk_unit_size:  # a plan may use fractions of loose goods, but orders need whole units
-        quantity = -(-offer.pack.size * quantity // offer.pack.bulk_unit_size)
-    return f"{offer.listing['member']}:{quantity}:{offer.listing['sku']}"
+    return f"{offer.listing['member']}:{quantity * (offer.pack.bulk_quantity or 1)}:{offer.listing['sku']}"
 
 
 FILTERS: dict[str, Callable[..., Any]] = {

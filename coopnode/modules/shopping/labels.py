@@ -80,7 +80,7 @@ def format_required_amount(required: RequiredAmount) -> str:
 
 def format_offer_quantity(offer: SellerOffer, required: RequiredAmount) -> str:
     """Format the quantity to buy: "2 ×", or an amount for bulk goods."""
-    if offer.pack.bulk_unit_size:
+    if offer.pack.bulk_quantity:
         return format_required_amount(RequiredAmount(offer.pack.size, required.measure))
     return f"{i18n.format_integer(offer.quantity)}\u00a0×"
 

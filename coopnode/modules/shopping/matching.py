@@ -409,7 +409,7 @@ def _check_pack_sizes(
     rejections = {}
     for product in products:
         pack = product.best_offer.pack
-        if is_binding and pack.size_source is PackSizeSource.STATED and not pack.bulk_unit_size:
+        if is_binding and pack.size_source is PackSizeSource.STATED and not pack.bulk_quantity:
             rejections[product.number] = MatchReason.OTHER_PACK_SIZE
         elif pack.size_source is PackSizeSource.UNKNOWN and (sized or is_length or required.measure is BaseUnit.PIECE):
             rejections[product.number] = MatchReason.SIZE_UNKNOWN

@@ -9,7 +9,9 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field
 from enum import StrEnum
+from fractions import Fraction
 from functools import lru_cache
+from math import ceil
 
 from msgspec import Struct
 
@@ -22,6 +24,7 @@ from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit
 from coopnode.modules.shopping.parser.models import LineQuantity, ShoppingListLine
 from coopnode.modules.shopping.parser.quantities import parse_numeral
 from coopnode.modules.shopping.product_text import analyze_text
+from coopnode.protocol.decimals import Quantity, decode_decimal
 
 _MICRO_PER_MILLI = 1_000
 _MICRO_PER_PIECE = 1_000_000
@@ -103,10 +106,8 @@ class PackOption(Struct, frozen=True):
     """By ascending quantity. Empty if the price is on request."""
     min_quantity: int = 1
     """The seller's minimum order quantity."""
-    bulk_unit_size: int = 0
-    """For goods weighed or cut to order, the size of the seller's unit; the pack is then the whole required amount. 0
-    for fixed packs.
-    """
+    bulk_quantity: Quantity = 0
+    """For goods weighed or cut to order, the seller's units in the pack, which is the whole required amount. Else 0."""
 
     def get_quantity_needed(self, required: RequiredAmount) -> int:
         """Return the number of packs that covers the required amount, but at least the minimum order quantity."""
@@ -119,8 +120,8 @@ class PackOption(Struct, frozen=True):
 
     def get_packs_in_stock(self, quantity_milli: int) -> int:
         """Convert a stock quantity to a number of packs."""
-        if self.bulk_unit_size:
-            return int(quantity_milli * self.bulk_unit_size >= self.size * 1_000)
+        if self.bulk_quantity:
+            return int(quantity_milli >= self.bulk_quantity * 1_000)
         return quantity_milli // 1_000
 
 
@@ -145,6 +146,8 @@ def build_pack_option(listing: ListingView, required: RequiredAmount) -> PackOpt
     Return None if the units are incompatible, such as volume and weight.
     """
     min_quantity, tiers = listing.get("min_quantity", 1), _get_price_tiers(listing)
+    if isinstance(step := listing.get("quantity_step"), int):
+        min_quantity += -min_quantity % step
     if required.measure is None:
         return _build_counted_pack(listing, required, tiers, min_quantity)
     contents = unit_prices.get_listing_amount(listing)
@@ -157,7 +160,7 @@ def build_pack_option(listing: ListingView, required: RequiredAmount) -> PackOpt
             return PackOption(required.amount, PackSizeSource.UNKNOWN, tiers, min_quantity)
         return PackOption(pieces, PackSizeSource.STATED, tiers, min_quantity)
     if contents is not None and contents[0] is required.measure and "pack_milli" not in listing:
-        return _build_bulk_pack(contents, required, tiers, min_quantity)
+        return _build_bulk_pack(listing, contents[1], required)
     contents = get_contents(listing)
     if contents is not None and contents[0] is not BaseUnit.PIECE:
         size = -(-contents[1] // _MICRO_PER_MILLI)  # Rounded up, so that two packs of 1 lb cover 2 lb.
@@ -204,15 +207,17 @@ def _get_price_tiers(listing: ListingView) -> tuple[PackPriceTier, ...]:
     )
 
 
-def _build_bulk_pack(
-    contents: BaseAmount, required: RequiredAmount, tiers: tuple[PackPriceTier, ...], min_quantity: int
-) -> PackOption:
-    """For goods weighed or cut to order, return a single pack that holds exactly the required amount."""
-    unit_size = max(contents[1] // _MICRO_PER_MILLI, 1)
-    amount = max(required.amount, min_quantity * unit_size)
-    price = next((tier.price_minor for tier in reversed(tiers) if tier.min_quantity * unit_size <= amount), None)
-    priced = () if price is None else (PackPriceTier(1, -(-price * amount // unit_size)),)
-    return PackOption(amount, PackSizeSource.STATED, priced, bulk_unit_size=unit_size)
+def _build_bulk_pack(listing: ListingView, unit_micro: int, required: RequiredAmount) -> PackOption:
+    """For goods weighed or cut to order, return a single pack: the least that covers the line and can be ordered."""
+    needed, step = Fraction(required.amount * _MICRO_PER_MILLI, unit_micro), unit_prices.get_quantity_step(listing)
+    is_whole = ceil(needed) * unit_micro // _MICRO_PER_MILLI == required.amount  # 1 lb has become 453 g
+    needed = Fraction(max(ceil(needed) if is_whole else needed, listing.get("min_quantity", 0)))
+    quantity, priced = decode_decimal(ceil(needed / Fraction(step)) * step), list[PackPriceTier]()
+    if price := listing["price"]:
+        prices = [price["minor"], *(minor for start, minor in listing.get("price_tiers", ()) if start <= quantity)]
+        priced.append(PackPriceTier(1, ceil(Fraction(quantity) * prices[-1] / listing.get("base_quantity", 1))))
+    size = int(quantity * unit_micro) // _MICRO_PER_MILLI
+    return PackOption(size, PackSizeSource.STATED, tuple(priced), bulk_quantity=quantity)
 
 
 def _build_counted_pack(

@@ -136,6 +136,25 @@ async def test_prices_agree_with_the_cart(shop: RunningNode) -> None:
         assert total in (await guest.get("/cart")).text
 
 
+async def test_list_buys_the_least_that_can_be_ordered(shop: RunningNode) -> None:
+    await shop.publish(
+        priced("feta", "Feta", 1_000, unit="KGM", quantity_step="0.25"),
+        priced("ham", "Ham", 249, unit="GRM", base_quantity=100),
+        priced("ham2", "Ham", 2_600, unit="KGM"),
+        priced("beef", "Beef", 800, unit="LBR"),
+        priced("bait", "Apple juice 1 l", 240, quantity_step=60),
+    )
+    assert "multiples of 0.25" in (await find_variant(shop, "feta"))["description"]["plain"]
+    totals = {"300 g gouda": 567, "1.1 kg feta": 1_250, "200 g ham": 498, "1 lb beef": 800, "2 l apple juice": 530}
+    for text, amount in totals.items():
+        plan, guest = await call(shop, "plan_shopping_list", text=text), GuestBrowser(shop)
+        assert plan["orders"][0]["subtotal"]["amount"] == amount, text
+        review = await guest.get((await guest.get(plan["continue_url"].removeprefix(shop.url))).headers["Location"])
+        inputs = input_elements(parse_page(review))
+        await guest.post("/cart", [("add", field["value"]) for field in inputs if field.get("name") == "add"])
+        assert f"{amount / 100:.2f}" in (await guest.get("/cart")).text
+
+
 async def test_uncertain_line_is_a_choice(shop: RunningNode) -> None:
     text = "3 kg gouda\norganic cloudy apple juice\nunobtainium"
     plan = await call(shop, "plan_shopping_list", text=text)
@@ -231,7 +250,7 @@ async def test_platform_profiles(shop: RunningNode, monkeypatch: pytest.MonkeyPa
     expected = {"good": "Gouda", "old": "version_unsupported", "empty": "capabilities_incompatible", "x": "malformed"}
     for host, text in expected.items():
         assert text in await search(f"https://{host}")
-    assert "Too many requests" in str([await search(f"https://{number}") for number in range(60)])
+    assert '-32000, "message": "Too many requests' in str([await search(f"https://{number}") for number in range(60)])
     assert "Gouda" in await search("https://good")
 
 
