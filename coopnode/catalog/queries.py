@@ -28,6 +28,7 @@ from coopnode.catalog.skipped_records import load_valid_counts
 from coopnode.catalog.unit_prices import format_listing_price
 from coopnode.catalog.visibility import load_visibility
 from coopnode.common.errors import NodeError, NotFoundError
+from coopnode.common.features import Providers, get_modules
 from coopnode.common.i18n import Message
 from coopnode.common.inline_work import check_deadline
 from coopnode.common.money import format_milli
@@ -202,6 +203,10 @@ class ListingPricer(Protocol):
         """Return a copy of the listing with the customer's prices. The argument is shared and must not be changed."""
 
 
+_SELLERS = Providers[Callable[[Transaction], dict[bytes, str]]]("sellers")
+"""By the name of the module."""
+
+
 class CatalogReader:
     """Catalog queries for pages, the API and the CLI. Create one per request; it is bound to one snapshot.
 
@@ -244,6 +249,12 @@ class CatalogReader:
     def categories(self) -> CategoryTree:
         """The co-op's category tree."""
         return get_category_tree(self._context)
+
+    @cached_property
+    def external_sellers(self) -> dict[bytes, str]:
+        """The names, by ID, of the sellers from outside the co-op whom a module has shown to buyers."""
+        names = (name for name in _SELLERS.list_names() if self._tx.modules.was_used(get_modules()[name]))
+        return dict(row for load in map(_SELLERS.find, names) if load for row in load(self._tx).items())
 
     @cached_property
     def _valid_counts(self) -> dict[bytes, int]:

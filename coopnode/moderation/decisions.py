@@ -8,17 +8,16 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from coopnode.catalog import visibility
+from coopnode.catalog import member_names, visibility
 from coopnode.catalog.queries import CatalogReader, parse_sku
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.i18n import _
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.core.trading_names import SHORT_ID_LENGTH
 from coopnode.governance import proposal_checks, service
 from coopnode.governance.operations import serialize_proposal
-from coopnode.governance.proposal_builder import resolve_member
+from coopnode.governance.proposal_builder import ROSTER_COMMAND, resolve_member
 from coopnode.governance.rpc_schemas import ProposalView
 from coopnode.moderation import reports, rpc_schemas
 from coopnode.p2p import remote_catalogs
@@ -48,7 +47,7 @@ def hide_target(tx: Transaction, context: NodeContext, request: rpc_schemas.Hide
     """Hide a listing or member, or change the reason. Raises InvalidInputError or NotFoundError."""
     reason = reports.parse_text(request.reason, "reason", is_required=True)
     member_id = _resolve_seller(tx, context, request.member)
-    target, now_ms = _resolve_target(tx, context, member_id, request.sku), context.env.now_ms()
+    target, now_ms = _resolve_target(tx, context, member_id, request.sku, request.title), context.env.now_ms()
     if target.member_id == context.member_id:
         raise InvalidInputError("You cannot hide your own shop or products. Delete the product instead.")
     own = {record.target.record_key: record for record in visibility.list_own_hiding_records(tx, context)}
@@ -106,19 +105,18 @@ def propose_hold(tx: Transaction, context: NodeContext, request: rpc_schemas.Pro
 
 
 def _resolve_seller(tx: Transaction, context: NodeContext, text: str) -> bytes:
-    """Find a member, or by ID a seller from outside the co-op who is reported or hidden here."""
+    """Find a member, or else a seller from outside the co-op. After a restore, a hidden one may have only an ID."""
     try:
         return resolve_member(tx, context, text)
     except NotFoundError:
-        sellers = {row.member_id for row in tx.listing_reports.list_open()}
-        sellers |= {record.target.member_id for record in visibility.list_own_hiding_records(tx, context)}
-        matches = [seller for seller in sellers if len(text) >= SHORT_ID_LENGTH and seller.hex().startswith(text)]
-        if len(matches) != 1:
-            raise
-        return matches[0]
+        hidden = {record.target.member_id: "?" for record in visibility.list_own_hiding_records(tx, context)}
+        sellers = hidden | CatalogReader(tx, context).external_sellers
+        return member_names.resolve_member(text, sellers.items(), ROSTER_COMMAND)
 
 
-def _resolve_target(tx: Transaction, context: NodeContext, member_id: bytes, sku: str) -> ModerationTarget:
+def _resolve_target(
+    tx: Transaction, context: NodeContext, member_id: bytes, sku: str, title: str = ""
+) -> ModerationTarget:
     """Find a member or listing, even if it is hidden. A catalog that is not stored here may have any valid SKU."""
     if not sku:
         return ModerationTarget(member_id)
@@ -126,8 +124,9 @@ def _resolve_target(tx: Transaction, context: NodeContext, member_id: bytes, sku
         return ModerationTarget(member_id, sku, compute_fingerprints(listing["title"], listing.get("gtin", "")))
     if titles := [row.title for row in tx.listing_reports.list_open(member_id) if row.sku == sku]:
         return ModerationTarget(member_id, sku, compute_fingerprints(titles[-1]))
-    if CatalogReader(tx, context).is_remote(member_id) and parse_sku(sku.encode()) is not None:
-        return ModerationTarget(member_id, sku)
+    catalog = CatalogReader(tx, context)
+    if (member_id in catalog.external_sellers or catalog.is_remote(member_id)) and parse_sku(sku.encode()) is not None:
+        return ModerationTarget(member_id, sku, compute_fingerprints(title) if title else ())
     raise NotFoundError("This member has no product with the SKU '{sku}'.", sku=truncate_input(sku)).for_field("sku")
 
 
@@ -212,7 +211,7 @@ def _serialize_record(catalog: CatalogReader, site_id: bytes, record: HidingReco
         site=site_id.hex(),
         site_name=catalog.get_member_name(site_id),
         member=member_id.hex(),
-        member_name=catalog.get_member_name(member_id),
+        member_name=catalog.external_sellers.get(member_id) or catalog.get_member_name(member_id),
         sku=record.target.sku,
         reason=record.reason,
         at_ms=record.at_ms,

@@ -202,7 +202,7 @@ def serialize_report(catalog: CatalogReader, row: ReportRow) -> rpc_schemas.Repo
     return rpc_schemas.ReportView(
         id=row.report_id.hex(),
         member=row.member_id.hex(),
-        member_name=catalog.get_member_name(row.member_id),
+        member_name=catalog.external_sellers.get(row.member_id) or catalog.get_member_name(row.member_id),
         sku=row.sku,
         title=row.title,
         category=rpc_schemas.ReportCategory(row.category),

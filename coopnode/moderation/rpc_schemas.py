@@ -121,6 +121,7 @@ class HideTarget(RpcRequest[HidingResult], tag="moderation.hide"):
     member: str
     reason: Annotated[str, Option("Why. The seller, all members and any reporters see it.")]
     sku: Annotated[str, Argument()] = ""
+    title: Annotated[str, Option("The title of a partner co-op's listing, to hide its copies too.")] = ""
 
 
 class UnhideTarget(RpcRequest[HidingResult], tag="moderation.unhide"):

@@ -14,6 +14,6 @@ MODULE = Module(
     admin_routes={"admin": ["/admin/partners"]},
     routes={"shop": ["/partners$", "/partners/"]},
     menu=[MenuEntry("coop", Message("Partner co-ops"), "/admin/partners", "governance:read")],
-    providers={"service": {"partners": "service:PartnerService"}},
+    providers={"service": {"partners": "service:PartnerService"}, "sellers": {"partners": "tables:list_seller_names"}},
     panels=["search_results", "missing_items"],
 )

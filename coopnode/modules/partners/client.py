@@ -13,6 +13,7 @@ import msgspec
 
 from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import prepare_listing, prepare_stock
+from coopnode.common.confusables import clean_name
 from coopnode.common.environment import Environment
 from coopnode.common.image_processing import MAX_IMAGE_BYTES
 from coopnode.common.schemas import MemberId
@@ -31,6 +32,8 @@ from coopnode.protocol.limits import MAX_KEY_BYTES
 MAX_RESPONSE_BYTES = 512 * 1024
 REQUESTS_PER_MINUTE = 600
 """For all buyers together. A search takes up to nine."""
+MAX_SIZE_COST = 16
+"""The further requests that an answer of the maximum size counts as, because a padded proof is slow to verify."""
 T = TypeVar("T")
 
 
@@ -65,16 +68,16 @@ class PartnerClient:
         self._budget = TokenBucket(REQUESTS_PER_MINUTE, REQUESTS_PER_MINUTE, env.monotonic_ms())
         self._verifying = asyncio.Lock()
 
-    async def fetch_state(self, url: str, own_coop_id: bytes) -> PartnerStateRow:
-        """Return whether the partner has voted for us. Outside the budget, so that buyers cannot prevent it."""
+    async def fetch_state(self, url: str, own_coop_id: bytes, cost: int = 0) -> PartnerStateRow:
+        """Return whether the partner has voted for us. Free by default, so that buyers cannot prevent it."""
         name = parameters.get_name(own_coop_id)
-        data = await self._fetch(url, f"/api/v1/proof/policy/{name}", cost=0)
+        data = await self._fetch(url, f"/api/v1/proof/policy/{name}", cost=cost)
 
         def verify() -> PartnerStateRow:
             state = verify_state_proof(data or b"", self._coop_id)
             agreement = parameters.read_agreement(name, state.get_policy_entry(name))
             voted_for = agreement.coop_id if agreement else b""
-            return PartnerStateRow(self._coop_id, state.name, state.slot, voted_for, self._env.now_ms())
+            return PartnerStateRow(self._coop_id, clean_name(state.name), state.slot, voted_for, self._env.now_ms())
 
         return await self._verify(verify)
 
@@ -98,13 +101,14 @@ class PartnerClient:
         listing: ListingView = {
             **prepared,
             "member": member_id.hex(),
-            "member_name": name,
+            "member_name": clean_name(name),
             "sku": sku,
             "stock": prepare_stock(offer.stock, signed_at_ms) if offer.stock else [],
             "age_s": max(0, self._env.now_ms() - signed_at_ms) // 1_000,
         }
         local_id = sha256(b"partner seller" + self._coop_id + member_id).digest()[:MEMBER_ID_BYTES]
-        return PartnerOffer(PartnerSellerRow(local_id, self._coop_id, member_id), listing, url, offer.state.slot)
+        seller = PartnerSellerRow(local_id, self._coop_id, member_id, clean_name(f"{offer.state.name}: {name}"))
+        return PartnerOffer(seller, listing, url, offer.state.slot)
 
     async def fetch_image(self, offer: PartnerOffer) -> bytes | None:
         """Return a listing's first image if it has the signed hash."""
@@ -113,10 +117,15 @@ class PartnerClient:
         return data if data and sha256(data).hexdigest() == offer.listing["images"][0] else None
 
     async def _fetch(self, url: str, path: str, max_bytes: int = MAX_RESPONSE_BYTES, cost: int = 1) -> bytes | None:
+        self._charge(cost)
+        is_local = self._allows_loopback and classify_url(url) is AddressKind.LOOPBACK
+        data = await fetch_untrusted(url + path, max_bytes, AddressKind.LOOPBACK if is_local else AddressKind.PUBLIC)
+        self._charge(cost * MAX_SIZE_COST * len(data or b"") // max_bytes)
+        return data
+
+    def _charge(self, cost: int) -> None:
         if self._budget.try_consume(self._env.monotonic_ms(), cost):
             raise ConnectionError("too many requests")
-        is_local = self._allows_loopback and classify_url(url) is AddressKind.LOOPBACK
-        return await fetch_untrusted(url + path, max_bytes, AddressKind.LOOPBACK if is_local else AddressKind.PUBLIC)
 
     async def _verify(self, function: Callable[[], T]) -> T:
         try:

@@ -127,7 +127,7 @@ class PartnerService(ModuleService[NodeRuntime]):
 
     async def _check(self, partner: PartnerView, url: str, min_slot: int = 0) -> None:
         client = await self.get_client(partner)
-        state = await client.fetch_state(url, self.node.context.require_membership().coop_id)
+        state = await client.fetch_state(url, self.node.context.require_membership().coop_id, cost=bool(min_slot))
         if state.slot < min_slot:
             raise ConnectionError("the proof is outdated")
         await self._save(partial(PartnerTable.save_state, row=state))
@@ -226,10 +226,8 @@ class PartnerService(ModuleService[NodeRuntime]):
 
     async def find_external_listing(self, member_id: bytes, sku: str) -> ListingView | None:
         """Return a partner's listing for the report form."""
-        if (result := await self.find_offer(member_id, sku)) is None:
-            return None
-        partner, offer = result
-        return offer.listing | {"member": member_id.hex(), "member_name": partner.name}
+        result = await self.find_offer(member_id, sku)
+        return result and result[1].listing | {"member": member_id.hex(), "member_name": result[1].seller.name}
 
     async def handle(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         """Lead the link in a report to the partner's listing."""

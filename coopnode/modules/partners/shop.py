@@ -34,6 +34,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the public routes."""
     node, images, downloads = services.node, services.get(ImageProxy), ClientRateLimiter(ORIGINALS_PER_MINUTE)
 
+    def may_download(request: web.Request) -> bool:
+        return not downloads.acquire(get_client_key(request) or "", node.context.env.monotonic_ms()).wait_ms
+
     async def render(request: web.Request, values: Json) -> web.Response:
         values["images"] = node.context.config.images
         return mark_private(await render_page(node, request, "shop/partners.html", values))
@@ -76,11 +79,12 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         async def fetch(_member_id: bytes, _digest: str) -> bytes | None:
             with suppress(ConnectionError, TimeoutError):
                 async with asyncio.timeout(DEADLINE_S):
-                    return await client.fetch_image(offer)
+                    return await client.fetch_image(offer) if may_download(request) else None
             return None
 
         digest = next(iter(offer.listing.get("images", ())), None) if node.context.config.images else None
-        return await images.respond(offer.seller.local_id, digest, CARD_SIZE_PX, HOUR_S, fetch)
+        source = digest and f"{partner.id} {digest}"  # or a partner could stall our own image by naming its hash
+        return await images.respond(offer.seller.local_id, source, CARD_SIZE_PX, HOUR_S, fetch)
 
     async def get_original(request: web.Request) -> web.Response:
         """Return the first image of any member's listing unchanged, so that a partner can check its hash."""
@@ -88,7 +92,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         listing = await node.read(
             lambda tx: require_listing(CatalogReader(tx, node.context, services.cache), member_id, sku)
         )
-        if downloads.acquire(get_client_key(request) or "", node.context.env.monotonic_ms()).wait_ms:
+        if not may_download(request):
             raise web.HTTPTooManyRequests
         digests = listing.get("images") if node.context.config.images else None
         if not digests or (data := await images.fetch_original(member_id, digests[0])) is None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 from msgspec.structs import astuple
 
+from coopnode.storage import Transaction
 from coopnode.storage.module_table import ModuleTable
 
 
@@ -25,6 +26,8 @@ class PartnerSellerRow(Struct, frozen=True):
     local_id: bytes
     coop_id: bytes
     member_id: bytes
+    name: str
+    """With the co-op's name first, because sellers name themselves."""
 
 
 class PartnerTable(ModuleTable):
@@ -55,5 +58,11 @@ class PartnerTable(ModuleTable):
         return self._get(PartnerSellerRow, "SELECT * FROM partner_sellers WHERE local_id = ?", (local_id,))
 
     def add_seller(self, row: PartnerSellerRow) -> None:
-        """Record a seller. Idempotent."""
-        self._execute("INSERT OR IGNORE INTO partner_sellers VALUES (?, ?, ?)", astuple(row))
+        """Record or rename a seller."""
+        if row != self.get_seller(row.local_id):
+            self._execute("INSERT OR REPLACE INTO partner_sellers VALUES (?, ?, ?, ?)", astuple(row))
+
+
+def list_seller_names(tx: Transaction) -> dict[bytes, str]:
+    """Return the names of the sellers that buyers have been shown, by local ID."""
+    return dict(tx.connection.execute("SELECT local_id, name FROM partner_sellers").fetchall())

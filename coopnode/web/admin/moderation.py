@@ -65,6 +65,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return {
                 "form": {"days": "180", **(form or request.query)},
                 "members": [(member["member"], member["name"]) for member in members],
+                "outsiders": {seller.hex(): name for seller, name in catalog.external_sellers.items()},
                 "hold_days": HOLD_DAYS,
                 "is_steward": holds.is_steward(node.context.require_membership().roster, node.context.member_id),
             }

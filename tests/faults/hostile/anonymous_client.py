@@ -31,7 +31,7 @@ from urllib.parse import urlsplit
 from tests.faults.hostile import http_mutations
 from tests.faults.hostile.honest_node import NodeStuckError, run_honest_node
 from tests.faults.hostile.http_mutations import HttpInput
-from tests.faults.hostile.http_seeds import DESTRUCTIVE_ROUTE, SiteCrawler
+from tests.faults.hostile.http_seeds import DESTRUCTIVE_ROUTE, SiteCrawler, run_partner
 from tests.faults.suite import GuaranteeResult, SuiteBudget
 
 MAX_CPU_MS = {"event loop": 50, "GIL": 50, "writer": 250, "reader": 1_000, "process": 3_000}
@@ -166,7 +166,7 @@ def _renew_token(request: HttpInput, rng: Random) -> HttpInput:
 async def attack(directory: Path, inputs: int, seed: int, seconds: float = math.inf, routes: str = "") -> AttackReport:
     """Send a sweep of all matching *routes* and then *inputs* random mutations, checking the node after each batch."""
     report, rng, deadline_s = AttackReport(), Random(seed), time.monotonic() + seconds
-    async with run_honest_node(directory) as honest:
+    async with run_honest_node(directory) as honest, run_partner(honest, directory / "partner"):
         crawler, client = SiteCrawler(honest), HostileClient(honest.http.url, report)
         logging.getLogger("coopnode").addHandler(client)
         try:

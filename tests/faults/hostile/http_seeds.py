@@ -5,21 +5,28 @@ A route that no link or form leads to still gets a request, built from its patte
 
 from __future__ import annotations
 
+import io
 import json
 import re
 from collections import deque
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, closing
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qsl, unquote, urlencode, urljoin, urlsplit
 
 from lxml import html
+from PIL import Image
 
 from coopnode.accounts.buyers import sign_in
 from coopnode.common.features import get_modules
 from coopnode.common.schemas import get_query_schemas
+from coopnode.modules.partners.rpc_schemas import AddPartner
 from coopnode.modules.storefronts.rpc_schemas import SetStorefront
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.storage import Transaction
+from coopnode.storage.image_store import ImageStore
 from coopnode.web.api.endpoints import list_endpoints
 from coopnode.web.app import create_app
 from coopnode.web.rendering.templates import get_buyer_cookie_name
@@ -28,7 +35,10 @@ from tests.faults.hostile.http_mutations import FORM, JSON, MULTIPART, XML, Fiel
 from tests.support import cxml
 from tests.support.companies import create_company, get_user
 from tests.support.rpc import rpc
+from tests.unit.modules.assistants.test_api import priced
+from tests.unit.modules.partners.test_service import Partnership, get_id
 from tests.unit.web.buyer_browser import BuyerBrowser
+from tests.unit.web.harness import LocalCoop, running_node
 
 DESTRUCTIVE_ROUTE = re.compile(
     "sign-out|delete|erase|remove|leave|close|forget|/end|/language|company/(users|settings/)"
@@ -51,6 +61,21 @@ _FIELD_VALUES = {
     "": "Gil",
 }
 """What to enter in an empty field, by the first pattern that its name and type match."""
+
+
+@asynccontextmanager
+async def run_partner(honest: HonestNode, directory: Path) -> AsyncIterator[None]:
+    """Run a second co-op that sells flour, and have both vote for a partnership."""
+    with closing(LocalCoop(directory, honest.coop.clock)) as coop:
+        async with running_node(coop.create("Farm", coop="South")[0]) as farm:
+            Image.new("RGB", (60, 60)).save(photo := io.BytesIO(), "PNG")
+            digest = ImageStore(farm.node.context.data_dir.images).add_own_image(photo.getvalue())
+            await farm.publish(priced("spelt", "Spelt flour", 300, images=[digest]))
+            pair = Partnership(honest.http, farm, honest.coop.clock)
+            for voter, other in ((farm, honest.http), (honest.http, farm)):
+                await pair.vote(voter, AddPartner(get_id(other), (other.url,), "2m"))
+            assert await pair.get_status() == "active"
+            yield
 
 
 class SiteCrawler:
@@ -232,6 +257,11 @@ class SiteCrawler:
         ):
             params = {"name": tool, "arguments": arguments}
             add("/mcp", JSON, json.dumps({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params}))
+        for image in re.findall('/partners/image/[^"]+', (await self._honest.http.get("/partners?q=flour")).text):
+            report = image.replace("/?", "&").replace("/partners/image/", "/report?member=")
+            for target in (image, image.replace("image", "listing"), report):
+                if seed := self._resolve(target, HttpInput("GET", "")):
+                    self._seeds[target] = seed
         self._seeds["partners"] = HttpInput("POST", "/partners", content_type=FORM, fields=(("q", "flour"),))
         goal = {"goal": "A shed", "budget": "900 EUR", "metrics": ["Area [m2]: 0 -> 12 by 2031-06-30"]}
         room = await post("rooms", title="Shed", invite=[self._member], goal=goal, **person)

@@ -14,5 +14,6 @@ CREATE TABLE partner_blocks (target TEXT PRIMARY KEY) STRICT;
 CREATE TABLE partner_sellers (
     local_id BLOB PRIMARY KEY,
     coop_id BLOB NOT NULL,
-    member_id BLOB NOT NULL
+    member_id BLOB NOT NULL,
+    name TEXT NOT NULL
 ) STRICT;

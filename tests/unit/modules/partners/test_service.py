@@ -18,7 +18,7 @@ from PIL import Image
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.governance.rpc_schemas import CastBallot, GetProposal
-from coopnode.moderation.rpc_schemas import ListReports, UnhideTarget
+from coopnode.moderation.rpc_schemas import HideTarget, ListReports, UnhideTarget
 from coopnode.modules.partners import client, parameters, service
 from coopnode.modules.partners.rpc_schemas import (
     AddPartner,
@@ -27,6 +27,7 @@ from coopnode.modules.partners.rpc_schemas import (
     EnablePartner,
     RemovePartner,
 )
+from coopnode.modules.partners.shop import ORIGINALS_PER_MINUTE
 from coopnode.node.rpc_schemas import DisableFeature
 from coopnode.p2p.peer_client import fetch_untrusted
 from coopnode.protocol.governance.state import PolicyEntry
@@ -214,6 +215,7 @@ async def test_illegal_listing_is_reported_and_hidden(pair: Partnership) -> None
     target = dict(parse_qsl(re.findall(r'href="/report\?([^"]+)', await pair.search())[0]))
     form = {"category": "other", "explanation": "Not honey", "good_faith": "1"}
     receipt = await north.request("POST", "/report", data=target | form)
+    assert (await north.node.execute(ListReports())).reports[0].member_name == "South: Bees"
     (link,) = re.findall(r'href="(/listing/[^"]+)', (await admin.get("/admin/moderation")).text)
     assert "Heather honey" in (await north.get((await north.get(link)).headers["Location"])).text
     assert (await admin.post_form("/admin/moderation/hide", reason="Adulterated", **target)).status == 303
@@ -225,6 +227,54 @@ async def test_illegal_listing_is_reported_and_hidden(pair: Partnership) -> None
     assert "Rye flour" in (await north.get("/?q=flour")).text
     await north.node.execute(UnhideTarget(**target))
     assert "Heather" in await pair.search()
+
+
+async def test_operator_hides_a_listing_without_a_report(pair: Partnership) -> None:
+    admin = await log_in_admin(pair.north)
+    assert "/admin/moderation" not in await pair.search()
+    (query,) = re.findall(r'/admin/moderation/new\?([^"]+)', unescape((await admin.get("/partners?q=honey")).text))
+    form = (await admin.get(f"/admin/moderation/new?{query}")).text
+    assert ("South: Bees" in form, 'value="Heather honey"' in form, "Propose hold" in form) == (True, True, False)
+    assert (await admin.post_form("/admin/moderation/hide", reason="Syrup", **dict(parse_qsl(query)))).status == 303
+    assert "South: Bees" in (await admin.get("/admin/moderation/log")).text
+    await pair.south.publish(priced("copy", "Heather honey", 600))
+    assert "Heather" not in await pair.search()
+    assert "Beeswax" in (await pair.north.get("/partners?q=beeswax")).text
+    await pair.north.node.execute(HideTarget("south: bees", "Paraffin", "wax"))
+    assert "Beeswax" not in (await pair.north.get("/partners?q=beeswax")).text
+
+
+async def test_large_answers_use_up_the_budget(pair: Partnership) -> None:
+    async def pad(path: str, body: bytes) -> bytes:
+        return body + b" " * 500_000 * ("products" in path)
+
+    pair.attack = pad
+    pages = [await pair.search() for _ in range(70)]
+    assert ("Heather" in pages[0], FAILED in "".join(pages), await pair.get_status()) == (True, True, "active")
+
+
+async def test_failing_image_holds_up_neither_our_copy_nor_other_visitors(pair: Partnership) -> None:
+    (image,), release = re.findall(r'src="(/partners/image[^"]+)', await pair.search()), asyncio.Event()
+    Image.new("RGB", (60, 60), "gold").save(photo := io.BytesIO(), "PNG")
+    digest = ImageStore(pair.north.node.context.data_dir.images).add_own_image(photo.getvalue())
+    await pair.north.publish(priced("jam", "Jam", 300, images=[digest]))
+    own_image = re.findall(r'<img [^>]*?src="([^"]+)', (await pair.north.get("/?q=jam")).text)[0]
+
+    async def stall(path: str, body: bytes) -> bytes:
+        await release.wait()
+        return b"" if "original" in path else body
+
+    def count_downloads() -> int:
+        return sum("original" in request.path for request in pair.requests)
+
+    pair.attack, stalled = stall, asyncio.create_task(pair.north.get(image))
+    await wait_until(lambda: count_downloads() == 1)
+    status = (await pair.north.get(unescape(own_image))).status
+    release.set()
+    assert (status, (await stalled).status) == (200, 404)
+    for _ in range(2 * ORIGINALS_PER_MINUTE):
+        await pair.north.get(image, headers={"X-Forwarded-For": "203.0.113.9"})
+    assert count_downloads() < 2 * ORIGINALS_PER_MINUTE
 
 
 async def test_silent_partner_delays_no_local_page(pair: Partnership, monkeypatch: pytest.MonkeyPatch) -> None:
