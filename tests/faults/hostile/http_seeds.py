@@ -262,6 +262,7 @@ class SiteCrawler:
             for target in (image, image.replace("image", "listing"), report):
                 if seed := self._resolve(target, HttpInput("GET", "")):
                     self._seeds[target] = seed
+        self._params |= {"member": self._member, "sku": "flour"}  # not the partner's
         self._seeds["partners"] = HttpInput("POST", "/partners", content_type=FORM, fields=(("q", "flour"),))
         goal = {"goal": "A shed", "budget": "900 EUR", "metrics": ["Area [m2]: 0 -> 12 by 2031-06-30"]}
         room = await post("rooms", title="Shed", invite=[self._member], goal=goal, **person)

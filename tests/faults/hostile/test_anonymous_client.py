@@ -19,6 +19,7 @@ async def test_no_anonymous_request_stops_the_node(tmp_path: Path) -> None:
     guarded = ("/cart/checkout", "/room/{token}", "/account/company/rfqs", "/punchout/oci", "/api/v1/checkout")
     assert {("POST", route) for route in guarded} <= report.accepted_routes, "the valid requests have gone stale"
     assert ("GET", "/partners/image/{member}/{sku}") in report.accepted_routes, "the partner is not active"
+    assert ("GET", "/api/dfc/Enterprises/{member}/SuppliedProducts") in report.accepted_routes
 
 
 async def test_client_reports_slow_and_failing_handlers() -> None:

@@ -1996,6 +1996,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "",
             "unit/modules/partners/test_service.py::test_replays_end_once_an_honest_site_has_shown_a_later_block",
         ),
+        ("cost * MAX_SIZE_COST", "0", "unit/modules/partners/test_service.py::test_large_answers_use_up_the_budget"),
         (
             "self._allows_loopback and ",
             "",

@@ -258,7 +258,7 @@ async def test_failing_image_holds_up_neither_our_copy_nor_other_visitors(pair: 
     Image.new("RGB", (60, 60), "gold").save(photo := io.BytesIO(), "PNG")
     digest = ImageStore(pair.north.node.context.data_dir.images).add_own_image(photo.getvalue())
     await pair.north.publish(priced("jam", "Jam", 300, images=[digest]))
-    own_image = re.findall(r'<img [^>]*?src="([^"]+)', (await pair.north.get("/?q=jam")).text)[0]
+    own_image = f"/image/{pair.north.node.context.member_id.hex()}/jam?size=medium"
 
     async def stall(path: str, body: bytes) -> bytes:
         await release.wait()
@@ -269,7 +269,7 @@ async def test_failing_image_holds_up_neither_our_copy_nor_other_visitors(pair: 
 
     pair.attack, stalled = stall, asyncio.create_task(pair.north.get(image))
     await wait_until(lambda: count_downloads() == 1)
-    status = (await pair.north.get(unescape(own_image))).status
+    status = (await pair.north.get(own_image)).status
     release.set()
     assert (status, (await stalled).status) == (200, 404)
     for _ in range(2 * ORIGINALS_PER_MINUTE):

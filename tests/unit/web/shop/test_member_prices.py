@@ -94,6 +94,7 @@ def public_paths(anna: str) -> list[str]:
         f"/listing/{anna}/flour",
         f"/members/{anna}",
         f"/api/v1/listings/{anna}/flour",
+        f"/cart/review?items={anna}.ZmxvdXI:1",
         "/api/v1/listings?q=flour",
         "/api/v1/products?q=flour",
         f"/api/v1/members/{anna}",
@@ -116,6 +117,10 @@ async def test_guest_never_sees_member_prices(node: RunningNode, member: AdminSe
     body = {"items": [{"member": anna, "sku": "flour", "quantity": 1}]}
     for headers in ({}, {"Cookie": member.cookie}):
         assert not reveals_discount(await node.request("POST", "/api/v1/cart/estimate", json=body, headers=headers))
+    for tool, arguments in (("search_catalog", {"catalog": {}}), ("plan_shopping_list", {"text": "flour"})):
+        call = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": tool, "arguments": arguments}}
+        response = await node.request("POST", "/mcp", json=call, headers={"Cookie": member.cookie})
+        assert ('"amount":1234' in response.text, DISCOUNT_NAME in response.text) == (True, False)
 
 
 async def test_caching_member_responses_would_leak_prices(
