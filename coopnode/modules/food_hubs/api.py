@@ -27,15 +27,15 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     bodies: dict[str, tuple[bytes, bytes]] = {}  # the latest catalog by its ETag, plain and compressed
 
     def build_catalog(tx: Transaction) -> str:
-        context = node.context
+        context, currency = node.context, node.context.config.currency
         head, visibility = context.publisher.get_own_head(tx), load_visibility(tx, context)
         if head is None or not context.publisher.is_intact:  # OFN resets the stock of every absent product
             raise NodeError("The catalog may be incomplete right now. Try again later.", status=503, code="busy")
         seller = ExportSeller(context.config.name, context.member_id.hex(), get_site_url(node), 0)
-        version = head.head_id, visibility.tag, visibility.shows_member(context.member_id), seller
+        version = head.head_id, visibility.tag, visibility.shows_member(context.member_id), seller, currency
         etag = responses.compute_etag(repr(version).encode())
         if etag not in bodies:
-            listings = _select_listings(InventorySnapshot(tx, context, is_published=True), visibility, seller)
+            listings = _select_listings(InventorySnapshot(tx, context, is_published=True), visibility, seller, currency)
             body = "".join(dfc.write_catalog(listings, seller)).encode()
             bodies.clear()
             bodies[etag] = body, responses.gzip_body(body)
@@ -74,12 +74,16 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
 
 def _select_listings(
-    snapshot: InventorySnapshot, visibility: CatalogVisibility, seller: ExportSeller
+    snapshot: InventorySnapshot, visibility: CatalogVisibility, seller: ExportSeller, currency: str
 ) -> Iterator[ImportedListing]:
-    """Yield what buyers see and has an exact price per unit. OFN would sell the rest for nothing, or rounded."""
+    """Yield what buyers see and has an exact unit price in *currency*. OFN would sell the rest at wrong prices."""
     for row in snapshot:
         listing = row.listing
-        is_priced = "price_minor" in listing and not listing["price_minor"] % listing.get("base_quantity", 1)
+        is_priced = (
+            "price_minor" in listing
+            and listing["currency"] == currency
+            and not listing["price_minor"] % listing.get("base_quantity", 1)
+        )
         if is_priced and visibility.shows_listing(bytes.fromhex(seller.member), row.sku, listing):
             urls = [f"{seller.url}/images/{digest.hex()}" for digest in listing.get("images", ())]
             urls += listing.get("image_urls", ())

@@ -129,6 +129,7 @@ ALIASES: dict[str, tuple[str, ...]] = {
     "min_quantity": (
         "minimum",
         "minimum order",
+        "min_quantity",
         "mindestmenge",
         "mindestbestellmenge",
         "quantité minimale",

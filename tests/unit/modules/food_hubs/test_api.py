@@ -32,6 +32,7 @@ async def farm(tmp_path: Path) -> AsyncIterator[RunningNode]:
                 priced("honey", "Honey", 650),
                 stock_record("honey", updated_at_ms=1, available=False),
                 priced("seeds", "Seeds", 380, base_quantity=100),
+                listing_record("cheese", "Cheese", price_minor=900, currency="CHF"),
                 listing_record("cow", "Cow"),
             )
             assert (await node.get(get_path(node))).status == 404
