@@ -44,8 +44,8 @@ from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import blocks, invitation, statements
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import blocks, invitation, statements, versions
 from coopnode.protocol.governance.effect_types import get_parameter_name
 from coopnode.protocol.governance.invitation import InvitationCode
 from coopnode.protocol.governance.state import CoopState
@@ -297,7 +297,8 @@ class NodeContext:
             for data in blocks:
                 has_new_blocks |= self._import_certificate(tx, data)
         except ProtocolError as error:
-            rejection = None if self.consensus.has_unapplied_block(tx) else error  # the gap is not the peer's fault
+            is_own_gap = error.reason is RejectionReason.WRONG_VERSION or self.consensus.has_unapplied_block(tx)
+            rejection = None if is_own_gap else error
         if roster_proof is not None and not has_new_blocks:
             self._set_roster_proof(tx, roster_proof)
         tx.post_commit.roster_changed |= has_new_blocks
@@ -530,7 +531,7 @@ class NodeContext:
         if not self.publisher.can_sign(tx, self.require_membership()):
             return
         self._request_rename(tx)
-        fields = {"name": self.config.name, "endpoints": list(endpoints), **messaging_fields}
+        fields = {"name": self.config.name, "endpoints": list(endpoints), "software": __version__, **messaging_fields}
         if self.scope.replica is not ReplicaMode.FULL:
             fields["replica"] = self.scope.replica.value
         for item in tx.gossip_items.list_by_kind(ItemKind.STATEMENT, self.member_id):
@@ -546,6 +547,7 @@ class NodeContext:
         pending = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, slot)
         if (
             any(current.name == name for current in roster.names.get(self.member_id, ())[-1:])
+            or versions.is_left_behind(roster)
             or (pending is not None and statements.decode_statement(pending).fields["name"] == name)
             or self.get_trading_names(tx).find_holder(name, self.member_id) is not None
         ):
@@ -587,6 +589,7 @@ class NodeContext:
     def sign_statement(self, tx: Transaction, kind: str, fields: dict[str, Any], revision: int = 0) -> GossipItem:
         """Sign and broadcast a statement, such as a ballot. Raises InvalidInputError if the protocol rejects it."""
         self.require_member()
+        local_coop_state.require_supported_rules(self.require_membership().roster)
         if (chain_ms := self.require_membership().roster.time_ms) > self.env.now_ms() + MAX_BLOCK_AGE_MS:
             raise NodeError(block_dates.describe_future_chain(chain_ms, self.env.now_ms()))
         try:

@@ -11,11 +11,12 @@ from dataclasses import replace
 
 from msgspec import Struct, structs
 
+from coopnode.common.errors import NodeError
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import block_validation, blocks, state, state_proofs, state_restoration
+from coopnode.protocol.governance import block_validation, blocks, state, state_proofs, state_restoration, versions
 from coopnode.protocol.governance.actions.validation_inputs import BallotLookup, BlockContext, no_ballots
 from coopnode.protocol.governance.blocks import CoopGenesis, FinalityCertificate
 from coopnode.protocol.governance.state import CoopState
@@ -108,8 +109,18 @@ def load_membership(tx: Transaction) -> CoopMembership | None:
     logs = _load_identity_logs(tx)
     membership = membership.with_identities({**membership.identities, **_reduce_identity_logs(logs, membership)})
     for data in tx.blocks.list_after(membership.roster.slot, 1_000_000):
+        require_supported_rules(membership.roster)
         membership = membership.apply_certificate(blocks.decode_certificate(data))
     return membership.with_identities({**membership.identities, **_reduce_identity_logs(logs, membership)})
+
+
+def require_supported_rules(state: CoopState) -> None:
+    """Raise NodeError if the co-op has activated rules that this software lacks."""
+    if versions.is_left_behind(state):
+        raise NodeError(
+            "The co-op uses rules version {version}, which this version of coopnode lacks. Install a newer one.",
+            version=state.rules_version,
+        )
 
 
 def save_snapshot_if_due(tx: Transaction, membership: CoopMembership) -> None:

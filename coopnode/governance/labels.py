@@ -106,6 +106,7 @@ def get_parameter_label(name: str) -> str:
         "poll_extension_ms": _("the extra voting time after a last-minute change of result"),
         "dormant_ms": _("the period of inactivity before a member becomes dormant"),
         "hold_ms": _("how long a steward's hold lasts unless a vote confirms it"),
+        "rules_version": _("the version of the protocol rules"),
         "max_proxies": _("the number of proxies that one member can hold"),
         "recuse_payee": _("the recusal of a payee from the vote on their payment"),
         "recuse_subject": _("the recusal of a member from the vote on their suspension, expulsion or recall"),

@@ -6,6 +6,8 @@ therefore alerted to any such proposal, and can void it by rotating their key.
 
 from __future__ import annotations
 
+import re
+from collections import Counter
 from collections.abc import Iterable, Iterator
 
 from coopnode.common.i18n import _, format_datetime
@@ -20,7 +22,7 @@ from coopnode.governance.rpc_schemas import OperatorAlert
 from coopnode.p2p import peer_clocks
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import effects, statements
+from coopnode.protocol.governance import effects, statements, versions
 from coopnode.protocol.governance.charter import EXPULSION
 from coopnode.protocol.governance.member_effects import get_open_appeals
 from coopnode.protocol.governance.polls import PollState
@@ -60,6 +62,7 @@ def get_alerts(tx: Transaction, context: NodeContext, *, is_public: bool = False
     if not is_public:
         alerts += (
             *_iter_key_alerts(tx, context),
+            *_iter_version_alerts(tx, membership.roster),
             *_iter_clock_alerts(tx, context),
             *_iter_membership_alerts(tx, context),
         )
@@ -79,6 +82,39 @@ def _iter_key_alerts(tx: Transaction, context: NodeContext) -> Iterator[Operator
 
     elif context.publisher.halt_reason is HaltReason.OUTDATED_COPY:
         yield OperatorAlert(HaltReason.OUTDATED_COPY.description.translate(), code="outdated_copy")
+
+
+def _iter_version_alerts(tx: Transaction, state: CoopState) -> Iterator[OperatorAlert]:
+    if versions.is_left_behind(state):
+        text = _(
+            "The co-op has switched to rules version {version}. Install {release}. Until then, catalogs and orders "
+            "are still exchanged, but you cannot vote, and the fee and the list of members here may be out of date.",
+            version=state.rules_version,
+            release=_suggest_release(tx, state, state.rules_version),
+        )
+        yield OperatorAlert(text, code="left_behind")
+        return
+    for poll in state.polls.values():
+        if (version := versions.get_proposed_version(poll.effect)) > versions.SUPPORTED_VERSION:
+            text = _(
+                "The co-op may switch to rules version {version} on {time}. Install {release} before then, or you "
+                "will be unable to vote.",
+                version=version,
+                time=format_datetime(poll.enact_at_ms or poll.closes_at_ms + poll.rule.timelock_ms),
+                release=_suggest_release(tx, state, version),
+            )
+            yield OperatorAlert(text, poll.poll_id.hex(), "upgrade_needed")
+
+
+def _suggest_release(tx: Transaction, state: CoopState, version: int) -> str:
+    """Name the release that most upgraded members run. Only a number is repeated, since they can write anything."""
+    releases = Counter(
+        contact.fields["software"]
+        for contact in tx.gossip_items.list_statements(statements.CONTACT.encode())
+        if state.get_supported_version(contact.member_id) >= version
+        and re.fullmatch(r"[0-9]+\.[0-9]+\.[0-9]+", contact.fields.get("software", ""))
+    )
+    return f"coopnode {releases.most_common(1)[0][0]}" if releases else _("the latest version of coopnode")
 
 
 def get_chain_time_ms(context: NodeContext) -> int:

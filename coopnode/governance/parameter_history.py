@@ -21,7 +21,7 @@ def get_parameter_history(
     if initial is None and parameter is not None:
         initial = parameter.default
     history = [] if initial is None else [_build_entry(name, initial, 0, membership.genesis.time_ms, None)]
-    decision = parameters.get_decision_class(name)
+    decision = parameters.get_decision_class(membership.roster.policy, name)
     passed = [
         candidate
         for candidate in membership.roster.outcomes.values()

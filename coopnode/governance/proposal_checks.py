@@ -19,10 +19,11 @@ from coopnode.governance import labels, parsing
 from coopnode.governance.procedure.schedule import format_moment
 from coopnode.protocol.catalog.office_records import EDITOR, STEWARD
 from coopnode.protocol.durations import SECOND_MS
-from coopnode.protocol.governance import effects, holds, member_effects, parameters
+from coopnode.protocol.governance import effects, holds, member_effects, parameters, versions
 from coopnode.protocol.governance.charter import RULE_BOUNDS, RuleRow
 from coopnode.protocol.governance.effect_types import (
     Effect,
+    get_parameter_name,
 )
 from coopnode.protocol.governance.parameters import CATEGORY_PREFIX, CRITERION_PREFIX, PARAMETERS, PolicyValue
 from coopnode.protocol.governance.polls import PollState
@@ -70,6 +71,21 @@ def check_effect(state: CoopState, effect: Effect) -> None:
             _check_duration(Message("Duration"), effect["for_ms"], SECOND_MS, member_effects.MAX_SUSPENSION_MS)
         case "hold":
             _check_duration(Message("Duration"), effect["for_ms"], SECOND_MS, holds.MAX_HOLD_MS)
+
+
+def check_rules_version(state: CoopState, effect: Effect, get_name: labels.NameResolver) -> None:
+    """Reject an effect that needs inactive rules, or activates rules that too few support. Names who must upgrade."""
+    definitions = (effects.EFFECTS.get(effect["kind"]), PARAMETERS.get(get_parameter_name(effect)))
+    proposed = versions.get_proposed_version(effect)
+    version = proposed or max(1 if definition is None else definition.since for definition in definitions)
+    if version <= state.rules_version or (proposed and versions.has_enough_support(state, version)):
+        return
+    raise InvalidInputError(
+        "This needs rules version {version}. Still to upgrade: {names}. Once two thirds of the voting members have "
+        "upgraded, propose to set rules_version to {version}.",
+        version=version,
+        names=", ".join(sorted(map(get_name, versions.list_outdated_members(state, version)))) or Message("none"),
+    )
 
 
 def _check_rule(rule: RuleRow) -> None:

@@ -57,6 +57,7 @@ def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft)
     membership = context.require_membership()
     if draft.effect["kind"] != "appeal":
         require_voting_rights(context)
+    proposal_checks.check_rules_version(membership.roster, draft.effect, context.get_trading_names(tx).get_name)
     item = context.sign_statement(
         tx,
         statements.PROPOSAL,

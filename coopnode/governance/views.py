@@ -321,7 +321,7 @@ class GovernanceView:
             value=value,
             text=format_value(value),
             description="" if parameter is None else parameter.description,
-            decision=parameters.get_decision_class(name),
+            decision=parameters.get_decision_class(self._state.policy, name),
             allowed_range=allowed_range,
             bounds=bounds,
             allowed_range_text=allowed_range and tuple(map(format_value, allowed_range)),

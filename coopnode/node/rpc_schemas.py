@@ -115,6 +115,9 @@ class ConnectedPeer(Struct):
     bytes_in: int
     bytes_out: int
     queued_items: int
+    software: str
+    """The release that the member says they run; empty if unknown."""
+    supported_rules: int
 
 
 class KnownPeerAddress(Struct):
@@ -131,6 +134,11 @@ class PeerList(Struct):
     peers: list[ConnectedPeer]
     addresses: list[KnownPeerAddress]
     restrictions: PeerRestrictions
+    software: str
+    supported_rules: int
+    """The highest rules version that this node supports."""
+    active_rules: int | None
+    """The rules version that the co-op uses; None without a co-op."""
 
 
 class ListPeers(RpcRequest[PeerList], tag="peers"):

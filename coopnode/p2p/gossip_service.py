@@ -38,6 +38,7 @@ from coopnode.p2p.sync.scheduler import SyncScheduler
 from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.replica_modes import parse_replica_mode
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
+from coopnode.protocol.governance import versions
 from coopnode.protocol.limits import MAX_REQUESTS_IN_FLIGHT, REQUEST_TIMEOUT_MS
 from coopnode.protocol.p2p import messages, session
 from coopnode.protocol.p2p.catchup import ReceivedItems
@@ -339,7 +340,7 @@ class GossipService:
         connection.close(None, "visit complete")
 
     async def _fetch_blocks(self, connection: PeerConnection) -> None:
-        while True:
+        while not versions.is_left_behind(self._context.require_membership().roster):
             slot = self._context.require_membership().roster.slot
             response = await connection.request_with_retry(BlocksRequest(0, slot), BlocksResponse)
             await self._host.import_blocks(response.certificates, response.identities)

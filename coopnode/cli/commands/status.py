@@ -121,12 +121,17 @@ def peers(state: CliContext) -> None:
     """List the connected peers."""
     result = state.execute(rpc_schemas.ListPeers())
     output.exit_if_json(result)
-    columns = ("peer", "member", "stores", "url", "since", ">received", ">sent")
+    columns = ("peer", "member", "stores", "version", ">rules", "url", "since", ">received", ">sent")
     output.print_table(columns, [_format_peer_row(peer) for peer in result.peers])
     output.print_line(
         f"Connected to {output.pluralize(len(result.peers), 'peer')}; "
         f"{output.pluralize(len(result.addresses), 'address', 'addresses')} known."
     )
+    if result.active_rules:
+        output.print_line(
+            f"The co-op uses rules version {result.active_rules}. "
+            f"This node runs coopnode {result.software} (rules up to version {result.supported_rules})."
+        )
     _print_restrictions(result.restrictions)
 
 
@@ -134,7 +139,17 @@ def _format_peer_row(peer: rpc_schemas.ConnectedPeer) -> tuple[str, ...]:
     since = output.format_time(peer.connected_at_ms) if peer.connected_at_ms else ""
     received, sent = output.format_size(peer.bytes_in), output.format_size(peer.bytes_out)
     stores = REPLICA_LABELS.get(peer.replica, peer.replica)
-    return peer.name, peer.member[:12], stores, peer.url or "", since, received, sent
+    return (
+        peer.name,
+        peer.member[:12],
+        stores,
+        peer.software,
+        str(peer.supported_rules),
+        peer.url or "",
+        since,
+        received,
+        sent,
+    )
 
 
 @define_command("takeover", "coopnode takeover")

@@ -40,7 +40,7 @@ from coopnode.core.ingest.statement_rules import CONSENSUS_KINDS, ValidationCont
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.publisher import CatalogPublisher, PublisherPhase
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
-from coopnode.protocol.governance import block_validation, blocks, reconvene, scheduled_effects, statements
+from coopnode.protocol.governance import block_validation, blocks, reconvene, scheduled_effects, statements, versions
 from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import FinalityCertificate
@@ -205,6 +205,8 @@ class ConsensusEngine:
 
         Certificates that were already applied are ignored. Raises ProtocolError if the certificate is invalid.
         """
+        if versions.is_left_behind(self._get_membership().roster):
+            return False
         certificate = blocks.decode_certificate(data)
         new_part = block_validation.trim_certificate(certificate, self._get_membership().roster)
         if new_part is None:
@@ -257,6 +259,9 @@ class ConsensusEngine:
         """Perform one consensus step and return whether another may be possible."""
         membership = self._ingest.membership
         if membership is None or membership.preview_slot or not membership.roster.is_member(self._member_id):
+            return False
+        if versions.is_left_behind(membership.roster):
+            self._rounds = None
             return False
         ctx = ValidationContext(tx, membership, self._env.now_ms())
         self.heartbeats.load_heartbeats(tx)
@@ -318,7 +323,7 @@ class ConsensusEngine:
     ) -> bool:
         """Sign a heartbeat, an offer to be a teller or a confirmation if one is due, and return whether one was."""
         is_caught_up = self._publisher.can_vote_among(ctx.tx, ctx.roster.tellers)
-        items = self.heartbeats.publish_readiness(ctx) if is_caught_up else []
+        items = self.heartbeats.publish_version(ctx) + self.heartbeats.publish_readiness(ctx) if is_caught_up else []
         if calls is None or self._member_id not in calls.calls:
             items += self.heartbeats.publish_heartbeat(ctx, b"") if is_caught_up else []
         else:  # A caller cannot wait to catch up with tellers that are gone.

@@ -7,17 +7,19 @@ protocol/spec/consensus.md §9.9.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from typing import Any
 
 from msgspec import Struct
 
 from coopnode.core.consensus.tally import NEVER_MS
 from coopnode.core.ingest.statement_rules import ValidationContext
-from coopnode.protocol.governance import presence, statements
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance import presence, statements, versions
 from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import ASSOCIATE, CoopState
-from coopnode.protocol.governance.statements import HEARTBEAT, READY, SignedStatement
+from coopnode.protocol.governance.statements import HEARTBEAT, READY, VERSION, SignedStatement
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_SILENT_MEMBERS
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from coopnode.storage import Transaction
@@ -89,6 +91,15 @@ class HeartbeatMonitor:
         item = self._publish(ctx.tx, HEARTBEAT, {"updated_at_ms": ctx.now_ms, "group": group})
         self.load_heartbeats(ctx.tx)
         return [item]
+
+    def publish_version(self, ctx: ValidationContext) -> list[GossipItem]:
+        """Announce the supported rules version after an upgrade or rollback, once an earlier one is recorded."""
+        if not self.is_node_running or ctx.roster.get_supported_version(self._own_id) == versions.SUPPORTED_VERSION:
+            return []
+        if ctx.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statements.compute_slot(VERSION, self._own_id)) is None:
+            with suppress(ProtocolError):  # A copy of this node signed a later one. That must not stop our votes.
+                return [self._publish(ctx.tx, VERSION, {"rules": versions.SUPPORTED_VERSION})]
+        return []
 
     def publish_readiness(self, ctx: ValidationContext) -> list[GossipItem]:
         """Offer to serve as a teller, unless that is recorded or offered already. The node must have caught up."""

@@ -28,7 +28,7 @@ from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.crypto import identity, signing
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import statements
+from coopnode.protocol.governance import statements, versions
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import MAX_IDENTITY_STATEMENTS
@@ -284,6 +284,8 @@ class IngestPipeline:
         if tx.gossip_items.contains(statement.statement_id):
             return IngestResult(IngestStatus.KNOWN, statement=statement)
         membership = self._require_membership()
+        if statement.kind != statements.CONTACT:
+            versions.check_supported(membership.roster.rules_version)
         if statement.kind != statements.APPLICATION:  # an application carries its author's identity
             statement_rules.verify_author(statement, membership)
             statement_rules.check_signing_time(statement, self._now_ms())

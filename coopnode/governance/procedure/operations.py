@@ -84,6 +84,8 @@ def amend_proposal(tx: Transaction, context: NodeContext, request: rpc_schemas.A
     current = {name: fields[name] for name in revisions.WORDING_FIELDS}
     wording = current | {"effect": _amend_effect(current["effect"], request.values)}
     proposal_checks.check_effect(context.require_membership().roster, wording["effect"])
+    get_name = context.get_trading_names(tx).get_name
+    proposal_checks.check_rules_version(context.require_membership().roster, wording["effect"], get_name)
     if request.options is not None:
         if poll.effect["kind"] == "elect" or not fields["options"]:
             raise InvalidInputError("This proposal has no options to amend. In an election, nominate a candidate.")

@@ -23,7 +23,7 @@ from coopnode.node.liveness.models import (
 from coopnode.p2p import peer_clocks
 from coopnode.p2p.join import load_application
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import actions, invitation, parameters, presence, statements
+from coopnode.protocol.governance import actions, invitation, parameters, presence, statements, versions
 from coopnode.protocol.governance.reconvene import get_rule
 from coopnode.protocol.governance.simplex import max_faulty, quorum_size
 from coopnode.protocol.limits import SLOT_TIMEOUT_MS
@@ -55,7 +55,7 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
     *connected* holds the IDs of the connected members. It is None for a node that is stopped or starting, which may
     have missed blocks and therefore never reports a stall.
     """
-    if context.membership is None:
+    if context.membership is None or versions.is_left_behind(context.membership.roster):  # An alert says so.
         return LivenessReport()
     ctx = ValidationContext(tx, context.membership, context.env.now_ms())
     if not context.is_member:

@@ -22,7 +22,7 @@ from coopnode.node.succession.rpc_schemas import (
 from coopnode.p2p import join
 from coopnode.protocol.crypto.identity import MemberIdentity, resolve_identity
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import blocks, parameters
+from coopnode.protocol.governance import blocks, parameters, versions
 from coopnode.protocol.governance.blocks import CoopGenesis
 from coopnode.protocol.governance.invitation import InvitationCode
 from coopnode.storage import Transaction
@@ -36,13 +36,16 @@ def create_successor(tx: Transaction, context: NodeContext, request: CreateSucce
     _check_can_move(context)
     membership = context.require_membership()
     state = membership.roster
+    policy = {name: value for name, value in state.policy.items() if name not in ADMISSION_PARAMETERS}
+    if versions.is_left_behind(state):
+        policy[parameters.RULES_VERSION] = versions.SUPPORTED_VERSION
     try:
         genesis = sign_sole_genesis(
             context.keys,
             context.env,
             request.name.strip() or state.name,
             founder_name=context.get_trading_names(tx).screen_name(context.config.name, context.member_id),
-            policy={name: value for name, value in state.policy.items() if name not in ADMISSION_PARAMETERS},
+            policy=policy,
             rules=state.charter,
             predecessors=(*membership.genesis.predecessors, membership.coop_id),
         )

@@ -14,7 +14,7 @@ from typing import Any
 from coopnode.protocol.crypto.identity import IdentityStatement
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import actions as governance_actions
-from coopnode.protocol.governance import reconvene, scheduled_effects
+from coopnode.protocol.governance import reconvene, scheduled_effects, versions
 from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.blocks import Block, FinalityCertificate
@@ -79,12 +79,15 @@ def execute_block(
                 RejectionReason.BAD_ACTION, "only empty blocks are allowed until the teller change is finalized"
             )
         return state
+    versions.check_supported(before.rules_version)
     after = governance_actions.apply_actions(actions, scheduled_effects.begin_block(state), block_context)
-    return after if after.tellers == base_state.tellers else replace(after, teller_epoch=base_state.teller_epoch + 1)
+    after = scheduled_effects.end_block(after)
+    is_same_epoch = after.tellers == base_state.tellers and after.rules_version == before.rules_version
+    return after if is_same_epoch else replace(after, teller_epoch=base_state.teller_epoch + 1)
 
 
 def has_teller_change(state: CoopState, base_state: CoopState) -> bool:
-    """Return whether the tellers have changed since `base_state`."""
+    """Return whether the tellers or the rules version have changed since `base_state`."""
     return state.teller_epoch != base_state.teller_epoch
 
 

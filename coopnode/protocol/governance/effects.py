@@ -15,7 +15,7 @@ from coopnode.protocol import validation
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.durations import DAY_MS, SECOND_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import charter, holds, member_effects, parameters, probation
+from coopnode.protocol.governance import charter, holds, member_effects, parameters, probation, versions
 from coopnode.protocol.governance.blocks import validate_policy_value
 from coopnode.protocol.governance.effect_types import (
     Admission,
@@ -53,7 +53,7 @@ class EffectDefinition(Generic[EffectT]):
     """Definition of one type of proposal effect."""
 
     fields: dict[str, validation.FieldValidator]
-    decision: str | Callable[[EffectT], str]
+    decision: str | Callable[[EffectT, CoopState], str]
     """The class of decision, which selects the voting rule, or a function that derives it from the effect's fields."""
     enact: Callable[[EffectT, PollState, CoopState], CoopState]
     check: Callable[[EffectT, SignedStatement, CoopState], None] | None = None
@@ -61,6 +61,8 @@ class EffectDefinition(Generic[EffectT]):
     methods: tuple[str, ...] = (MOTION,)
     """Allowed voting methods; empty allows any."""
     optional_fields: dict[str, validation.FieldValidator] | None = None
+    since: int = 1
+    """The rules version that introduced it."""
 
 
 def get_effect_definition(proposal: SignedStatement) -> EffectDefinition[Any]:
@@ -81,13 +83,15 @@ def check_effect(proposal: SignedStatement, state: CoopState) -> str:
     Raises ProtocolError (unknown_effect, wrong_method, out_of_range, not_member, not_entitled, bad_action).
     """
     definition, fields = get_effect_definition(proposal), proposal.effect
+    if definition.since > state.rules_version:
+        raise ProtocolError(RejectionReason.UNKNOWN_EFFECT, f"the effect needs rules version {definition.since}")
     if definition.methods and proposal.fields["method"] not in definition.methods:
         raise ProtocolError(
             RejectionReason.WRONG_METHOD, f"the voting method must be one of: {', '.join(definition.methods)}"
         )
     if definition.check is not None:
         definition.check(fields, proposal, state)
-    return definition.decision if isinstance(definition.decision, str) else definition.decision(fields)
+    return definition.decision if isinstance(definition.decision, str) else definition.decision(fields, state)
 
 
 def get_ballot_range(proposal: SignedStatement, state: CoopState) -> tuple[int, int]:
@@ -110,10 +114,18 @@ def enact_poll(poll: PollState, state: CoopState) -> CoopState:
 
 def _check_set(effect: ParameterChange, proposal: SignedStatement, state: CoopState) -> None:
     parameters.check_parameter_value(state.policy, effect["name"], effect["value"])
-    _check_policy_capacity(effect["name"], state)
+    if not (version := versions.get_proposed_version(effect)):  # A full policy must not prevent upgrades.
+        _check_policy_capacity(effect["name"], state)
+    elif not versions.has_enough_support(state, version):
+        raise ProtocolError(RejectionReason.BAD_ACTION, f"too few nodes support rules version {version}")
 
 
 def _check_number(effect: MedianChange, proposal: SignedStatement, state: CoopState) -> None:
+    if effect["name"] == parameters.RULES_VERSION or not parameters.is_interpreted(state.policy, effect["name"]):
+        raise ProtocolError(
+            RejectionReason.OUT_OF_RANGE,
+            f"'{effect['name']}' is not a numeric parameter that can be set by median vote",
+        )
     parameters.get_allowed_range(state.policy, effect["name"])
     _check_policy_capacity(effect["name"], state)
 
@@ -213,13 +225,13 @@ EFFECTS: dict[str, EffectDefinition[Any]] = {
     "resolve": EffectDefinition[Resolution]({}, charter.ORDINARY, _enact_resolution, methods=()),
     "set_parameter": EffectDefinition[ParameterChange](
         {"name": validation.text(1, 64), "value": validate_policy_value},
-        lambda effect: parameters.get_decision_class(effect["name"]),
+        lambda effect, state: parameters.get_decision_class(state.policy, effect["name"]),
         _enact_set,
         _check_set,
     ),
     "set_by_median": EffectDefinition[MedianChange](
         {"name": validation.text(1, 64)},
-        lambda effect: parameters.get_decision_class(effect["name"]),
+        lambda effect, state: parameters.get_decision_class(state.policy, effect["name"]),
         _enact_number,
         _check_number,
         (MEDIAN,),

@@ -25,6 +25,7 @@ SECRECY_PREFIX = "secret_"
 
 SHARE_PRICE = "share_price"
 """The parameter that holds an amount and its currency, such as "250.00 EUR". Any other text means a free share."""
+RULES_VERSION, MAX_RULES_VERSION = "rules_version", 65_535
 PolicyValue = int | str
 
 
@@ -41,6 +42,8 @@ class PolicyParameter(Struct, frozen=True):
     """Allowed values of a string parameter; empty if it takes any text."""
     decision: str = CHARTER
     """The class of decision that selects the voting rule for changing this parameter."""
+    since: int = 1
+    """The rules version that introduced it. Under earlier ones, its name has no meaning."""
 
 
 def _build_quota_parameters() -> dict[str, PolicyParameter]:
@@ -137,6 +140,7 @@ PARAMETERS: dict[str, PolicyParameter] = {
     "hold_ms": PolicyParameter(
         10 * DAY_MS, "how long a steward's hold lasts unless a vote confirms it (0 for no such holds)", 0, 30 * DAY_MS
     ),
+    RULES_VERSION: PolicyParameter(1, "the version of the protocol rules", 1, MAX_RULES_VERSION, decision=NUMBER),
     "max_proxies": PolicyParameter(2, "number of proxies that one member can hold (0 for no proxy voting)", 0, 10),
     "attesters": PolicyParameter(0, "how many members must confirm that an applicant meets each criterion", 0, 10),
     "wait_ms": PolicyParameter(30 * DAY_MS, "maximum waiting period before a new member can vote", 0, 366 * DAY_MS),
@@ -187,10 +191,15 @@ PARAMETERS: dict[str, PolicyParameter] = {
 }
 
 
+def is_interpreted(policy: Mapping[str, PolicyValue], name: str) -> bool:
+    """Return whether the active rules version defines a parameter."""
+    return name in PARAMETERS and PARAMETERS[name].since <= get_int_parameter(policy, RULES_VERSION)
+
+
 def get_int_parameter(policy: Mapping[str, PolicyValue], name: str) -> int:
     """Return a numeric parameter's current value clamped to its bounds, or its default."""
     parameter, value = PARAMETERS[name], policy.get(name)
-    if not isinstance(value, int):
+    if not isinstance(value, int) or (parameter.since > 1 and not is_interpreted(policy, name)):
         value = parameter.default
     assert isinstance(value, int)
     return min(max(value, parameter.low), parameter.high)
@@ -199,7 +208,8 @@ def get_int_parameter(policy: Mapping[str, PolicyValue], name: str) -> int:
 def get_choice_parameter(policy: Mapping[str, PolicyValue], name: str) -> str:
     """Return a string parameter's current value if it is allowed, or its default."""
     parameter, value = PARAMETERS[name], policy.get(name)
-    return str(value if value in parameter.choices else parameter.default)
+    is_valid = value in parameter.choices and (parameter.since == 1 or is_interpreted(policy, name))
+    return str(value if is_valid else parameter.default)
 
 
 def get_allowed_range(policy: Mapping[str, PolicyValue], name: str) -> tuple[int, int]:
@@ -212,6 +222,8 @@ def get_allowed_range(policy: Mapping[str, PolicyValue], name: str) -> tuple[int
         raise ProtocolError(
             RejectionReason.OUT_OF_RANGE, f"'{name}' is not a numeric parameter that can be set by median vote"
         )
+    if name == RULES_VERSION:
+        return get_int_parameter(policy, name) + 1, parameter.high
     if not parameter.step:
         return parameter.low, parameter.high
     current = get_int_parameter(policy, name)
@@ -220,9 +232,9 @@ def get_allowed_range(policy: Mapping[str, PolicyValue], name: str) -> tuple[int
 
 def check_parameter_value(policy: Mapping[str, PolicyValue], name: str, value: PolicyValue) -> None:
     """Raise ProtocolError (out_of_range) if a single vote may not set the policy parameter to `value`."""
-    parameter = PARAMETERS.get(name)
-    if parameter is None:
+    if not is_interpreted(policy, name):
         return
+    parameter = PARAMETERS[name]
     if isinstance(parameter.default, int):
         low, high = get_allowed_range(policy, name)
         if not isinstance(value, int) or not low <= value <= high:
@@ -235,12 +247,11 @@ def check_parameter_value(policy: Mapping[str, PolicyValue], name: str, value: P
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' must be one of: {', '.join(parameter.choices)}")
 
 
-def get_decision_class(name: str) -> str:
+def get_decision_class(policy: Mapping[str, PolicyValue], name: str) -> str:
     """Return the class of decision that selects the voting rule for changing a policy parameter."""
     if name.startswith(CATEGORY_PREFIX):
         return ORDINARY
-    parameter = PARAMETERS.get(name)
-    return CHARTER if parameter is None else parameter.decision
+    return PARAMETERS[name].decision if is_interpreted(policy, name) else CHARTER
 
 
 def get_criteria(policy: Mapping[str, PolicyValue]) -> dict[str, str]:

@@ -40,6 +40,8 @@ def can_become_ready(entry: MemberEntry, state: CoopState) -> bool:
     It also reactivates a dormant member, unless they have stopped voting: a running node does not show that its
     operator takes part.
     """
+    if state.rules_version > 1 and state.get_supported_version(entry.member_id) < state.rules_version:
+        return False
     if entry.status == DORMANT:
         limit_ms = parameters.get_int_parameter(state.policy, "dormant_ms")
         return not (entry.absent_since_ms and 0 < limit_ms <= state.time_ms - entry.absent_since_ms)

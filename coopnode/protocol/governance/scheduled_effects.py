@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import effects, holds, member_effects, parameters, proxies
+from coopnode.protocol.governance import effects, holds, member_effects, parameters, proxies, versions
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.secret_ballots.progress import MIN_TRUSTEES, SecretStep
 from coopnode.protocol.governance.state import ACTIVE, LEFT, NEWCOMER, CoopState
@@ -27,10 +27,23 @@ def apply_due_effects(state: CoopState) -> CoopState:
     """Apply all time-triggered changes that are due, such as passed polls taking effect, until none remain."""
     while True:
         state = _end_terms(_end_memberships(_restore_voting_rights(state)))
-        due_polls = [poll for poll in state.polls.values() if _is_due(poll, state)]
+        due_polls = [poll for poll in state.polls.values() if _is_due(poll, state) and not _is_activation(poll)]
         if not due_polls:
             return proxies.update_poll_proxies(state)
         state = _enact_or_void(min(due_polls, key=lambda candidate: (candidate.enact_at_ms, candidate.poll_id)), state)
+
+
+def end_block(state: CoopState) -> CoopState:
+    """Activate a rules version that is due. This comes last, so that older software can execute the whole block."""
+    due_polls = [poll for poll in state.polls.values() if _is_due(poll, state)]  # All others have taken effect.
+    if not due_polls:
+        return state
+    after = _enact_or_void(min(due_polls, key=lambda poll: (poll.enact_at_ms, poll.poll_id)), state)
+    return after if after.rules_version == state.rules_version else versions.unseat_outdated_members(after)
+
+
+def _is_activation(poll: PollState) -> bool:
+    return versions.get_proposed_version(poll.effect) > 0
 
 
 def next_due_ms(state: CoopState) -> int | None:

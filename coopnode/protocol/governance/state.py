@@ -163,6 +163,14 @@ class ProxyEntry(NamedTuple):
     revision: int
 
 
+class VersionEntry(NamedTuple):
+    """The highest rules version that a member's node supports, and the statement that announced it."""
+
+    rules: int
+    epoch: int
+    revision: int
+
+
 class ProbationEntry(NamedTuple):
     """The support for an invited newcomer."""
 
@@ -266,6 +274,8 @@ class CoopState:
     """By member ID."""
     departures: Mapping[bytes, int] = field(default_factory=dict)
     """Member ID -> when their notice to leave takes effect."""
+    versions: Mapping[bytes, VersionEntry] = field(default_factory=dict)
+    """By member ID."""
     absence_salt: bytes = field(default=b"", compare=False)
     """Keeps outsiders from finding out who missed a poll by hashing their guesses."""
     proxy_salt: bytes = field(default=b"", compare=False)
@@ -302,6 +312,15 @@ class CoopState:
     def policy(self) -> dict[str, PolicyValue]:
         """The current values of the policy parameters (settings decided by vote), by name."""
         return {name: entry.value for name, entry in self.policy_entries.items()}
+
+    @cached_property
+    def rules_version(self) -> int:
+        """The version of the rules by which the next block is executed."""
+        return parameters.get_int_parameter(self.policy, parameters.RULES_VERSION)
+
+    def get_supported_version(self, member_id: bytes) -> int:
+        """Return the highest rules version that a member's node is recorded to support."""
+        return self.versions[member_id].rules if member_id in self.versions else 1
 
     def is_member(self, member_id: bytes) -> bool:
         """Return whether this is a current member, with or without a vote."""
@@ -514,6 +533,7 @@ _TABLE_ENCODERS: dict[str, Callable[[Any, Any], tuple[bytes, bytes]]] = {
     "resignations": lambda seat, times: (b"resigned/" + seat[0] + seat[1].encode(), encode(list(times))),
     "probations": lambda member_id, entry: (b"probation/" + member_id, encode(list(entry))),
     "departures": lambda member_id, time_ms: (b"departure/" + member_id, encode(time_ms)),
+    "versions": lambda member_id, entry: (b"version/" + member_id, encode(list(entry))),
     "holds": lambda poll_id, hold: (
         b"hold/" + poll_id,
         encode([*hold.target[:2], list(hold.target.fingerprints), hold.until_ms, hold.is_confirmed]),

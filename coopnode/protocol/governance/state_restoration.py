@@ -16,7 +16,7 @@ from coopnode.protocol.catalog.moderation import ModerationTarget
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.encoding import decode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import statements, visibility
+from coopnode.protocol.governance import statements, versions, visibility
 from coopnode.protocol.governance.blocks import BlockHeader, CoopGenesis
 from coopnode.protocol.governance.charter import parse_rule
 from coopnode.protocol.governance.polls import InterimResult, PollResult, PollState
@@ -35,6 +35,7 @@ from coopnode.protocol.governance.state import (
     PollOutcome,
     ProbationEntry,
     ProxyEntry,
+    VersionEntry,
 )
 
 ENTRY_KINDS = (
@@ -51,6 +52,7 @@ ENTRY_KINDS = (
     "hold",
     "probation",
     "departure",
+    "version",
 )
 
 
@@ -90,6 +92,9 @@ def _check_state_hash(digests: bytes, block: BlockHeader) -> None:
 def _parse_state(encoded: Mapping[bytes, bytes], genesis: CoopGenesis, block: BlockHeader) -> CoopState:
     by_kind: dict[str, dict[bytes, Any]] = {kind: {} for kind in ENTRY_KINDS}
     values = {key: decode(data, len(data)) for key, data in encoded.items()}
+    version, since_slot, _ = values.get(b"policy/rules_version", (1, 0, 0))
+    if isinstance(version, int) and since_slot < block.slot:  # The activating block still has the old format.
+        versions.check_supported(version)
     teller_epoch, _, elected, elected_until_ms = values.pop(b"tellers")
     absence_salt, packed = values.pop(ABSENCES_KEY, (b"", b""))
     absences = dict(struct.iter_unpack(f">{MEMBER_ID_BYTES}sQ", packed))
@@ -110,6 +115,7 @@ def _parse_state(encoded: Mapping[bytes, bytes], genesis: CoopGenesis, block: Bl
         names={key: tuple(NameEntry(*entry) for entry in value) for key, value in by_kind["name"].items()},
         policy_entries={key.decode(): PolicyEntry(*value) for key, value in by_kind["policy"].items()},
         charter={key.decode(): parse_rule(value) for key, value in by_kind["charter"].items()},
+        versions={key: VersionEntry(*value) for key, value in by_kind["version"].items()},
         elected=tuple(elected),
         elected_until_ms=elected_until_ms,
         offices={

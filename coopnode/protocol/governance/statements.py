@@ -20,6 +20,7 @@ from coopnode.protocol.crypto.signing import SignedObject
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance.effect_types import Effect
+from coopnode.protocol.governance.parameters import MAX_RULES_VERSION
 from coopnode.protocol.governance.secret_ballots.progress import TRUSTEE_STEPS
 from coopnode.protocol.limits import (
     BALLOT_LIST_PART_IDS,
@@ -54,7 +55,7 @@ WITHDRAWAL, AMENDMENT, ENDORSEMENT = "withdrawal", "amendment", "endorsement"
 NOMINATION, CANDIDACY, RESIGNATION, PROXY = "nomination", "candidacy", "resignation", "proxy"
 ATTESTATION, LEAVE, REACTIVATE = "attestation", "leave", "reactivate"
 BLOCK, ACCEPT, SKIP, FINAL, RETURN, RECONVENE = "block", "accept", "skip", "final", "return", "reconvene"
-READY, HEARTBEAT, RENAME, SUPPORT = "ready", "heartbeat", "rename", "support"
+READY, HEARTBEAT, RENAME, SUPPORT, VERSION = "ready", "heartbeat", "rename", "support", "version"
 
 _MS = validation.integer(0, 2**53)
 _HASH = validation.binary(32)
@@ -131,6 +132,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
         },
         optional={
             "replica": validation.text(1, MAX_REPLICA_BYTES),
+            "software": validation.text(1, 32),
             "encryption_key": _HASH,
             # The members that forward connections to a node behind NAT.
             "circuit_relays": validation.array(_MEMBER, 0, MAX_CIRCUIT_RELAYS),
@@ -175,6 +177,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
     # Without a holder, it revokes the author's proxy.
     PROXY: StatementSchema({"until_ms": _MS}, optional={"holder": _MEMBER}),
     SUPPORT: StatementSchema({"newcomer": _MEMBER}, slot_fields=("newcomer",)),
+    VERSION: StatementSchema({"rules": validation.integer(1, MAX_RULES_VERSION)}),
     SECOND: StatementSchema({"proposal": _HASH}, slot_fields=("proposal",)),
     BALLOT: StatementSchema(
         {"proposal": _HASH, "choice": _validate_choice},

@@ -258,6 +258,8 @@ class PeerSession:
                 )
             return self._on_message(message, now_ms)
         except ProtocolError as error:
+            if error.reason is RejectionReason.UNKNOWN_KIND and self.state is SessionState.OPEN:
+                return []  # A message type of a later version.
             return self.close(error.reason, error.detail)
 
     def send(self, message: WireMessage) -> None:

@@ -13,7 +13,9 @@ from coopnode.common.money import format_amount
 from coopnode.common.unicode import normalize_unicode
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import versions
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders import events, invoices
@@ -136,6 +138,8 @@ def _set_timer(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None
         deadlines_ms.append(deadline.at_ms)
     if is_seller and limits.is_waiting(order):  # perhaps only for other buyers' quotes to lapse
         deadlines_ms.append(order.history[-1].message.sent_at_ms + reservations.RESERVATION_TTL_MS)
+    if versions.may_lack_blocks(mailbox.context.require_membership().roster, mailbox.context.member_id):
+        deadlines_ms.append(now_ms + DAY_MS)  # The fee may have changed, so derive it again after the upgrade.
     next_ms = min((at_ms for at_ms in deadlines_ms if at_ms > now_ms), default=None)
     mailbox.tx.messages.set_timer(thread_id, events.ORDER_MESSAGE_KIND, next_ms)
 

@@ -29,7 +29,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             publication = publication_status.get_publication_status(tx, node.context)
-            return {"peers": peers.peers, "outbox": outbox, "publication": publication}
+            return {"peers": peers.peers, "versions": peers, "outbox": outbox, "publication": publication}
 
         return await admin.render_page(request, "admin/peers.html", build)
 

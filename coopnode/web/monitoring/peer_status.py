@@ -9,16 +9,19 @@ import hashlib
 
 from msgspec import Struct
 
+from coopnode import __version__
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import BannedPeerSchema, ThrottledMemberSchema
 from coopnode.common.i18n import _
 from coopnode.node import rpc_schemas
 from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.peer_bans import PeerBan
 from coopnode.p2p.quota_throttle import ThrottleBacklog
 from coopnode.p2p.sync.progress import StreamSyncProgress, estimate_remaining_s
 from coopnode.protocol.catalog.head import SignedHead
+from coopnode.protocol.governance import versions
 
 
 class PeerStatusSnapshot(Struct, frozen=True):
@@ -77,6 +80,7 @@ async def list_peers(node: NodeRuntime) -> rpc_schemas.PeerList:
     """Return the open peer connections, the known peer addresses and the throttled or banned members."""
     connections = sorted(node.gossiper.get_connections().items())
     names = await get_member_names(node, [member_id for member_id, _connection in connections])
+    contacts = await node.read(lambda tx: [get_contact(tx, member_id) for member_id, _connection in connections])
     peers = [
         rpc_schemas.ConnectedPeer(
             member=member_id.hex(),
@@ -87,8 +91,10 @@ async def list_peers(node: NodeRuntime) -> rpc_schemas.PeerList:
             bytes_in=connection.bytes_in,
             bytes_out=connection.bytes_out,
             queued_items=node.gossiper.broadcaster.get_queue_length(connection),
+            software="" if contact is None else contact.fields.get("software", ""),
+            supported_rules=node.context.require_membership().roster.get_supported_version(member_id),
         )
-        for (member_id, connection), name in zip(connections, names, strict=True)
+        for (member_id, connection), name, contact in zip(connections, names, contacts, strict=True)
     ]
     addresses = [
         rpc_schemas.KnownPeerAddress(
@@ -96,7 +102,9 @@ async def list_peers(node: NodeRuntime) -> rpc_schemas.PeerList:
         )
         for address in await node.read(lambda tx: tx.peers.list_addresses())
     ]
-    return rpc_schemas.PeerList(peers, addresses, await get_restrictions(node))
+    active = None if node.context.membership is None else node.context.membership.roster.rules_version
+    restrictions = await get_restrictions(node)
+    return rpc_schemas.PeerList(peers, addresses, restrictions, __version__, versions.SUPPORTED_VERSION, active)
 
 
 async def format_transfers(node: NodeRuntime, streams: list[StreamSyncProgress]) -> rpc_schemas.TransferReport:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from tests.conformance.reference import procedure, secret_polls
-from tests.conformance.reference.effects import enact_poll, has_appeal, pending_expulsions
+from tests.conformance.reference.effects import enact_poll, get_proposal, has_appeal, pending_expulsions
 from tests.conformance.reference.encoding import (
     Validator,
     VectorInput,
@@ -269,12 +269,30 @@ def apply_due_effects(state: ReferenceState) -> None:
         due = [
             (poll["enact"], poll_id)
             for poll_id, poll in state.polls.items()
-            if poll["enact"] is not None and poll["enact"] <= now and not has_appeal(state, poll_id)
+            if poll["enact"] is not None
+            and poll["enact"] <= now
+            and not has_appeal(state, poll_id)
+            and get_proposal(poll)["effect"].get("name") != "rules_version"
         ]
         if not due:
             procedure.update_proxies(state)
             return
         enact_poll(state, min(due)[1])
+
+
+def activate_version(state: ReferenceState) -> bool:
+    passed = [
+        (poll["enact"], poll_id)
+        for poll_id, poll in state.polls.items()
+        if poll["enact"] is not None and get_proposal(poll)["effect"].get("name") == "rules_version"
+    ]
+    if passed and min(passed)[0] <= state.time_ms:
+        enact_poll(state, min(passed)[1])
+    version = state.get_number("rules_version")
+    for member, row in state.members.items():
+        if not state.supports(member, version):
+            row["ready_ms"] = None
+    return version > 1
 
 
 # Blocks and finality certificates
@@ -302,6 +320,7 @@ def execute_block(
     if parent.teller_epoch != epoch_state.teller_epoch:
         require(not actions, "bad_action")
         return state
+    require(parent.get_number("rules_version") == 1, "wrong_version")
     for poll_id, poll in list(state.polls.items()):
         secret = secret_polls.get_secret(poll)
         is_stuck = secret.get("step") == "keys" and len(parent.tellers()) < 3
@@ -314,7 +333,7 @@ def execute_block(
     for action in actions:
         apply_action(state, action)
         apply_due_effects(state)
-    if state.tellers() != epoch_state.tellers():
+    if activate_version(state) or state.tellers() != epoch_state.tellers():
         state.teller_epoch += 1
     return state
 

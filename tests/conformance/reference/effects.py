@@ -83,6 +83,13 @@ def has_appeal(state: ReferenceState, poll_id: bytes) -> bool:
     return any(effect["kind"] == "appeal" and effect["poll"] == poll_id for effect in effects)
 
 
+def check_activation(state: ReferenceState, version: Any) -> None:
+    require(type(version) is int and state.get_number("rules_version") < version <= 65535, "out_of_range")
+    candidates = state.teller_candidates()
+    ready = [member for member in candidates if state.members[member]["ready_ms"] is not None]
+    require(3 * sum(state.supports(member, version) for member in ready) >= 2 * len(candidates), "bad_action")
+
+
 def check_effect(state: ReferenceState, proposal: dict[str, Any]) -> str:
     """Reject an effect that cannot be applied in this state. Return its decision class."""
     effect = proposal["effect"]
@@ -93,6 +100,9 @@ def check_effect(state: ReferenceState, proposal: dict[str, Any]) -> str:
     require(not methods or proposal["method"] in methods, "wrong_method")
     member = effect.get("member", b"")
     match kind:
+        case "set_parameter" | "set_by_median" if effect["name"] == "rules_version":
+            check_activation(state, effect.get("value"))
+            decision = "number"
         case "set_parameter" | "set_by_median":
             name = effect["name"]
             if kind == "set_by_median":

@@ -12,7 +12,8 @@ from tests.conformance.reference.polls import draw_lots, get_period, get_questio
 from tests.conformance.reference.state import DAY, ReferenceState, StateRow
 from tests.conformance.reference.tally import check_question
 
-KINDS = ("withdrawal", "amendment", "endorsement", "nomination", "candidacy", "resignation", "proxy", "support")
+MEMBER_KINDS = ("resignation", "proxy", "support", "version")
+KINDS = ("withdrawal", "amendment", "endorsement", "nomination", "candidacy", *MEMBER_KINDS)
 VERSION, AMENDMENT, BASE, ADOPTED, ENDORSEMENTS, NOMINATIONS, RESPONSES = range(7)
 Statement = dict[str, Any]
 
@@ -20,8 +21,8 @@ Statement = dict[str, Any]
 def apply_procedure(state: ReferenceState, kind: str, data: bytes) -> None:
     statement = parse_statement(data, kind)
     state.verify(statement)
-    if kind in ("resignation", "proxy", "support"):
-        {"resignation": resign, "proxy": give_proxy, "support": support}[kind](state, statement)
+    if kind in MEMBER_KINDS:
+        {"resignation": resign, "proxy": give_proxy, "support": support, "version": announce}[kind](state, statement)
         return
     poll = state.polls.get(statement["proposal"])
     require(statement["proposal"] not in state.outcomes and (poll is None or poll["enact"] is None), "poll_closed")
@@ -170,6 +171,14 @@ def update_proxies(state: ReferenceState) -> None:
             if has_room and giver in impartial and holder in impartial and state.proxies[giver][2] >= poll["closes"]:
                 pairs.append([giver, holder])
         poll["proxies"] = sorted(pairs)
+
+
+def announce(state: ReferenceState, statement: Statement) -> None:
+    require(state.is_member(statement["member"]), "not_member")
+    rules, *order = state.versions.get(statement["member"], [1])
+    require([statement["epoch"], statement["revision"]] > order, "bad_action")
+    require(rules != statement["rules"] >= state.get_number("rules_version"), "bad_action")
+    state.versions[statement["member"]] = [statement["rules"], statement["epoch"], statement["revision"]]
 
 
 def support(state: ReferenceState, statement: dict[str, Any]) -> None:

@@ -68,6 +68,7 @@ DEFAULT_RULES = {
 NUMERIC_PARAMETERS: dict[str, tuple[int, int, int, int, str]] = {
     "fee_bp": (0, 0, 2000, 100, "number"),
     "seconders": (0, 0, 20, 0, "charter"),
+    "rules_version": (1, 1, 65535, 0, "number"),
     "max_proxies": (2, 0, 10, 0, "charter"),
     "hold_ms": (10 * DAY, 0, 30 * DAY, 0, "charter"),
     "attesters": (0, 0, 10, 0, "charter"),
@@ -199,6 +200,7 @@ class ReferenceState:
         self.proxies: dict[bytes, list[Any]] = {}
         self.probations: dict[bytes, list[Any]] = {}
         self.departures: dict[bytes, int] = {}
+        self.versions: dict[bytes, list[int]] = {}
         self.resigned: dict[bytes, list[int]] = {}
         self.holds: dict[bytes, list[Any]] = {}
         """Poll ID -> [member, sku, fingerprints, until, confirmed]."""
@@ -243,6 +245,7 @@ class ReferenceState:
         out |= {b"resigned/" + seat: times for seat, times in self.resigned.items()}
         out |= {b"probation/" + item: value for item, value in self.probations.items()}
         out |= {b"departure/" + item: value for item, value in self.departures.items()}
+        out |= {b"version/" + item: value for item, value in self.versions.items()}
         out |= {b"hold/" + item: value for item, value in self.holds.items()}
         out |= {b"poll/" + item: [poll[name] for name in POLL_FIELDS] for item, poll in self.polls.items()}
         out |= {b"outcome/" + item: value for item, value in self.outcomes.items()}
@@ -279,10 +282,11 @@ class ReferenceState:
                     self.uses[rest] = value
                 case b"proxies":
                     self.proxy_salt, self.proxies = value[0], {row[0]: row[1:] for row in value[1]}
-                case b"resigned" | b"hold" | b"probation" | b"departure":
+                case b"resigned" | b"hold" | b"probation" | b"departure" | b"version":
                     tables: dict[bytes, Any] = {
                         b"resigned": self.resigned,
                         b"hold": self.holds,
+                        b"version": self.versions,
                         b"probation": self.probations,
                     }
                     tables.get(kind, self.departures)[rest] = value
@@ -310,6 +314,9 @@ class ReferenceState:
 
     def teller_candidates(self) -> list[bytes]:
         return [item for item in self.active() if self.members[item]["ready_ms"] is not None] or self.active()
+
+    def supports(self, member: bytes, version: int) -> bool:
+        return self.versions.get(member, [1])[0] >= version
 
     def rank(self, member: bytes) -> tuple[int, int, bytes]:
         return self.members[member]["fault"], self.members[member]["since_ms"], member
@@ -441,6 +448,8 @@ class ReferenceState:
         """Return the lowest and highest value to which one decision can set a parameter."""
         require(name in NUMERIC_PARAMETERS, "out_of_range")
         _, low, high, step, _ = NUMERIC_PARAMETERS[name]
+        if name == "rules_version":
+            low = self.get_number(name) + 1
         current = self.get_number(name)
         return (max(low, current - step), min(high, current + step)) if step else (low, high)
 

@@ -19,6 +19,7 @@ from tests.conformance.reference.catalog import (
 from tests.conformance.reference.encoding import (
     MAX_UINT64,
     ZERO_HASH,
+    RejectionError,
     Validator,
     VectorInput,
     VectorOutput,
@@ -163,7 +164,12 @@ def op_session(inputs: VectorInput) -> VectorOutput:
     for data in map(unhex, inputs["receive"]):
         if state == "closed":
             continue
-        entry = parse_message(data)
+        try:
+            entry = parse_message(data)
+        except RejectionError as error:
+            if state == "open" and error.args[0] == "unknown_kind":
+                continue
+            raise
         allowed = {"hello": (1, 23), "proof": (2, 23), "open": range(10, 34)}[state]
         require(entry[0] in allowed, "unexpected_message")
         if entry[0] == 23:

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from coopnode.protocol.governance.polls import PollState
-from coopnode.protocol.governance.state import ProbationEntry
+from coopnode.protocol.governance.state import ProbationEntry, VersionEntry
 from tests.conformance.vectors.actions import (
     AT_MS,
     BASE_STATE,
@@ -93,8 +93,41 @@ def build_probation_vectors() -> list[Vector]:
     return vectors
 
 
+def build_version_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+
+    def add_case(name: str, text: str, fixture: StateFixture, *actions: Any, expect: str = "ok") -> None:
+        add_block_vector(vectors, f"rules version: {name}", text, list(actions), expect, fixture=fixture)
+
+    def announce(rules: int) -> dict[str, Any]:
+        return {"kind": "version", "statement": COOP.sign_statement("version", "anna", {"rules": rules})}
+
+    def propose(effect: EffectFields, **options: Any) -> dict[str, Any]:
+        return {"kind": "open", "proposal": make_proposal(effect, "anna", **options), "seconds": []}
+
+    others = sorted(BASE_STATE.state.members.teller_candidates - {make_member_id("anna")})
+    most = BASE_STATE.with_changes(versions=dict.fromkeys(others, VersionEntry(2, 0, 0)))
+    few = BASE_STATE.with_changes(versions=dict.fromkeys(others[1:], VersionEntry(2, 0, 0)))
+    later = BASE_STATE.with_changes(versions={make_member_id("anna"): VersionEntry(1, 1, 0)})
+    effect = {"kind": "set_parameter", "name": "rules_version", "value": 2}
+    median = propose({"kind": "set_by_median", "name": "rules_version"}, method="number")
+    poll = make_passed_poll(effect, fixture=most)
+    add_case("announced", "is recorded", BASE_STATE, announce(2))
+    add_case("unchanged", "1 needs no announcement", BASE_STATE, announce(1), expect="bad_action")
+    add_case("replayed", "after a rollback", later, announce(2), expect="bad_action")
+    add_case("proposed", "all but one support it", most, propose(effect))
+    add_case("proposed too early", "under two thirds", few, propose(effect), expect="bad_action")
+    add_case("not higher", "it only rises", most, propose(effect | {"value": 1}), expect="out_of_range")
+    add_case("by median", "never", most, median, expect="out_of_range")
+    add_case("activated", "anna ceases to be a teller", most.with_polls(poll))
+    add_case("activated last", "anna stays, and the epoch still ends", most.with_polls(poll), announce(2))
+    add_case("void", "support was withdrawn", few.with_polls(poll))
+    add_case("unsupported", "by a version 1 node", most.with_policy(rules_version=2), expect="wrong_version")
+    return vectors
+
+
 def build_enactment_vectors() -> list[Vector]:
-    vectors = build_probation_vectors()
+    vectors = build_probation_vectors() + build_version_vectors()
 
     def add_case(
         name: str, description: str, *polls: PollState, fixture: StateFixture = BASE_STATE, **options: Any

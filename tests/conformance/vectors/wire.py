@@ -483,7 +483,8 @@ def build_session_vectors() -> list[Vector]:
     add_response_case(
         "late response to request 3", "no such request", [encode([19, 3, False, [], []])], "unsolicited", late=True
     )
-    add_case("unknown message", "number 99", [make_hello("bert"), dialer_proof, encode([99])], "unknown_kind")
+    add_case("unknown message", "is ignored", [make_hello("bert"), dialer_proof, encode([99]), ping], "ok")
+    add_case("unknown message in the handshake", "number 99", [make_hello("bert"), encode([99])], "unknown_kind")
     return [*vectors, *_build_duplicate_proof_vectors()]
 
 

@@ -188,7 +188,7 @@ def get_stored_root(anna: LiveNode, context: NodeContext) -> bytes | None:
 
 @pytest.mark.parametrize(
     ("garbage", "reason"),
-    [(b"", "truncated"), (b"\xc1", "malformed"), (b"\x91\x63", "unknown_kind"), (b"\x92\x14\xff", "out_of_range")],
+    [(b"", "truncated"), (b"\xc1", "malformed"), (b"\x90", "wrong_shape"), (b"\x92\x14\xff", "out_of_range")],
 )
 async def test_malformed_message_closes_session_and_is_counted(
     node_and_peer: tuple[LiveNode, NodeContext], garbage: bytes, reason: str

@@ -37,6 +37,7 @@ from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 from tests.unit.sales.order_environment import INVOICE_SETTINGS
+from tests.unit.treasury.test_audits import pass_days
 from tests.unit.treasury.test_reports import (
     FLOUR,
     PRICE_LIMIT,
@@ -263,3 +264,15 @@ def test_fee_is_billed_at_once_without_central_billing(transport: FakeTransport)
     assert get_balances(transport, "anna", "outstanding")["anna"] == -20
     net.run_operation("anna", rpc(MarkStatementPaid), member=net["anna"].member_id.hex(), period=MONTH)
     assert get_balances(transport, "anna", "outstanding")["anna"] == 0
+
+
+def test_fee_missed_while_left_behind_is_corrected(transport: FakeTransport) -> None:
+    net = transport.net
+    set_policy(net, "rules_version", 2)
+    complete_order(transport, "anna", "bert", 2)
+    pass_days(transport, 40)  # No other deadline of the order remains.
+    set_policy(net, "rules_version", 1)  # Stands for the upgrade,
+    set_policy(net, "fee_bp", 500)  # which reveals the fee that was in force.
+    pass_days(transport, 2)
+    publish_all_accounts(transport)
+    assert sum(get_balances(transport).values()) == -100  # 5 % of 20.00

@@ -79,13 +79,13 @@ def test_voted_value_must_be_within_allowed_range(name: str, good: int | str, ba
 def test_custom_parameters_accept_any_value() -> None:
     parameters.check_parameter_value({}, "motto", "one member, one vote")
     parameters.check_parameter_value({}, "motto", 2**40)
-    assert parameters.get_decision_class("motto") == "charter"
-    assert parameters.get_decision_class("category_food_cheese") == "ordinary"
+    assert parameters.get_decision_class({}, "motto") == "charter"
+    assert parameters.get_decision_class({}, "category_food_cheese") == "ordinary"
 
 
 def test_quotas_are_number_decisions() -> None:
     name = quota.get_quota_parameter_name(quota.QuotaTier.ACTIVE, "records")
-    assert parameters.get_decision_class(name) == parameters.get_decision_class("fee_bp") == "number"
+    assert parameters.get_decision_class({}, name) == parameters.get_decision_class({}, "fee_bp") == "number"
     assert parameters.get_allowed_range({}, name) == quota.QUOTA_BOUNDS["records"]
 
 

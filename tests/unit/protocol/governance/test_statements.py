@@ -71,6 +71,7 @@ EXAMPLE_FIELDS: dict[str, dict[str, Any]] = {
     "attestation": {"about": OTHER.member_id, "criterion": "local", "until_ms": 1, "reason": ""},
     "leave": {"slot": 0, "reason": ""},
     "reactivate": {"slot": 0},
+    "version": {"rules": 2},
     "support": {"newcomer": bytes(20)},
     "rename": {"slot": 0, "name": "Mill"},
     "invitation": {"nonce": bytes(16), "until_ms": 1, "uses": 1},
