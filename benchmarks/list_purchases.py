@@ -6,10 +6,11 @@ The directory holds these files, all but the last from GitHub:
 - `aldi.csv`: `data/processed/aldi_products_detailed.csv` of stiles/aldi
 - `produits.csv`, `categories.csv`, `supermarket_products.csv`: the Leclerc `dataFolder` of Minifixio/coemplettes
 - `wholefoods.csv`, `aldi_products.csv`: from atehe/stores_scraper. The latter is the non-food range of ALDI UK.
+- `aldi_au.csv`: `aldi_products.csv` of kaydepage/groceryScraper, which is ALDI Australia without categories
 - `train.csv`: as for `benchmarks.home_depot`. It has no prices, so they are derived from the product numbers.
 
-The development lines are random samples of KitchenOwl's item names, Cookstr's recipe lines and Home Depot's queries.
-The held-out lines are other samples, of Bring's item names and of recipe lines. Only they use Whole Foods and ALDI UK.
+The lines are random samples of KitchenOwl's and Bring's item names, of recipe lines and of Home Depot's queries.
+Only the held-out lines use ALDI Australia.
 """
 
 from __future__ import annotations
@@ -34,6 +35,7 @@ CATALOG_LANGUAGES = {
     "aldi": "en",
     "whole_foods": "en",
     "aldi_uk": "en",
+    "aldi_au": "en",
 }
 _ALDI_PROMOTIONS = ("Featured", "Mother's Day", "BBQ & Picnic", "Healthy Living")
 
@@ -93,6 +95,8 @@ def _iter_products(directory: Path, catalog: str) -> Iterator[tuple[str, str, li
         for row in read("aldi_products"):
             if row["Category Shopping Group"] == "Shop by Category" and "Wine" not in row["Subcategory"]:
                 yield row["Name"], "", [row["Subcategory"]], row["Price"].partition(" ")[0]
+    elif catalog == "aldi_au":
+        yield from ((row["Name"], "", [], row["Price"]) for row in read("aldi_au"))
     elif catalog == "leclerc":
         names = {row["ID"]: row["Nom"] for row in read("categories", ";")}
         prices = {row["ID"]: row["Prix"] for row in read("supermarket_products", ";")}
