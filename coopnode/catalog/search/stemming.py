@@ -49,7 +49,7 @@ def stem_word(word: str, language: str) -> str:
     singular = word.rstrip("sx") if language == "fr" and len(word) > _SHORT_WORD_LENGTH else word
     stem = "".join(_get_stemmer(language).analyze(singular))
     # Spanish spells one sound as c before e and i and as z elsewhere, which Snowball does not undo.
-    return stem.replace("z", "c") if language == "es" else stem
+    return stem[:-1] + "z" if language == "es" and word.startswith(("ce", "ci"), len(stem) - 1) else stem
 
 
 @lru_cache

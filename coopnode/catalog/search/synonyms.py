@@ -60,11 +60,8 @@ class ConceptPhrase(Struct, frozen=True):
     """Empty if the words are not in the thesaurus."""
     is_qualifier: bool = False
     """Whether the words describe a property of a product rather than name it."""
-
-    @property
-    def concepts(self) -> frozenset[int]:
-        """The IDs of the thesaurus concepts that the phrase may refer to."""
-        return frozenset(name.concept for name in self.names)
+    concepts: frozenset[int] = frozenset()
+    """The IDs of the concepts in `names`."""
 
 
 class ProductThesaurus:
@@ -116,13 +113,8 @@ class ProductThesaurus:
         start = 0
         while start < len(positions):
             names: tuple[ConceptName, ...] = ()
-            length = min(
-                max(
-                    self._get_max_name_length(tokens[positions[start]], candidate_language)
-                    for candidate_language in languages
-                ),
-                len(positions) - start,
-            )
+            longest = max([self._get_max_name_length(tokens[positions[start]], code) for code in languages])
+            length = min(longest, len(positions) - start)
             while length and not names:
                 window = [tokens[position] for position in positions[start : start + length]]
                 candidates = (
@@ -133,7 +125,7 @@ class ProductThesaurus:
             length = max(length, 1)
             phrase_words = tuple(tokens[positions[start] : positions[start + length - 1] + 1])
             if names or "de" not in languages:
-                phrases.append(self._make_phrase(phrase_words, _select_closest_names(names, phrase_words)))
+                phrases.append(self.make_phrase(phrase_words, _select_closest_names(names, phrase_words)))
             else:
                 phrases += self._split_compound_cached(phrase_words[0])
             start += length
@@ -201,10 +193,10 @@ class ProductThesaurus:
     def _look_up_names(self, window: Sequence[str], language: str) -> tuple[ConceptName, ...]:
         return self._names_by_stems[language].get(tuple([stem_word(word, language) for word in window]), ())
 
-    def _make_phrase(self, tokens: tuple[str, ...], names: tuple[ConceptName, ...]) -> ConceptPhrase:
-        return ConceptPhrase(
-            tokens, names, bool(names) and all(name.concept >= self._first_qualifier for name in names)
-        )
+    def make_phrase(self, tokens: tuple[str, ...], names: tuple[ConceptName, ...]) -> ConceptPhrase:
+        """Return the phrase whose words *tokens* have the given *names*."""
+        concepts = frozenset([name.concept for name in names])
+        return ConceptPhrase(tokens, names, bool(names) and min(concepts) >= self._first_qualifier, concepts)
 
     def _split_compound_cached(self, word: str) -> tuple[ConceptPhrase, ...]:
         """Split a German compound whose last component is known: "dinkelbrot" becomes "dinkel" and "brot"."""
@@ -222,11 +214,11 @@ class ProductThesaurus:
             end = german.get((stem_word(word[cut:], "de"),))
             if not end:
                 continue
-            last = self._make_phrase((word[cut:],), end)
+            last = self.make_phrase((word[cut:],), end)
             for linking_element in _LINKING_ELEMENTS:
                 start = word[:cut].removesuffix(linking_element)
                 if len(start) >= _MIN_COMPONENT_LENGTH and (first := german.get((stem_word(start, "de"),))):
-                    return self._make_phrase((word[:cut],), first), last
+                    return self.make_phrase((word[:cut],), first), last
             if len(word) - cut >= _MIN_UNAMBIGUOUS_LENGTH and len(fallback) == 1:
                 fallback = (ConceptPhrase((word[:cut],)), last)
         return fallback

@@ -376,7 +376,7 @@ class Vocabulary:
             names = phrases[0].names
             if count:  # "Hose" means trousers only if German listings use the word.
                 names = tuple(name for name in names if not name.is_language_specific or self._is_in_use(name))
-            return list(self._iter_synonyms(ConceptPhrase(phrases[0].words, names)))
+            return list(self._iter_synonyms(load_thesaurus().make_phrase(phrases[0].words, names)))
         halves = [
             [*self.look_up(MatchKind.SYNONYM, generate_inflections(phrase.words[0])), *self._iter_synonyms(phrase)]
             for phrase in phrases
