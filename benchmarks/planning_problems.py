@@ -76,7 +76,6 @@ def _random_offer(rng: Random, need: int, shop: int, unit: int, required_amount:
         tuple(tiers),
         min_quantity=2 if rng.random() < 0.05 else 1,
         stock_quantity=rng.randrange(1, 5) if rng.random() < 0.3 else None,
-        is_substitute=substitute,
         substitution_cost_minor=price // 5 if substitute else 0,
     )
 

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import math
 import re
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from functools import cache, cached_property, lru_cache
-from itertools import groupby, pairwise
+from functools import cached_property, lru_cache
+from itertools import groupby
 
 from msgspec import Struct
 from rapidfuzz.distance import OSA
@@ -73,6 +74,7 @@ class _WordAlignment:
         self._text, self._listing = text, listing
         self._language = language = listing.get("language", "")[:2].lower()
         self._line = analyze_text(text, None, language)
+        self._head = None if self._line.head is None else self._line.words[self._line.head]
         self._title = analyze_text(_remove_brand(listing, text), language)
         self._category = _split_category("".join(listing.get("category", ())[-1:]))
         self._links: list[set[int]] = [set() for _ in self._line.words]
@@ -175,7 +177,6 @@ class _WordAlignment:
                 for word in extras.values()
             ),
             "purpose": any(word.role is WordRole.FOR for word in extras.values()),
-            "processed": any(word.phrase.concepts & _get_processes() for word in extras.values()),
             "singular": self._language == "en"
             and any(word.is_noun for word in foreign)
             and any(f"{title.words[at].text}s" == line.words[-1].text for at in head_links if title.words[at].is_food),
@@ -222,8 +223,8 @@ class _WordAlignment:
     # Alignment
 
     def _link_words(self) -> None:
-        spellings = list(_iter_spellings(self._title))
-        for spelling, indexes in _iter_spellings(self._line):
+        spellings = self._title.spellings
+        for spelling, indexes in self._line.spellings:
             alike = [entry for entry in spellings if entry[0][0].lower() == spelling[0].lower()]
             positions = {at for other, ats in alike if is_same_word(spelling, other, self._language) for at in ats}
             for index in indexes:
@@ -260,15 +261,12 @@ class _WordAlignment:
                     self._link_concepts([index], _get_word_concepts(words[index].text))
 
     def _link_concepts(self, indexes: list[int], concepts: frozenset[int]) -> bool:
+        if not concepts:
+            return False
         wanted, literal = _with_subtypes(concepts), {at for index in indexes for at in self._links[index]}
         # A roller may be a paint roller, but a lawn roller is not.
-        is_bare = (
-            sum(
-                word.role is WordRole.MAIN and not (word.number or word.phrase.is_qualifier)
-                for word in self._title.words
-            )
-            < 2
-        )
+        main = (word for word in self._title.words if word.role is WordRole.MAIN)
+        is_bare = sum(not (word.number or word.phrase.is_qualifier) for word in main) < 2
         names = {
             position: name
             for position, word in enumerate(self._title.words)
@@ -276,7 +274,7 @@ class _WordAlignment:
             if name.concept in wanted and (is_bare or len(name.words) >= len(indexes) or position not in literal)
         }
         if self._language == "de":  # "Soja Drink"
-            for spelling, positions in _iter_spellings(self._title):
+            for spelling, positions in self._title.spellings:
                 if len(positions) > 1 and wanted & _get_word_concepts(spelling):
                     names |= dict.fromkeys(positions, load_thesaurus().segment((spelling,))[0].names[0])
         if names:
@@ -291,31 +289,29 @@ class _WordAlignment:
 
     def _is_false_friend(self, links: set[int]) -> bool:
         """Return whether the match rests on what an ambiguous word means in another language, as with "raisins"."""
-        names = self._line.words[self._line.head or 0].phrase.names if len(self._line.words) == 1 else ()
-        meanings = {
-            name.language: {other.concept for other in names if other.language == name.language} for name in names
-        }
+        if len(self._line.words) != 1 or len(self._line.words[0].phrase.concepts) < 2:
+            return False
+        meanings: dict[str, frozenset[int]] = defaultdict(frozenset)
+        for name in self._line.words[0].phrase.names:
+            meanings[name.language] |= {name.concept}
         found = {concept for at in links for concept in self._title.words[at].phrase.concepts}
-        is_ambiguous = len(meanings) > 1 and not set.intersection(*meanings.values())
-        return (
-            is_ambiguous
-            and bool(found)
-            and found.isdisjoint(_with_subtypes(frozenset(meanings.get(self._language, ()))))
-        )
+        is_ambiguous = not frozenset.intersection(*meanings.values())
+        return is_ambiguous and bool(found) and found.isdisjoint(_with_subtypes(meanings[self._language]))
 
     def _link_inexact_words(self) -> None:
         """Link parts of compounds, and misspellings of words that the thesaurus does not know."""
-        head = None if self._line.head is None else self._line.words[self._line.head]
         for word, links in zip(self._line.words, self._links, strict=True):
             if links or word.is_identifier or len(word.text) < _MIN_COMPOUND_PART_CHARS:
                 continue
             may_be_typo = len(word.text) >= _MIN_TYPO_CHARS and not word.phrase.names
             for position, other in enumerate(self._title.words):
-                is_part = other.text.endswith(word.text) or (other.text.startswith(word.text) and word is not head)
+                is_part = other.text.endswith(word.text) or (
+                    other.text.startswith(word.text) and word is not self._head
+                )
                 if is_part and self._language != "en" and not _are_different_products(word, other):
                     links.add(position)
-                    self._has_part |= word is head
-            for spelling, positions in _iter_spellings(self._title) if may_be_typo and not links else ():
+                    self._has_part |= word is self._head
+            for spelling, positions in self._title.spellings if may_be_typo and not links else ():
                 if _is_misspelling(word.text, spelling):
                     links.update(positions)
                     self._has_typo = True
@@ -342,7 +338,7 @@ class _WordAlignment:
     def _find_outside_title(self, word: ProductWord) -> Iterator[ProductWord]:
         """Yield the counterparts of a line's word in the listing's other fields. Only labels can name the product."""
         concepts = _with_subtypes(word.phrase.concepts | _get_word_concepts(word.text))
-        is_head = self._line.head is not None and word is self._line.words[self._line.head]
+        is_head = word is self._head
         for other in self._label_words if is_head else (*self._label_words, *self._description_words):
             if (
                 _is_same_size(word, other)
@@ -432,7 +428,7 @@ class _WordAlignment:
             return True
         if word.is_identifier:
             return not self._is_neutral(word) or any(_is_same_kind(word, other) for other in self._title.words)
-        if self._line.head is not None and word is self._line.words[self._line.head]:
+        if word is self._head:
             return self._measure_likeness(word) < _MIN_LIKENESS
         opposites = _get_opposites(word)  # "Smoked salmon" is one concept but still smoked.
         return any(opposites & (other.phrase.concepts | _get_word_concepts(other.text)) for other in self._title.words)
@@ -460,23 +456,6 @@ def _remove_brand(listing: ListingView, text: str) -> str:
     if not brand or tokenizer.fold_text(brand) in tokenizer.fold_text(text):
         return title
     return f" {title} ".replace(f" {brand} ", " ", 1).strip() or title
-
-
-def _iter_spellings(text: ProductText) -> Iterator[tuple[str, tuple[int, ...]]]:
-    """Yield each word and each adjacent pair written together, with the words' indexes."""
-    yield from ((word.text, (index,)) for index, word in enumerate(text.words) if not word.number)
-    for index, (first, second) in enumerate(pairwise(text.words)):
-        is_rating = first.text == first.number and second.text.isalpha()  # "2700 K"
-        if first.role is second.role and (is_rating or not first.number):
-            yield first.text + second.text, (index, index + 1)
-
-
-@cache
-def _get_processes() -> frozenset[int]:
-    """Return the qualifiers for how a food has been preserved or cut."""
-    return load_thesaurus().get_exclusive_qualifiers(
-        _get_word_concepts("fresh") | _get_word_concepts("ground") | _get_word_concepts("sliced")
-    )
 
 
 def _get_opposites(word: ProductWord) -> frozenset[int]:

@@ -34,7 +34,6 @@ CONFIDENCE_WEIGHTS = {
     "named_category": 0.8,
     "general": -0.5,  # for "vegetables", the buyer has some in mind
     "purpose": -1.0,  # "ladder for pools" for "ladder"
-    "processed": -0.6,  # "shredded lettuce" for "lettuce"
     "singular": -1.0,  # "milk hazelnut" for "hazelnuts"
     "reordered": -1.0,
     "subtype": -0.25,
@@ -46,13 +45,13 @@ CONFIDENCE_WEIGHTS = {
     "right_aisle": 1.0,
     "other_aisle": -0.5,
     "wrong_aisle": -2.0,
+    "unplaced_mix": -1.0,  # "chocolate eggs" for "eggs", if no category vouches for them
     "wrong_unit": -3.0,
-    "rare_category": -2.0,
 }
 """Log-odds of each piece of evidence, set after a logistic regression on the lines of `benchmarks.list_purchases`."""
 MIN_CONFIDENCE = 75
 """Below this, the buyer is asked."""
-MIN_CONFIDENCE_AMONG_MANY, _MANY_LISTINGS = 92, 6
+MIN_CONFIDENCE_AMONG_MANY, _MANY_LISTINGS = 94, 6
 """The same if this many of a seller's listings have all the words. The best of many guesses is often only lucky."""
 EQUIVALENCE_MARGIN = 0.35
 """Listings whose log-odds differ by less fit equally well."""
@@ -98,35 +97,20 @@ def score_listing(readings: Sequence[str], listing: ListingView) -> MatchScore:
         if " " in text and not comparison.doubts.get("extra_words"):
             features["wrong_aisle"] = False  # A whole name of several words is no flavor: "cheese puffs".
         features["unknown_head"] = features.pop("food_aisle") and features.get("unknown_head", 0)
-        log_odds = sum(CONFIDENCE_WEIGHTS[name] * value for name, value in features.items())
+        is_mix = features.get("extra_nouns") or features.get("flavor") == 1
+        features["unplaced_mix"] = is_mix and not features["right_aisle"]
+        log_odds = sum(CONFIDENCE_WEIGHTS[name] * value for name, value in features.items() if value)
         scores.append(MatchScore(comparison, math.inf if by_code else log_odds, by_code, bool(features["other_aisle"])))
     return max(scores, key=lambda score: score.log_odds)
 
 
 def rank_listings(listings: Sequence[ListingView], scores: Sequence[MatchScore]) -> list[tuple[int, MatchScore]]:
-    """Return (index, final score) for each listing, best first. Ties keep the order of *listings*.
-
-    Similar listings are evidence too: if most of a seller's "peaches" are fruit, the few among its candy are doubtful.
-    That never adds to a score, so a seller cannot push others aside by repeating a listing.
-    """
-    shelves = [(listing.get("member"), *listing.get("category", ())) for listing in listings]
-    counts = Counter(
-        shelf
-        for shelf, score in zip(shelves, scores, strict=True)
-        if score.is_certain and not score.comparison.synonyms
-    )
-    largest = {shelf[0]: count for shelf, count in reversed(counts.most_common())}
-    rarities = (1 - (counts[shelf] + 1) / (largest.get(shelf[0], 0) + 1) for shelf in shelves)
-    matches = Counter(
-        shelf[0] for shelf, score in zip(shelves, scores, strict=True) if not score.comparison.doubts["missing_words"]
-    )
+    """Return (index, final score) for each listing, best first. Ties keep the order of *listings*."""
+    pairs = [(listing.get("member"), score) for listing, score in zip(listings, scores, strict=True)]
+    matches = Counter(seller for seller, score in pairs if not score.comparison.doubts["missing_words"])
     scores = [
-        replace(
-            score,
-            log_odds=score.log_odds + CONFIDENCE_WEIGHTS["rare_category"] * rarity,
-            min_confidence=MIN_CONFIDENCE if matches[shelf[0]] < _MANY_LISTINGS else MIN_CONFIDENCE_AMONG_MANY,
-        )
-        for score, rarity, shelf in zip(scores, rarities, shelves, strict=True)
+        score if matches[seller] < _MANY_LISTINGS else replace(score, min_confidence=MIN_CONFIDENCE_AMONG_MANY)
+        for seller, score in pairs
     ]
     return sorted(enumerate(scores), key=lambda item: -item[1].log_odds)
 

@@ -10,6 +10,7 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 
 from msgspec import Struct, structs
 
@@ -22,11 +23,17 @@ from coopnode.common.units import BaseUnit
 from coopnode.modules.shopping import food_measures, pack_counts, recipe_lines
 from coopnode.modules.shopping.listing_comparison import MIN_COMPOUND_CHARS
 from coopnode.modules.shopping.match_models import LineMatch, LinePreference, MatchedProduct, MatchReason, SellerOffer
-from coopnode.modules.shopping.match_scoring import EQUIVALENCE_MARGIN, MatchScore, rank_listings, score_listing
-from coopnode.modules.shopping.pack_counts import PackSizeSource, RequiredAmount
+from coopnode.modules.shopping.match_scoring import (
+    EQUIVALENCE_MARGIN,
+    MIN_CONFIDENCE,
+    MatchScore,
+    rank_listings,
+    score_listing,
+)
+from coopnode.modules.shopping.pack_counts import PackSizeSource, RequiredAmount, get_measure
 from coopnode.modules.shopping.parser.models import ShoppingListLine
 from coopnode.modules.shopping.parser.parse import parse_line
-from coopnode.modules.shopping.product_kinds import are_different_kinds, get_aisles, get_expected_aisles, get_measure
+from coopnode.modules.shopping.product_kinds import are_different_kinds, get_aisles, get_expected_aisles
 from coopnode.modules.shopping.product_text import analyze_text
 from coopnode.storage import Transaction
 
@@ -41,12 +48,15 @@ MAX_CHEAPEST_OFFERS, MAX_NEAREST_OFFERS = 16, 8
 """Offers considered per product if there are many."""
 _MAX_SURPLUS_RATIO = 3
 """A product's pack is too large if it forces buying this many times as much as the best-fitting product does."""
+_MAX_PRICE_RATIO = 2
+"""If the best match costs more than this many times another seller's good match, the buyer is asked."""
 _SIZE_REASONS = {
     PackSizeSource.UNKNOWN: MatchReason.SIZE_UNKNOWN,
     PackSizeSource.ESTIMATED: MatchReason.SIZE_ESTIMATED,
 }
 _LEADING_COUNT = re.compile(r"\W*\d+ ?[x×]? ")
 _COUNT_OR_MODEL = re.compile(r"(?<!\S)[xX]\d+\b")
+_ScoredProduct = tuple[MatchedProduct, MatchScore]
 _QUERY_SYNTAX = str.maketrans({":": " ", ",": " "})
 
 
@@ -98,7 +108,8 @@ class ShoppingListMatcher:
         numbers = {product.number for product in products}
         for number in preference.only - numbers:  # Chosen under other words, or ranked too low to be retrieved.
             products.extend(self._load_chosen_product(tx, catalog, required, number, filters))
-        products, is_stale = _apply_preference(sorted(products, key=_is_substitute), preference)
+        products.sort(key=lambda product: not product.is_acceptable)
+        products, is_stale = _apply_preference(products, preference)
         return LineMatch(line, required, tuple(products[:MAX_PRODUCTS]), preference, is_stale)
 
     def find_candidates(
@@ -161,12 +172,8 @@ class ShoppingListMatcher:
 
     def _find_offers(self, tx: Transaction, number: int, filters: SearchQuery) -> Sequence[OfferHit]:
         """Return a product's offers, limited to the cheapest and nearest if there are many."""
-        by_price = self._search_service.find_offers(
-            tx, number, structs.replace(filters, sort=SearchSort.PRICE), merge_equivalent=False
-        )
-        offers = by_price or self._search_service.find_offers(
-            tx, number, filters, merge_equivalent=False
-        )  # All prices are on request.
+        find = partial(self._search_service.find_offers, tx, number, merge_equivalent=False)
+        offers = find(structs.replace(filters, sort=SearchSort.PRICE)) or find(filters)  # Prices may be on request.
         if len(offers) <= MAX_CHEAPEST_OFFERS + MAX_NEAREST_OFFERS:
             return offers
         offers = tuple(share_first_page(offers, MAX_CHEAPEST_OFFERS, lambda offer: offer.member_id))
@@ -281,10 +288,6 @@ def _build_product(required: RequiredAmount, candidate: ScoredCandidate) -> Matc
     )
 
 
-def _is_substitute(product: MatchedProduct) -> bool:
-    return not product.is_acceptable
-
-
 def _build_offers(
     catalog: CatalogReader, required: RequiredAmount, search_offers: Iterable[OfferHit]
 ) -> tuple[SellerOffer, ...]:
@@ -311,17 +314,8 @@ def _build_offer(listing: ListingView, required: RequiredAmount, distance_m: int
 
 def _offer_sort_key(offer: SellerOffer) -> tuple[bool, bool, int, int, str, str]:
     has_enough = offer.is_available and (offer.stock_quantity is None or offer.stock_quantity >= offer.quantity)
-    return (
-        not has_enough,
-        offer.cost_minor is None,
-        offer.cost_minor or 0,
-        offer.distance_m or 0,
-        *_get_listing_id(offer),
-    )
-
-
-def _get_listing_id(offer: SellerOffer) -> tuple[str, str]:
-    return offer.listing["member"], offer.listing["sku"]
+    listing_id = offer.listing["member"], offer.listing["sku"]
+    return (not has_enough, offer.cost_minor is None, offer.cost_minor or 0, offer.distance_m or 0, *listing_id)
 
 
 def _get_reason(score: MatchScore) -> MatchReason:
@@ -337,7 +331,7 @@ def _get_reason(score: MatchScore) -> MatchReason:
 
 
 def _select_products(
-    line: ShoppingListLine, required: RequiredAmount, scored: Sequence[tuple[MatchedProduct, MatchScore]]
+    line: ShoppingListLine, required: RequiredAmount, scored: Sequence[_ScoredProduct]
 ) -> list[MatchedProduct]:
     """Mark the products that the planner may buy, and put them first. *scored* is sorted best first."""
     usable = [
@@ -349,7 +343,8 @@ def _select_products(
     if any(are_different_kinds(product.best_offer.listing, equivalent[0].best_offer.listing) for product in equivalent):
         equivalent = []
     rejections = _check_pack_sizes(line, required, equivalent)
-    numbers = {product.number for product in equivalent}
+    rival = _find_rival(line, required, [item for item in equivalent if item.number not in rejections], scored)
+    numbers = set() if rival else {product.number for product in equivalent}
     # Among choices, another category is worth more than the same again.
     seen: Counter[tuple[str, ...]] = Counter()
     ranked = []
@@ -362,11 +357,33 @@ def _select_products(
             is_acceptable=product.number in numbers and not rejection,
         )
         repetition = 0 if numbers else min(seen[category], 3) * EQUIVALENCE_MARGIN
-        ranked.append(((not marked.is_acceptable, repetition - score.log_odds), marked))
+        ranked.append(((not (marked.is_acceptable or product is rival), repetition - score.log_odds), marked))
     return [product for _, product in sorted(ranked, key=lambda item: item[0])]
 
 
-def _is_equivalent(candidate: tuple[MatchedProduct, MatchScore], best: tuple[MatchedProduct, MatchScore]) -> bool:
+def _find_rival(
+    line: ShoppingListLine, required: RequiredAmount, best: Sequence[MatchedProduct], scored: Sequence[_ScoredProduct]
+) -> MatchedProduct | None:
+    """Return another seller's product that is reason to ask before buying one of *best*.
+
+    Sellers write their own titles and codes. Neither the bare title "Honey" nor the SKU "A4 paper" may win by itself.
+    """
+    sellers = {product.best_offer.listing["member"] for product in best}
+    cost_minor = min((item.best_offer.cost_minor or 0 for item in best if item.best_offer.is_available), default=0)
+    for product, score in scored if best else ():
+        offer = product.best_offer
+        if offer.listing["member"] in sellers or not offer.is_available or score.comparison.doubts["missing_words"]:
+            continue
+        if scored[0][1].by_code and scored[0][1].comparison.missing_words and score.is_plausible:
+            return product
+        is_cheaper = 0 < _MAX_PRICE_RATIO * (offer.cost_minor or 0) < cost_minor
+        is_good = score.confidence >= MIN_CONFIDENCE and MatchReason.OTHER_MEASURE not in product.reasons
+        if is_cheaper and is_good and product.number not in _check_pack_sizes(line, required, [*best, product]):
+            return product
+    return None
+
+
+def _is_equivalent(candidate: _ScoredProduct, best: _ScoredProduct) -> bool:
     """Return whether a product fits as well as the best match, so that the price may decide between them."""
     (product, score), (best_product, best_score) = candidate, best
     listing, best_listing = product.best_offer.listing, best_product.best_offer.listing
@@ -442,15 +459,13 @@ def _apply_preference(
         else product
         for product in products
     ]
-    if not preference.only:
-        return updated, False
     chosen = [
         product
         for product in updated
         if product.number in preference.only and MatchReason.SOLD_OUT not in product.reasons
     ]
     if not chosen:
-        return updated, True
+        return updated, bool(preference.only)
     preferred = [
         replace(product, is_acceptable=True, reasons=(MatchReason.CHOSEN, *product.reasons)) for product in chosen
     ]

@@ -21,6 +21,7 @@ from coopnode.common import units
 from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit
 from coopnode.modules.shopping.parser.models import LineQuantity, ShoppingListLine
 from coopnode.modules.shopping.parser.quantities import parse_numeral
+from coopnode.modules.shopping.planner.problem import SupplyPriceTier
 from coopnode.modules.shopping.product_text import analyze_text
 
 _MICRO_PER_MILLI = 1_000
@@ -38,6 +39,8 @@ _TRAILING_COUNT = re.compile(r"[^\W\d_]{3},? (?:[x×] ?|X )(\d{1,3})$")
 """Matches the count in "Œufs x6", but not the model number in "Laptop X13"."""
 _COUNTED = re.compile(r"\b(\d{1,5}) ?([a-z]{2,})\b")
 """Matches a count with its unit in a normalized title: "9 rolls", "500 sheets", "3 paar"."""
+_LAST_REMARK = re.compile(r"\(\d{2,4}\)$|[,(][^,(]*(?<!\d )\b([^\W\d]+)\)?$")
+"""Matches a bare number in brackets, or captures the last word of a remark unless it is counted."""
 _NUMBER_BOUNDARY = re.compile(r"(?<=\d)(?=[a-z])|(?<=[\d ]x)(?=\d)")
 _CONTAINER_UNITS = frozenset({"XBO", "XCA", "XJR", "XPT", "XCU", "XTB", "XBR"})
 """Units whose count and size appear in titles: "6 x 0.5 l" is six bottles."""
@@ -86,20 +89,13 @@ class RequiredAmount:
     """For pieces, the line. If it is like "12 x" and a listing's code or whole title, it counts packs."""
 
 
-class PackPriceTier(Struct, frozen=True):
-    """The price per pack from a minimum quantity on."""
-
-    min_quantity: int
-    price_minor: int
-
-
 class PackOption(Struct, frozen=True):
     """One pack (unit of sale) of a listing, with its size converted to the unit of a shopping list line."""
 
     size: int
     """In the unit of `RequiredAmount.amount`."""
     size_source: PackSizeSource
-    price_tiers: tuple[PackPriceTier, ...] = ()
+    price_tiers: tuple[SupplyPriceTier, ...] = ()
     """By ascending quantity. Empty if the price is on request."""
     min_quantity: int = 1
     """The seller's minimum order quantity."""
@@ -146,10 +142,12 @@ def build_pack_option(listing: ListingView, required: RequiredAmount) -> PackOpt
     """
     min_quantity, tiers = listing.get("min_quantity", 1), _get_price_tiers(listing)
     if required.measure is None:
-        return _build_counted_pack(listing, required, tiers, min_quantity)
+        count = _count_units(listing, required) if required.unit else 1
+        source = PackSizeSource.STATED if count else PackSizeSource.UNKNOWN
+        return PackOption(count or required.amount, source, tiers, min_quantity)
     contents = unit_prices.get_listing_amount(listing)
     if required.measure is BaseUnit.PIECE:
-        pieces, weight = _count_pieces(listing, contents, required), get_contents(listing)
+        pieces, weight = _count_pieces(listing, required), get_contents(listing)
         if pieces == 1 and required.piece_weight_g and weight is not None and weight[0] is BaseUnit.KILOGRAM:
             pieces = max(weight[1] // _MICRO_PER_MILLI // required.piece_weight_g, 1)
             return PackOption(pieces, PackSizeSource.ESTIMATED, tiers, min_quantity)
@@ -187,62 +185,49 @@ def get_contents(listing: ListingView) -> BaseAmount | None:
     return contents
 
 
+def get_measure(listing: ListingView) -> BaseUnit | None:
+    """Return the unit in which a listing's contents are stated."""
+    return contents[0] if (contents := get_contents(listing)) else None
+
+
 def _to_amount(quantity: LineQuantity) -> BaseAmount | None:
     unit = UNITS_BY_CODE.get(quantity.unit)
     return None if unit is None else unit.to_base_amount(quantity.milli)
 
 
-def _get_price_tiers(listing: ListingView) -> tuple[PackPriceTier, ...]:
+def _get_price_tiers(listing: ListingView) -> tuple[SupplyPriceTier, ...]:
     if listing["price"] is None:
         return ()
-    return (
-        PackPriceTier(1, to_piece_price(listing["price"]["minor"], listing)),
-        *(
-            PackPriceTier(quantity, to_piece_price(minor, listing))
-            for quantity, minor in listing.get("price_tiers", ())
-        ),
-    )
+    tiers = (1, listing["price"]["minor"]), *listing.get("price_tiers", ())
+    return tuple(SupplyPriceTier(quantity, to_piece_price(minor, listing)) for quantity, minor in tiers)
 
 
 def _build_bulk_pack(
-    contents: BaseAmount, required: RequiredAmount, tiers: tuple[PackPriceTier, ...], min_quantity: int
+    contents: BaseAmount, required: RequiredAmount, tiers: tuple[SupplyPriceTier, ...], min_quantity: int
 ) -> PackOption:
     """For goods weighed or cut to order, return a single pack that holds exactly the required amount."""
     unit_size = max(contents[1] // _MICRO_PER_MILLI, 1)
     amount = max(required.amount, min_quantity * unit_size)
     price = next((tier.price_minor for tier in reversed(tiers) if tier.min_quantity * unit_size <= amount), None)
-    priced = () if price is None else (PackPriceTier(1, -(-price * amount // unit_size)),)
+    priced = () if price is None else (SupplyPriceTier(1, -(-price * amount // unit_size)),)
     return PackOption(amount, PackSizeSource.STATED, priced, bulk_unit_size=unit_size)
 
 
-def _build_counted_pack(
-    listing: ListingView, required: RequiredAmount, tiers: tuple[PackPriceTier, ...], min_quantity: int
-) -> PackOption:
-    """Return a listing's pack size for goods counted in rolls, sheets, bottles or pairs. The default size is one."""
-    if not required.unit:
-        return PackOption(1, PackSizeSource.STATED, tiers, min_quantity)
+def _count_units(listing: ListingView, required: RequiredAmount) -> int | None:
+    """Return the rolls, sheets, bottles or pairs in a pack. The default is one, and None means unknown."""
     if listing.get("unit") == required.unit and listing.get("pack_milli", 0) >= 1_000:
-        return PackOption(listing["pack_milli"] // 1_000, PackSizeSource.STATED, tiers, min_quantity)
+        return listing["pack_milli"] // 1_000
     title = _normalize_title(listing["title"])
     for number, word in _COUNTED.findall(title):
         named_unit = units.find_unit(word)
         if named_unit is not None and named_unit.unit.code == required.unit and int(number):
-            return PackOption(int(number) * named_unit.multiplier, PackSizeSource.STATED, tiers, min_quantity)
-    multipack = _MULTIPACK.search(title) if required.unit in _CONTAINER_UNITS else None
-    if multipack and int(multipack[1]):
-        return PackOption(int(multipack[1]), PackSizeSource.STATED, tiers, min_quantity)
-    pieces = (
-        _count_pieces(listing, unit_prices.get_listing_amount(listing), required)
-        if required.unit in (_PAIR, _SHEET)
-        else 1
-    )
-    if pieces > 1:
-        return PackOption(
-            max(pieces // 2, 1) if required.unit == _PAIR else pieces, PackSizeSource.STATED, tiers, min_quantity
-        )
-    if required.unit == _SHEET and (required.amount >= _BULK_SHEETS or _is_sold_by_weight(listing)):
-        return PackOption(required.amount, PackSizeSource.UNKNOWN, tiers, min_quantity)
-    return PackOption(1, PackSizeSource.STATED, tiers, min_quantity)
+            return int(number) * named_unit.multiplier
+    if required.unit in _CONTAINER_UNITS and (multipack := _MULTIPACK.search(title)):
+        return max(int(multipack[1]), 1)
+    if required.unit in (_PAIR, _SHEET) and (pieces := _count_pieces(listing, required)) > 1:
+        return pieces // 2 if required.unit == _PAIR else pieces
+    is_bulk = required.amount >= _BULK_SHEETS or get_measure(listing) is BaseUnit.KILOGRAM
+    return None if required.unit == _SHEET and is_bulk else 1
 
 
 def _may_hold_several(listing: ListingView, required: RequiredAmount) -> bool:
@@ -258,14 +243,14 @@ def _may_hold_several(listing: ListingView, required: RequiredAmount) -> bool:
     if title.head is None or (contents and required.amount > _MAX_COUNTED_PACKS):
         return True
     noun = title.words[title.head]
+    if not noun.is_food:  # Hardware has singular titles: "Roofing nail, 1 kg", "Screw, box", "Cable tie (100)".
+        remark = _LAST_REMARK.search(listing["title"])
+        is_boxed = remark is not None and (remark[1] is None or _get_package_suffix_unit(remark[1]))
+        if noun.text not in tokenizer.tokenize(named) if contents else is_boxed:
+            return True
     if noun.phrase.names:  # The thesaurus has the singular of what can be counted.
         return all(noun.text not in name.words for name in noun.phrase.names)
     return noun.text.endswith(("s", "en")) and not noun.text.endswith("ss")
-
-
-def _is_sold_by_weight(listing: ListingView) -> bool:
-    contents = get_contents(listing)
-    return contents is not None and contents[0] is BaseUnit.KILOGRAM
 
 
 def _get_package_suffix_unit(name: str) -> str:
@@ -278,8 +263,9 @@ def _get_package_suffix_unit(name: str) -> str:
     return ""
 
 
-def _count_pieces(listing: ListingView, contents: BaseAmount | None, required: RequiredAmount) -> int:
+def _count_pieces(listing: ListingView, required: RequiredAmount) -> int:
     """Return the number of pieces in a pack. A loaf or a bag of flour is one piece."""
+    contents = unit_prices.get_listing_amount(listing)
     if contents is not None and contents[0] is BaseUnit.PIECE and contents[1] != _MICRO_PER_PIECE:
         return max(contents[1] // _MICRO_PER_PIECE, 1)
     title = _normalize_title(listing["title"])

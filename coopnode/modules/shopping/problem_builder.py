@@ -27,7 +27,6 @@ from coopnode.modules.shopping.planner.problem import (
     PlannerShop,
     PurchaserProblem,
     SupplyOffer,
-    SupplyPriceTier,
     TravelCosts,
 )
 
@@ -199,11 +198,7 @@ def find_departure_time(sellers_by_demand: Sequence[Sequence[TripSeller]], now: 
     for seller in {
         seller.member: seller for sellers in sellers_by_demand for seller in sellers if seller.place is not None
     }.values():
-        spans = (
-            time_windows.compute_opening_windows(seller.opening_hours, now, _LOOKAHEAD, seller.country).windows_s
-            if seller.opening_hours
-            else None
-        )
+        spans = time_windows.compute_opening_windows(seller.opening_hours, now, _LOOKAHEAD, seller.country)
         windows[seller.member] = ((0, 2 * int(_LOOKAHEAD.total_seconds())),) if spans is None else spans
     best, best_coverage = 0, -1
     for start_s in sorted({0, *(since for spans in windows.values() for since, _ in spans)}):
@@ -275,10 +270,7 @@ def _prune_sellers(
 
 def _build_offer(demand: int, shop: int, seller_offer: SellerOffer, rank: int) -> SupplyOffer:
     pack = seller_offer.pack
-    tiers = tuple(SupplyPriceTier(tier.min_quantity, tier.price_minor) for tier in pack.price_tiers)
-    return SupplyOffer(
-        demand, shop, pack.size, tiers, pack.min_quantity, seller_offer.stock_quantity, substitution_cost_minor=rank
-    )
+    return SupplyOffer(demand, shop, pack.size, pack.price_tiers, pack.min_quantity, seller_offer.stock_quantity, rank)
 
 
 def _build_demand(match: LineMatch, candidates: Sequence[tuple[MatchedProduct, SellerOffer]]) -> ItemDemand:
@@ -291,7 +283,7 @@ def _build_demand(match: LineMatch, candidates: Sequence[tuple[MatchedProduct, S
         member, cost = offer.listing["member"], offer.cost_minor or 0
         costs[member] = min(cost, costs.get(member, cost))
     median = sorted(costs.values())[len(costs) // 2]
-    return ItemDemand(match.required.amount, _PENALTY_FACTOR * median + _BASE_PENALTY_MINOR, allows_substitutes=False)
+    return ItemDemand(match.required.amount, _PENALTY_FACTOR * median + _BASE_PENALTY_MINOR)
 
 
 def _build_travel_matrix(
@@ -307,24 +299,18 @@ def _build_travel_matrix(
             points.append(GeoPointE7(seller.place.lat_e7, seller.place.lon_e7))
     matrix = distances.estimate_travel_matrix(points, speed_kmh=_SPEED_KMH[options.vehicle])
     start = None if options.start is None else 0
-    travel = TravelMatrix(
-        matrix.distances_m, matrix.durations_s, start, start if options.end is None else len(ends) - 1
-    )
+    travel = structs.replace(matrix, start=start, end=start if options.end is None else len(ends) - 1)
     return travel, places, tuple(points)
 
 
 def _build_shop(
     seller: TripSeller, place: int | None, shipping_terms: Sequence[ShippingTerms], departure: datetime
 ) -> PlannerShop:
-    windows = (
-        time_windows.compute_opening_windows(seller.opening_hours, departure, HORIZON, seller.country)
-        if seller.opening_hours
-        else None
-    )
+    windows = time_windows.compute_opening_windows(seller.opening_hours, departure, HORIZON, seller.country)
     deliveries = tuple(
         DeliveryRate(method.fee_minor, method.free_from_minor, method.minimum_minor) for method in shipping_terms
     )
-    return PlannerShop(place, None if windows is None else windows.windows_s, SERVICE_TIME_S, deliveries)
+    return PlannerShop(place, windows, SERVICE_TIME_S, deliveries)
 
 
 def _iter_reachable_methods(seller: TripSeller, home: SearchLocation | None, currency: str) -> Iterator[ShippingTerms]:

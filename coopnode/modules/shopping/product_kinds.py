@@ -12,7 +12,7 @@ from coopnode.catalog.categories.classifier import LIST_SEPARATOR, classify_list
 from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.search.synonyms import load_thesaurus
 from coopnode.common.units import BaseUnit
-from coopnode.modules.shopping.pack_counts import get_contents
+from coopnode.modules.shopping.pack_counts import get_measure
 from coopnode.modules.shopping.product_text import analyze_text
 
 _NON_FOOD = "non-food"
@@ -57,11 +57,6 @@ def get_aisles(listing: ListingView) -> set[str]:
     # A category may be named after products that the thesaurus knows: "Roqueforts et bleus".
     parts = LIST_SEPARATOR.split(category[-1])
     return {aisle for part in parts for aisle in get_expected_aisles(part, listing.get("language", ""))}
-
-
-def get_measure(listing: ListingView) -> BaseUnit | None:
-    """Return the unit in which a listing's contents are stated."""
-    return contents[0] if (contents := get_contents(listing)) else None
 
 
 @lru_cache(maxsize=1_024)

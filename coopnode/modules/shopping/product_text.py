@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterator, Sequence
 from enum import Enum, auto
 from functools import lru_cache
-from itertools import groupby
+from itertools import groupby, pairwise
 
 from msgspec import Struct
 
@@ -96,8 +96,9 @@ class ProductWord(Struct, frozen=True):
     @property
     def is_identifier(self) -> bool:
         """Whether it is a size, model number or letter, as in "USB-C", which must match exactly."""
-        is_letter = len(self.text) == 1 and self.text.isascii()
-        return is_letter or self.text.endswith("+") or any(map(str.isdigit, self.text))
+        if self.text.isalpha():
+            return len(self.text) == 1 and self.text.isascii()
+        return self.text.endswith("+") or any(map(str.isdigit, self.text))
 
     @property
     def is_noun(self) -> bool:
@@ -107,7 +108,7 @@ class ProductWord(Struct, frozen=True):
     @property
     def is_food(self) -> bool:
         """Whether it is known to name a food."""
-        return any(load_thesaurus().aisles.get(name.concept) for name in self.phrase.names)
+        return any(map(load_thesaurus().aisles.get, self.phrase.concepts))
 
 
 class ProductText(Struct, frozen=True):
@@ -119,6 +120,8 @@ class ProductText(Struct, frozen=True):
     directions: frozenset[tuple[str, str]]
     """The pairs of "VGA to HDMI"."""
     is_head_first: bool
+    spellings: tuple[tuple[str, tuple[int, ...]], ...]
+    """Each word and each adjacent pair written together, with the words' indexes."""
 
     @property
     def head_concepts(self) -> frozenset[int]:
@@ -156,7 +159,15 @@ def analyze_text(text: str, language: str | None = None, grammar: str = "") -> P
         nouns = []  # "Pouding à la vanille" is no vanilla.
     candidates = nouns or [index for index in main if not words[index].phrase.is_qualifier] or main
     head = candidates[0 if is_head_first else -1] if candidates else None
-    return ProductText(tuple(words), head, directions, is_head_first)
+    return ProductText(tuple(words), head, directions, is_head_first, tuple(_iter_spellings(words)))
+
+
+def _iter_spellings(words: Sequence[ProductWord]) -> Iterator[tuple[str, tuple[int, ...]]]:
+    yield from ((word.text, (index,)) for index, word in enumerate(words) if not word.number)
+    for index, (first, second) in enumerate(pairwise(words)):
+        is_rating = first.text == first.number and second.text.isalpha()  # "2700 K"
+        if first.role is second.role and (is_rating or not first.number):
+            yield first.text + second.text, (index, index + 1)
 
 
 def _is_french(words: Sequence[ProductWord], nouns: Sequence[int]) -> bool:
@@ -216,7 +227,7 @@ def _build_words(tokens: Sequence[ProductWord], language: str | None) -> list[Pr
             continue
         for phrase in load_thesaurus().segment([token.text for token in group], language):
             # A stem alone would make sausages ("saucisses") of a sauce.
-            is_inflected = any(
+            is_inflected = not phrase.names or any(
                 abs(len(name.words[-1]) - len(phrase.words[-1])) <= MAX_ENDING_CHARS for name in phrase.names
             )
             known = phrase if is_inflected else ConceptPhrase(phrase.words)

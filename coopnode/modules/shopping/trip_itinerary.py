@@ -14,7 +14,7 @@ from msgspec import Struct
 from coopnode.catalog.shipping_terms import ShippingTerms
 from coopnode.modules.shopping.match_models import LineMatch, MatchedProduct, SellerOffer
 from coopnode.modules.shopping.optimality import OptimalityReport
-from coopnode.modules.shopping.planner.plan import PlannedPurchase, PlannedStop, PurchasePlan, ShortfallReason
+from coopnode.modules.shopping.planner.plan import PlannedStop, PurchasePlan, ShortfallReason
 from coopnode.modules.shopping.planner.problem import PlanningMode, PurchaserProblem
 from coopnode.modules.shopping.problem_builder import TripProblem, TripSeller
 
@@ -87,7 +87,6 @@ class ShoppingTrip(Struct, frozen=True):
     unfulfilled: tuple[UnfulfilledItem, ...]
     goods_minor: int
     delivery_minor: int
-    travel_minor: int
     distance_m: int
     duration_s: int
     is_by_road: bool
@@ -114,10 +113,11 @@ def build_shopping_trip(
     trip_problem: TripProblem, plan: PurchasePlan, optimality: OptimalityReport | None = None
 ) -> ShoppingTrip:
     """Convert the planner's result, which uses integer indexes, to a trip with real shops and products."""
-    pickups: dict[int, list[PlannedPurchase]] = defaultdict(list)
-    shipped: dict[int, list[PlannedPurchase]] = defaultdict(list)
-    for purchase in plan.purchases:
-        (shipped if purchase.delivered else pickups)[trip_problem.problem.offers[purchase.offer].shop].append(purchase)
+    items: dict[tuple[int, bool], tuple[TripItem, ...]] = defaultdict(tuple)
+    for purchase in plan.purchases:  # Offers, and therefore purchases, are in the order of the shopping list.
+        supply, (_, offer) = trip_problem.problem.offers[purchase.offer], trip_problem.offers[purchase.offer]
+        item = TripItem(trip_problem.matches[supply.demand], offer, purchase.quantity, purchase.price_minor)
+        items[supply.shop, purchase.delivered] += (item,)
     previous_place = trip_problem.problem.travel.start
     visits = []
     delay_s = unabsorbed_s = find_departure_delay_s(trip_problem.problem, plan.stops)
@@ -129,14 +129,7 @@ def build_shopping_trip(
         arrival = trip_problem.departure + timedelta(seconds=stop.arrive_s + stop.wait_s + unabsorbed_s)
         departure = trip_problem.departure + timedelta(seconds=stop.leave_s + unabsorbed_s)
         visits.append(
-            TripVisit(
-                trip_problem.sellers[stop.shop],
-                arrival,
-                departure,
-                wait_s,
-                distance_m,
-                _build_items(trip_problem, pickups[stop.shop]),
-            )
+            TripVisit(trip_problem.sellers[stop.shop], arrival, departure, wait_s, distance_m, items[stop.shop, False])
         )
         previous_place = place
     deliveries = [
@@ -144,7 +137,7 @@ def build_shopping_trip(
             trip_problem.sellers[order.shop],
             trip_problem.shipping_terms[order.shop][order.method],
             order.fee_minor,
-            _build_items(trip_problem, shipped[order.shop]),
+            items[order.shop, True],
         )
         for order in plan.orders
     ]
@@ -167,7 +160,6 @@ def build_shopping_trip(
         (*unfulfilled, *(UnfulfilledItem(match, ShortfallReason.NO_OFFER) for match in trip_problem.unavailable)),
         plan.goods_minor,
         plan.delivery_minor,
-        plan.travel_minor,
         plan.distance_m,
         plan.duration_s - delay_s,
         trip_problem.is_by_road,
@@ -187,13 +179,3 @@ def find_departure_delay_s(problem: PurchaserProblem, stops: Sequence[PlannedSto
             closes_s = next(end for _, end in windows if end >= stop.leave_s)
             limits_s.append(waited_s + closes_s - stop.leave_s)
     return min([waited_s, *limits_s]) // 60 * 60
-
-
-def _build_items(trip_problem: TripProblem, purchases: Sequence[PlannedPurchase]) -> tuple[TripItem, ...]:
-    """Convert the planner's purchases to `TripItem` objects, sorted as on the shopping list."""
-    items, offers = [], trip_problem.problem.offers
-    for purchase in sorted(purchases, key=lambda purchase: offers[purchase.offer].demand):
-        match = trip_problem.matches[offers[purchase.offer].demand]
-        _, offer = trip_problem.offers[purchase.offer]
-        items.append(TripItem(match, offer, purchase.quantity, purchase.price_minor))
-    return tuple(items)

@@ -199,11 +199,7 @@ def is_noise_line(text: str) -> bool:
         text
     ):
         return True
-    is_yield = (
-        words[0] in lexicon.RECIPE_METADATA
-        or " ".join(words[:2]) in lexicon.RECIPE_METADATA
-        or " ".join(words[:3]) in lexicon.RECIPE_METADATA
-    )
+    is_yield = any(" ".join(words[:length]) in lexicon.RECIPE_METADATA for length in (1, 2, 3))
     is_servings = (
         words[-1] in lexicon.SERVING_WORDS
         and len(words) <= _MAX_SHORT_ITEM_WORDS

@@ -193,9 +193,8 @@ class LineScanner:
         if number is None:
             return False
         is_last = number.end == len(self.keys) and bool(self.words)
-        if has_label and (is_last or self.keys[self.pos].isalpha()):
-            return self.consume_quantity(number.end, QuantityFactor(number.value))
-        return is_last and not has_label and self.consume_quantity(number.end, QuantityFactor(number.value))
+        is_count = is_last or (has_label and self.keys[self.pos].isalpha())
+        return is_count and self.consume_quantity(number.end, QuantityFactor(number.value))
 
     def match_number(self) -> bool:
         """Match a number with a unit, or a count at the start of the line. Ratings such as "230 V" stay words."""
@@ -284,20 +283,14 @@ class LineScanner:
         if half > end:
             value += Fraction(1, 2)
         extra, half = self._parse_addend(half, named_unit)
-        if extra is not None:
-            value += extra
+        value += extra
         if named_unit.unit.base_unit is BaseUnit.METER and (sides := self._find_dimensions_end(end)):
             return self.keep_words(sides)
         end = self.skip_package(half)
         is_pack_size = bool(before) or (named_unit.unit is _PIECE.unit and named_unit.multiplier > 1)
         is_pack_size = is_pack_size or (end > half and not named_unit.unit.is_package)
         word = join_tokens(self.tokens[number.end : unit[1]])
-        factor = QuantityFactor(
-            value if named_unit.multiplier == 1 else value * named_unit.multiplier,
-            named_unit,
-            is_pack_size=is_pack_size,
-            unit_text=word,
-        )
+        factor = QuantityFactor(value * named_unit.multiplier, named_unit, is_pack_size=is_pack_size, unit_text=word)
         if named_unit.unit.base_unit is BaseUnit.LITER and not before and self._is_container(end):
             return self.keep_words(end)
         if factor.is_measured and any(other.is_measured for other in self.factors):
@@ -320,9 +313,7 @@ class LineScanner:
 
     def parse_unit(self, pos: int) -> tuple[UnitAlias, int] | None:
         """Return the unit starting at *pos* and its end position, or None."""
-        if pos >= len(self.keys):
-            return None
-        for length in (3, 2, 1) if _lookup_unit(self.keys[pos])[1] else (1,):
+        for length in (3, 2, 1) if _lookup_unit(self.peek(pos))[1] else (1,):
             if pos + length > len(self.keys):
                 continue
             named_unit, _ = _lookup_unit(" ".join(self.keys[pos : pos + length]) if length > 1 else self.keys[pos])
@@ -339,23 +330,21 @@ class LineScanner:
         unit = self.parse_unit(pos)
         return unit[1] if unit is not None and unit[0].unit.is_package else pos
 
-    def _parse_addend(self, pos: int, base_unit: UnitAlias) -> tuple[Fraction | None, int]:
+    def _parse_addend(self, pos: int, base_unit: UnitAlias) -> tuple[Fraction | int, int]:
         """Parse the second amount in "1 cup plus 2 tbsp" or "2 lb 4 oz".
 
         Return its value in the unit of the first amount, and the token index after it.
         """
-        if pos >= len(self.keys):
-            return None, pos
         has_plus = self.peek(pos) in lexicon.PLUS
         number = quantities.parse_number_at(self.keys, pos + has_plus, allow_words=False)
         unit = self.parse_unit(number.end) if number else None
         if number is None or unit is None or base_unit.unit.base_unit in (None, BaseUnit.PIECE):
-            return None, pos
+            return 0, pos
         named_unit, end = unit
         if named_unit.unit.base_unit is not base_unit.unit.base_unit or not (
             has_plus or (base_unit.unit.code, named_unit.unit.code) == _POUNDS_AND_OUNCES
         ):
-            return None, pos
+            return 0, pos
         return number.value * named_unit.multiplier * named_unit.unit.micro / (
             base_unit.multiplier * base_unit.unit.micro
         ), end
@@ -428,17 +417,11 @@ def skip_request_phrase(keys: Sequence[str]) -> int:
     """Return where the product starts in a request such as "could you please bring us some milk"."""
     pos = 0
     while pos < len(keys) - 1 and (keys[pos] in _REQUEST_STARTS or (pos and keys[pos] in lexicon.OBJECT_PRONOUNS)):
-        length = next((length for length in (3, 2) if " ".join(keys[pos : pos + length]) in lexicon.REQUEST_PHRASES), 0)
-        if length and pos < len(keys) - length:
-            pos += length
-        elif (
-            keys[pos] in lexicon.FILLER_WORDS
-            or keys[pos] in lexicon.REQUEST_PHRASES
-            or (pos and keys[pos] in lexicon.OBJECT_PRONOUNS)
-        ):
-            pos += 1
-        else:
+        phrases = (size for size in (3, 2, 1) if " ".join(keys[pos : pos + size]) in lexicon.REQUEST_PHRASES)
+        is_filler = keys[pos] in lexicon.FILLER_WORDS or keys[pos] in lexicon.OBJECT_PRONOUNS
+        if not (length := next((size for size in phrases if pos + size < len(keys)), int(is_filler))):
             break
+        pos += length
     return pos
 
 

@@ -45,9 +45,7 @@ def _parse_item(text: str, line: str) -> ShoppingListLine:
     """Parse one shopping list item. *text* is the original line, and *line* is the same without its bullet."""
     if line[:1].isdigit():
         if (match := _CODE_AND_COUNT.fullmatch(line)) and is_valid_gtin(match[1]):
-            return ShoppingListLine(
-                text, "", _to_quantity(Fraction(match[2]), QuantityFactor(Fraction(1))), code=match[1]
-            )
+            return ShoppingListLine(text, "", _to_quantity(Fraction(match[2])), code=match[1])
         digits = line.replace(" ", "").replace("-", "")
         if is_valid_gtin(digits):
             return ShoppingListLine(raw=text, words="", code=digits)
@@ -85,9 +83,7 @@ def parse_list(text: str, max_items: int = MAX_LINES) -> list[ShoppingListLine]:
     parsed = (
         (entry, _parse_item(entry.raw, entry.text) if entry.is_clean else parse_line(entry.text)) for entry in entries
     )
-    return [
-        line if line.raw == entry.raw else replace(line, raw=entry.raw) for entry, line in parsed if line is not None
-    ]
+    return [replace(line, raw=entry.raw) for entry, line in parsed if line is not None]
 
 
 def _too_long_error() -> InvalidInputError:
@@ -131,12 +127,10 @@ def _build_line(text: str, scanner: LineScanner) -> ShoppingListLine:
     inner = next((factor for factor in scanner.factors if factor.is_measured), None) or next(
         (factor for factor in reversed(scanner.factors) if not factor.is_multiplier), scanner.factors[-1]
     )
-    total = math.prod(
-        (factor.value for factor in scanner.factors[1:] if factor.value != 1), start=scanner.factors[0].value
-    )
+    total = math.prod((factor.value for factor in scanner.factors), start=Fraction(1))
     is_pack = (len(scanner.factors) > 1 or inner.is_pack_size) and not inner.is_package and not inner.is_multiplier
-    pack = _to_quantity(inner.value, inner) if is_pack else None
-    return ShoppingListLine(text, words, _to_quantity(total, inner), pack, scanner.code, note)
+    pack = _to_quantity(inner.value, inner.named_unit.unit.code) if is_pack else None
+    return ShoppingListLine(text, words, _to_quantity(total, inner.named_unit.unit.code), pack, scanner.code, note)
 
 
 def _build_wordless_line(text: str, scanner: LineScanner) -> ShoppingListLine:
@@ -147,22 +141,16 @@ def _build_wordless_line(text: str, scanner: LineScanner) -> ShoppingListLine:
     if len(scanner.factors) == 1 and scanner.factors[0].is_package:
         factor = scanner.factors[0]
         return ShoppingListLine(
-            text,
-            factor.unit_text.strip(_EDGE_PUNCTUATION),
-            _to_quantity(factor.value, QuantityFactor(factor.value)),
-            note="; ".join(scanner.notes),
+            text, factor.unit_text.strip(_EDGE_PUNCTUATION), _to_quantity(factor.value), note="; ".join(scanner.notes)
         )
     if len(scanner.factors) == 2 and scanner.factors[0].is_package and scanner.factors[1].is_measured:
         count = parse_numeral(scanner.tokens[0].key)
         if count is not None:  # For example "3 buckets 12 l".
             return ShoppingListLine(
-                text,
-                join_tokens(scanner.tokens[1:]).strip(_EDGE_PUNCTUATION),
-                _to_quantity(count[0], QuantityFactor(count[0])),
+                text, join_tokens(scanner.tokens[1:]).strip(_EDGE_PUNCTUATION), _to_quantity(count[0])
             )
     return ShoppingListLine(text, " ".join(text.split()))
 
 
-def _to_quantity(value: Fraction, factor: QuantityFactor) -> LineQuantity:
-    milli = value.numerator * 1_000 if value.denominator == 1 else round(value * 1_000)
-    return LineQuantity(milli, factor.named_unit.unit.code)
+def _to_quantity(value: Fraction, unit: str = "C62") -> LineQuantity:
+    return LineQuantity(round(value * 1_000), unit)

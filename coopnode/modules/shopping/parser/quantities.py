@@ -237,9 +237,8 @@ def _parse_spelled_number(words: Sequence[str], pos: int) -> ParsedNumber | None
     if end < len(words) and words[end] in _SCALE_WORDS and value < 100:
         value, end = value * _SCALE_WORDS[words[end]], end + 1
     after = skip_and_a_half(words, end)
-    if after > end:
-        value, end = value + Fraction(1, 2), after
-    return ParsedNumber(value, value, end)
+    value += Fraction(after > end, 2)
+    return ParsedNumber(value, value, after)
 
 
 def _extend_with_dozens(words: Sequence[str], number: ParsedNumber | None) -> ParsedNumber | None:

@@ -179,11 +179,8 @@ class _CpSatModel:
             self._new_bool(f"send{seller_index}", seller_index in hints.shippers) if seller.deliveries else 0
             for seller_index, seller in enumerate(self._objective.sellers)
         ]
-        for seller_index, (visit, send) in enumerate(zip(self._visits, self._ships, strict=True)):
-            if (
-                self._objective.sellers[seller_index].place is not None
-                and self._objective.sellers[seller_index].deliveries
-            ):
+        for seller, visit, send in zip(self._objective.sellers, self._visits, self._ships, strict=True):
+            if seller.place is not None and seller.deliveries:
                 self.model.add(visit + send <= 1)
         has_thresholds = any(
             method.minimum_minor or method.free_from_minor

@@ -55,6 +55,20 @@ def compute_shortfalls(problem: PurchaserProblem, lots: Iterable[PurchaseLot]) -
     return [max(amount, 0) for amount in remaining]
 
 
+def compute_lot_cost(objective: PlanningObjective, lot: PurchaseLot) -> int:
+    """Return the price and substitution cost of a lot in objective units, without the budget surcharge."""
+    substitution_minor = objective.problem.offers[lot.offer].substitution_cost_minor * lot.quantity
+    return objective.money_weight * (lot.price_minor + substitution_minor)
+
+
+def sample_quantities(offer: SupplyOffer, required: int) -> set[int]:
+    """Return numbers of packs from the minimum order up to the required amount, as far as they are in stock."""
+    full = max(-(-required // offer.pack_size), offer.min_quantity)
+    span = (full if offer.stock_quantity is None else min(full, offer.stock_quantity)) - offer.min_quantity
+    steps = min(span, QUANTITY_SAMPLES)
+    return {offer.min_quantity + span * step // (steps or 1) for step in range(steps + 1)}
+
+
 class SourcingSolver(Protocol):
     """Finds the cheapest way to buy one shopping list item from a set of sellers."""
 
@@ -93,15 +107,12 @@ def build_sourcing_solvers(objective: PlanningObjective, penalties: Sequence[int
             len(offer.price_tiers) == offer.min_quantity == 1 and required % offer.pack_size == 0
             for _, _, offer in offers
         )
-        has_enough = all(offer_options[-1].amount >= required for offer_options in options)
+        largest = [offer_options[-1] for offer_options in options]
+        has_enough = all(option.amount >= required for option in largest)
         if has_enough and (is_uniform or all(len(offer_options) == 1 for offer_options in options)):
-            solvers.append(
-                SingleSourceSolver([offer_options[-1] for offer_options in options], required * penalty, has_delivery)
-            )
+            solvers.append(SingleSourceSolver(largest, required * penalty, has_delivery))
         elif is_uniform and len({seller for seller, _ in supply}) == len(supply):
-            solvers.append(
-                GreedySourcingSolver([_get_unit_option(objective, *offer) for offer in offers], required, penalty)
-            )
+            solvers.append(GreedySourcingSolver(largest, required, penalty))
         else:
             solvers.append(KnapsackSourcingSolver(options, required, penalty))
     return solvers
@@ -114,50 +125,19 @@ def _enumerate_options(
 
     More packs than needed are included only if a price tier makes them cheaper in total.
     """
-    full = max(-(-required // offer.pack_size), offer.min_quantity)
-    last = full if offer.stock_quantity is None else min(full, offer.stock_quantity)
-    counts = (
-        set(range(offer.min_quantity, last + 1))
-        if last - offer.min_quantity < QUANTITY_SAMPLES
-        else {offer.min_quantity, last}
-    )
-    starts = [step.min_quantity for step in offer.price_tiers if step.min_quantity >= offer.min_quantity]
-    counts.update(start for start in starts if start <= last)
-    if last - offer.min_quantity >= QUANTITY_SAMPLES:
-        counts.update(
-            offer.min_quantity + (last - offer.min_quantity) * part // QUANTITY_SAMPLES
-            for part in range(QUANTITY_SAMPLES)
-        )
-    beyond = [
-        start for start in starts if start > last and (offer.stock_quantity is None or start <= offer.stock_quantity)
-    ]
-    counts.update(beyond)
+    counts = sample_quantities(offer, required)
+    starts = (tier.min_quantity for tier in offer.price_tiers if tier.min_quantity >= offer.min_quantity)
+    counts.update(start for start in starts if offer.stock_quantity is None or start <= offer.stock_quantity)
     best: list[PurchaseOption] = []
     for quantity in sorted(counts, reverse=True):
-        price = compute_price_minor(offer, quantity)
-        cost = objective.money_weight * (price + offer.substitution_cost_minor * quantity) + objective.surcharge * price
+        lot = PurchaseLot(seller, offer_index, quantity, compute_price_minor(offer, quantity))
+        cost = compute_lot_cost(objective, lot) + objective.surcharge * lot.price_minor
         if not best or cost < best[-1].cost:
-            best.append(
-                PurchaseOption(
-                    min(quantity * offer.pack_size, required), cost, PurchaseLot(seller, offer_index, quantity, price)
-                )
-            )
+            best.append(PurchaseOption(min(quantity * offer.pack_size, required), cost, lot))
     best.reverse()
     # Of the quantities that cover the demand, only the first (the cheapest) matters.
     covering = next((index for index, option in enumerate(best) if option.amount >= required), len(best) - 1)
     return best[: covering + 1]
-
-
-def _get_unit_option(
-    objective: PlanningObjective, seller: int, offer_index: int, offer: SupplyOffer
-) -> tuple[PurchaseOption, int]:
-    """Return the `PurchaseOption` for a single pack of an offer, and how many packs are available."""
-    unit_price = offer.price_tiers[0].price_minor
-    cost = objective.money_weight * (unit_price + offer.substitution_cost_minor) + objective.surcharge * unit_price
-    option = PurchaseOption(offer.pack_size, cost, PurchaseLot(seller, offer_index, 1, unit_price))
-    return option, objective.problem.demands[
-        offer.demand
-    ].amount if offer.stock_quantity is None else offer.stock_quantity
 
 
 class SingleSourceSolver:
@@ -166,13 +146,9 @@ class SingleSourceSolver:
     def __init__(self, options: list[PurchaseOption], penalty: int, has_delivery: bool) -> None:
         self._has_delivery = has_delivery
         best: dict[int, PurchaseOption] = {}
-        for option in options:
-            seller = option.lot.seller
-            if seller not in best or option.cost < best[seller].cost:
-                best[seller] = option
-        self._options = sorted(
-            (candidate for candidate in best.values() if candidate.cost < penalty), key=lambda candidate: candidate[1:]
-        )
+        for option in sorted(options, key=lambda option: option[1:]):
+            best.setdefault(option.lot.seller, option)
+        self._options = [option for option in best.values() if option.cost < penalty]
         self.sellers = [option.lot.seller for option in self._options]
         self._penalty = penalty
         self._cache: dict[int, DemandSourcing] = {}
@@ -209,11 +185,14 @@ class SingleSourceSolver:
 class GreedySourcingSolver:
     """Solver for identical packs with limited stock, which buys the cheapest first."""
 
-    def __init__(self, unit_options: list[tuple[PurchaseOption, int]], required: int, penalty: int) -> None:
-        pack = unit_options[0][0].amount
+    def __init__(self, options: list[PurchaseOption], required: int, penalty: int) -> None:
+        pack = options[0].amount // options[0].lot.quantity
         self._required = required // pack
         self._penalty = penalty * pack
-        supply = sorted((option.cost, option.lot, min(stock, self._required)) for option, stock in unit_options)
+        supply = sorted(
+            (cost // stock, PurchaseLot(seller, offer, 1, price // stock), stock)
+            for _, cost, (seller, offer, stock, price) in options
+        )
         self._supply = [(cost, stock) for cost, _, stock in supply if cost < self._penalty]
         self._lots = [lot for cost, lot, _ in supply if cost < self._penalty]
         self.sellers = [lot.seller for lot in self._lots]

@@ -57,12 +57,5 @@ def _get_sufficient_penalty(objective: PlanningObjective, demand: int, standalon
         covered += amount
         if covered >= required:
             break
-    return (
-        int(SAFETY_FACTOR * unit_cost)
-        + objective.money_weight
-        * max(
-            compute_max_unit_cost_minor(offers[offer_index], required)
-            for _, offer_index in objective.offers_by_demand[demand]
-        )
-        + 1
-    )
+    prices = (compute_max_unit_cost_minor(offers[index], required) for _, index in objective.offers_by_demand[demand])
+    return int(SAFETY_FACTOR * unit_cost) + objective.money_weight * max(prices) + 1

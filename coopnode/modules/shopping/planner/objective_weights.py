@@ -7,7 +7,6 @@ measured in integer *objective units*, fine enough for exact weights per meter a
 from __future__ import annotations
 
 from dataclasses import dataclass
-from functools import reduce
 from math import gcd
 
 from msgspec import Struct
@@ -108,7 +107,7 @@ def build_objective(problem: PurchaserProblem, mode: PlanningMode) -> PlanningOb
                 (problem.offers[offer].pack_size for _, offer in supply), default=1
             )
         penalties.append(penalty)
-    divisor = reduce(gcd, (meter_weight, second_weight, stop_weight, *penalties), UNITS_PER_MINOR)
+    divisor = gcd(meter_weight, second_weight, stop_weight, *penalties, UNITS_PER_MINOR)
     return PlanningObjective(
         problem,
         mode,
@@ -153,35 +152,22 @@ def _build_sellers(
     In the modes that minimize distance or stops, a shop's pickup and delivery count as two sellers, and delivery is
     used only for items that no shop offers for pickup.
     """
-    limits = problem.limits
-    allows_pickup = limits.allows_pickup and limits.max_stops != 0 and mode is not PlanningMode.DELIVERED
-    usable = [
-        offer_index
-        for offer_index, offer in enumerate(problem.offers)
-        if not (offer.is_substitute and not problem.demands[offer.demand].allows_substitutes)
-        and (offer.stock_quantity is None or offer.stock_quantity >= offer.min_quantity)
-    ]
-    places = [shop.place if allows_pickup and shop.windows_s != () else None for shop in problem.shops]
-    deliveries = [shop.deliveries if limits.allows_delivery else () for shop in problem.shops]
-    pickup_demands = {
-        problem.offers[offer_index].demand
-        for offer_index in usable
-        if places[problem.offers[offer_index].shop] is not None
+    allows_pickup = problem.limits.max_stops != 0 and mode is not PlanningMode.DELIVERED
+    usable = {
+        index: offer
+        for index, offer in enumerate(problem.offers)
+        if offer.stock_quantity is None or offer.stock_quantity >= offer.min_quantity
     }
+    places = [shop.place if allows_pickup and shop.windows_s != () else None for shop in problem.shops]
+    pickup_demands = {offer.demand for offer in usable.values() if places[offer.shop] is not None}
     split_channels = mode in (PlanningMode.SHORTEST, PlanningMode.FEWEST_STOPS)
-    sellers: dict[tuple[int, bool], PlannerSeller] = {}
+    sellers: dict[PlannerSeller, int] = {}
     offers_by_demand: list[list[tuple[int, int]]] = [[] for _ in problem.demands]
-    indexes: dict[tuple[int, bool], int] = {}
-    for offer_index in usable:
-        offer = problem.offers[offer_index]
+    for offer_index, offer in usable.items():
         is_delivery = split_channels and offer.demand not in pickup_demands
         place = None if is_delivery else places[offer.shop]
-        methods = () if split_channels and not is_delivery else deliveries[offer.shop]
-        if place is None and not methods:
-            continue
-        key = (offer.shop, is_delivery)
-        if key not in indexes:
-            indexes[key] = len(indexes)
-            sellers[key] = PlannerSeller(offer.shop, place, methods)
-        offers_by_demand[offer.demand].append((indexes[key], offer_index))
-    return tuple(sellers.values()), tuple(tuple(supply) for supply in offers_by_demand)
+        methods = () if split_channels and not is_delivery else problem.shops[offer.shop].deliveries
+        if place is not None or methods:
+            seller = sellers.setdefault(PlannerSeller(offer.shop, place, methods), len(sellers))
+            offers_by_demand[offer.demand].append((seller, offer_index))
+    return tuple(sellers), tuple(tuple(supply) for supply in offers_by_demand)

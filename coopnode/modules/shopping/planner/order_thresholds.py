@@ -7,8 +7,14 @@ just to reach one.
 from __future__ import annotations
 
 from itertools import product
+from math import prod
 
-from coopnode.modules.shopping.planner.item_sourcing import QUANTITY_SAMPLES, DemandSourcing, PurchaseLot
+from coopnode.modules.shopping.planner.item_sourcing import (
+    DemandSourcing,
+    PurchaseLot,
+    compute_lot_cost,
+    sample_quantities,
+)
 from coopnode.modules.shopping.planner.objective_weights import PlanningObjective, compute_price_minor
 from coopnode.modules.shopping.planner.problem import SupplyOffer
 
@@ -27,11 +33,8 @@ def enumerate_top_ups(objective: PlanningObjective, demand: int, seller: int, pe
         for other, offer_index in objective.offers_by_demand[demand]
         if other == seller
     ]
-    counts = [_sample_quantities(offer, required) for _, offer in offers]
-    size = 1
-    for quantities in counts:
-        size *= len(quantities)
-    if size > MAX_COMBINATIONS:
+    counts = [{0, *sample_quantities(offer, required)} for _, offer in offers]
+    if prod(map(len, counts)) > MAX_COMBINATIONS:
         return []
     candidates = []
     for combination in product(*counts):
@@ -43,31 +46,14 @@ def enumerate_top_ups(objective: PlanningObjective, demand: int, seller: int, pe
         supplied = sum([objective.problem.offers[lot.offer].pack_size * lot.quantity for lot in lots])
         if lots and all(_is_needed(objective.problem.offers[lot.offer], supplied, required) for lot in lots):
             paid = sum([lot.price_minor for lot in lots])
-            substitution_cost = sum(
-                [objective.problem.offers[lot.offer].substitution_cost_minor * lot.quantity for lot in lots]
-            )
-            cost = (
-                objective.money_weight * (paid + substitution_cost)
-                + objective.surcharge * paid
-                + max(required - supplied, 0) * penalty
-            )
-            candidates.append((-paid, cost, lots))
+            cost = sum([compute_lot_cost(objective, lot) for lot in lots]) + max(required - supplied, 0) * penalty
+            candidates.append((-paid, cost + objective.surcharge * paid, lots))
     candidates.sort()
     front: list[DemandSourcing] = []
     for _, cost, lots in candidates:
         if not front or cost < front[-1].cost:
             front.append(DemandSourcing(cost, lots, [], []))
     return front
-
-
-def _sample_quantities(offer: SupplyOffer, required: int) -> list[int]:
-    """Return the numbers of packs to try: zero, and samples from the minimum order up to the required amount."""
-    full = max(-(-required // offer.pack_size), offer.min_quantity)
-    last = full if offer.stock_quantity is None else min(full, offer.stock_quantity)
-    span = last - offer.min_quantity
-    if span < 0:
-        return [0]
-    return [0, *sorted({offer.min_quantity + span * part // QUANTITY_SAMPLES for part in range(QUANTITY_SAMPLES + 1)})]
 
 
 def _is_needed(offer: SupplyOffer, supplied: int, required: int) -> bool:

@@ -5,18 +5,22 @@ This module does no I/O; the caller makes the HTTP request.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Sequence
-from typing import Any
+from typing import Annotated, Literal
 
-from coopnode.common.distances import (
-    UNREACHABLE,
-    GeoPointE7,
-    TravelMatrix,
-)
+import msgspec
+
+from coopnode.common.distances import UNREACHABLE, GeoPointE7, TravelMatrix
 
 MAX_PLACES = 1000
 """More than any shopping trip needs."""
+_Rows = list[list[Annotated[float, msgspec.Meta(ge=0, lt=UNREACHABLE)] | None]]
+
+
+class _OsrmTable(msgspec.Struct):
+    code: Literal["Ok"]
+    distances: _Rows
+    durations: _Rows
 
 
 class TravelMatrixError(ValueError):
@@ -38,40 +42,14 @@ def parse_osrm_table(response: bytes | str, count: int) -> TravelMatrix:
 
     Raises TravelMatrixError if the server reported an error or the table is malformed.
     """
-    value = _parse_json_object(response)
-    if value.get("code") != "Ok":
-        message = value.get("message") or value.get("code") or "nothing"
-        raise TravelMatrixError(f"the routing server returned an error: {str(message)[:200]}")
-    if "distances" not in value:
-        raise TravelMatrixError("the routing server returned no distances; it is too old")
-    return TravelMatrix(_parse_matrix(value, "distances", count), _parse_matrix(value, "durations", count))
-
-
-def _parse_json_object(text: bytes | str) -> dict[str, Any]:
     try:
-        value = json.loads(text)
-    except (ValueError, RecursionError) as error:
-        raise TravelMatrixError("the response is not valid JSON") from error
-    if not isinstance(value, dict):
-        raise TravelMatrixError("the response is not a JSON object")
-    return value
+        table = msgspec.json.decode(response, type=_OsrmTable)
+    except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
+        raise TravelMatrixError(f"the routing server returned no valid table: {error}") from error
+    return TravelMatrix(_round_matrix(table.distances, count), _round_matrix(table.durations, count))
 
 
-def _parse_matrix(value: dict[str, Any], name: str, count: int) -> tuple[tuple[int, ...], ...]:
-    rows = value.get(name)
-    if not isinstance(rows, list) or len(rows) != count:
-        raise TravelMatrixError(f"'{name}' must have {count} rows, one for each place")
-    return tuple(_parse_row(row, name, number, count) for number, row in enumerate(rows, 1))
-
-
-def _parse_row(row: object, name: str, number: int, count: int) -> tuple[int, ...]:
-    if not isinstance(row, list) or len(row) != count:
-        raise TravelMatrixError(f"row {number} of '{name}' must have {count} numbers, one for each place")
-    for distance in row:
-        if distance is None:
-            continue
-        if type(distance) not in (int, float) or not 0 <= distance < UNREACHABLE:
-            raise TravelMatrixError(
-                f"row {number} of '{name}' contains '{str(distance)[:20]}', which is not a valid distance"
-            )
-    return tuple(UNREACHABLE if distance is None else round(distance) for distance in row)
+def _round_matrix(rows: _Rows, count: int) -> tuple[tuple[int, ...], ...]:
+    if {len(rows), *map(len, rows)} != {count}:
+        raise TravelMatrixError(f"a table must have {count} rows and columns, one for each place")
+    return tuple(tuple(UNREACHABLE if value is None else round(value) for value in row) for row in rows)

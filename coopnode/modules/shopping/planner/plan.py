@@ -1,7 +1,7 @@
 """The planner's solution: stops, purchases, deliveries and items that could not be bought.
 
-Shops, offers and list items are indexes into the `PurchaserProblem`. `paid_minor` is the money spent. `cost_minor` is
-the value that the planner minimizes, so a better plan may spend more money.
+Shops, offers and list items are indexes into the `PurchaserProblem`. `cost_minor` is the value that the planner
+minimizes, so a better plan may spend more money.
 """
 
 from __future__ import annotations
@@ -81,8 +81,6 @@ class PurchasePlan:
     """Sorted by demand."""
     goods_minor: int
     delivery_minor: int
-    travel_minor: int
-    """The cost of the distance traveled."""
     distance_m: int
     duration_s: int
     """Total duration, including service and waiting times."""
@@ -96,8 +94,3 @@ class PurchasePlan:
     """Either "search" or "cp-sat"."""
     elapsed_ms: int
     """Solver run time."""
-
-    @property
-    def paid_minor(self) -> int:
-        """Total money spent on goods, delivery and travel."""
-        return self.goods_minor + self.delivery_minor + self.travel_minor

@@ -42,8 +42,6 @@ class ItemDemand:
     """In a unit shared by all its offers, such as grams or pieces. At least 1."""
     penalty_minor: int
     """The penalty for not buying any of it, prorated for partial amounts. A plan omits an item that would cost more."""
-    allows_substitutes: bool = True
-    """Whether substitute offers may be used."""
 
 
 class SupplyPriceTier(Struct, frozen=True):
@@ -67,8 +65,6 @@ class SupplyOffer:
     """Minimum order quantity in packs."""
     stock_quantity: int | None = None
     """Packs in stock. None is treated as unlimited."""
-    is_substitute: bool = False
-    """Whether it is only similar to what was requested."""
     substitution_cost_minor: int = 0
     """Loss of value per pack compared with the requested product. Part of the objective but never paid."""
 
@@ -116,9 +112,6 @@ class PlanLimits(Struct, frozen=True):
     max_duration_s: int | None = None
     budget_minor: int | None = None
     """Covers goods and delivery fees, but not travel."""
-    allows_pickup: bool = True
-    """Whether the buyer may visit shops."""
-    allows_delivery: bool = True
 
 
 @dataclass(frozen=True, slots=True)

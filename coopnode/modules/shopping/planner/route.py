@@ -94,18 +94,12 @@ class PurchaserTour:
         """In objective units."""
         self.windows_s = [None, None, *(shops[seller.shop].windows_s for seller in objective.sellers)]
         self._second_weight = objective.second_weight
-        self._max_duration_s, self._max_distance_m = limits.max_duration_s, limits.max_distance_m
-        blocked = any(UNREACHABLE in row for row in (*self.distances_m, *self.durations_s))
-        if blocked:
-            self._max_duration_s = (
-                UNREACHABLE - 1 if limits.max_duration_s is None else min(limits.max_duration_s, UNREACHABLE - 1)
-            )
-            self._max_distance_m = (
-                UNREACHABLE - 1 if limits.max_distance_m is None else min(limits.max_distance_m, UNREACHABLE - 1)
-            )
-        self.is_constrained = (
-            self._max_duration_s is not None or self._max_distance_m is not None or any(self.windows_s)
+        maximums = limits.max_duration_s, limits.max_distance_m
+        self._max_duration_s, self._max_distance_m = (
+            UNREACHABLE - 1 if limit is None else min(limit, UNREACHABLE - 1) for limit in maximums
         )
+        blocked = any(UNREACHABLE in row for row in (*self.distances_m, *self.durations_s))
+        self.is_constrained = blocked or maximums != (None, None) or any(self.windows_s)
         self._is_asymmetric = any(
             row[index] != self.leg_costs[index][to] for to, row in enumerate(self.leg_costs) for index in range(to)
         )
@@ -161,9 +155,7 @@ class PurchaserTour:
                     return None
             wait_s.append(wait)
             elapsed_s += wait + service_s
-        if (self._max_duration_s is not None and elapsed_s > self._max_duration_s) or (
-            self._max_distance_m is not None and distance_m > self._max_distance_m
-        ):
+        if elapsed_s > self._max_duration_s or distance_m > self._max_distance_m:
             return None
         return TourSchedule(arrive_s[:-1], wait_s[:-1], elapsed_s, distance_m)
 
@@ -172,10 +164,6 @@ class PurchaserTour:
         legs = sum(self.leg_costs[a][b] for a, b in pairwise(stops)) - self.leg_costs[START][END]
         wait_cost = self._compute_wait_cost(stops) if self.is_constrained else 0
         return legs + sum(self.stop_costs[node] for node in stops) + (wait_cost or 0)
-
-    def compute_detour_m(self, stops: Sequence[int]) -> int:
-        """Return the extra meters of *stops* compared with going directly from start to end."""
-        return sum(self.distances_m[a][b] for a, b in pairwise(stops)) - self.distances_m[START][END]
 
     def _compute_wait_cost(self, stops: Sequence[int]) -> int | None:
         """Return the cost of waiting for shops to open along *stops*, or None if the tour is infeasible."""

@@ -95,34 +95,19 @@ def _find_two_opt_move(
 ) -> _Move | None:
     """Find a segment reversal that makes *node* adjacent to a near stop (2-opt)."""
     index, from_node = positions[node], leg_costs[node]
-    if index < last:
-        after = tour[index + 1]
+    for step, end in ((1, last), (-1, 0)):  # Replace the legs after both stops, or those before them.
+        if index == end:
+            continue
+        adjacent = tour[index + step]
         for other in neighbors:
-            slack = from_node[after] - from_node[other]
+            slack = from_node[adjacent] - from_node[other]
             if slack <= 0:
                 break
-            other_index = positions[other]
-            if (
-                other_index < last
-                and (gain := slack + leg_costs[other][tour[other_index + 1]] - leg_costs[after][tour[other_index + 1]])
-                > 0
-            ):
-                low, high = (index + 1, other_index) if index < other_index else (other_index + 1, index)
-                return gain, low, tour[low : high + 1][::-1]
-    if index > 0:
-        before = tour[index - 1]
-        for other in neighbors:
-            slack = from_node[before] - from_node[other]
-            if slack <= 0:
-                break
-            other_index = positions[other]
-            if (
-                other_index > 0
-                and (gain := slack + leg_costs[other][tour[other_index - 1]] - leg_costs[before][tour[other_index - 1]])
-                > 0
-            ):
-                low, high = (index, other_index - 1) if index < other_index else (other_index, index - 1)
-                return gain, low, tour[low : high + 1][::-1]
+            if (other_index := positions[other]) != end:
+                beyond = tour[other_index + step]
+                if (gain := slack + leg_costs[other][beyond] - leg_costs[adjacent][beyond]) > 0:
+                    low = min(index, other_index) + (step > 0)
+                    return gain, low, tour[low : low + abs(index - other_index)][::-1]
     return None
 
 

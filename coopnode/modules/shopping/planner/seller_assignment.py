@@ -79,16 +79,13 @@ class PurchaseAllocation:
 
     def get_alternatives(self, seller: int) -> list[tuple[int, list[DemandSourcing]]]:
         """For each shopping list item that *seller* can supply, return (item index, ways to buy it using *seller*)."""
-        top_ups = self._top_ups.get(seller)
-        if top_ups is None:
-            offers_by_demand = enumerate(self._objective.offers_by_demand)
-            demands = [demand for demand, supply in offers_by_demand if any(other == seller for other, _ in supply)]
-            top_ups = {
+        if seller not in self._top_ups:
+            self._top_ups[seller] = {
                 demand: enumerate_top_ups(self._objective, demand, seller, self._penalties[demand])
-                for demand in demands
+                for demand, supply in enumerate(self._objective.offers_by_demand)
+                if any(other == seller for other, _ in supply)
             }
-            self._top_ups[seller] = top_ups
-        result = list(top_ups.items())
+        result = list(self._top_ups[seller].items())
         for demand, bit in self._demand_bits[seller]:
             key = (demand, self._bits[demand], bit)
             alternatives = self._alternatives.get(key)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from coopnode.modules.shopping.planner import item_sourcing
 from coopnode.modules.shopping.planner.item_sourcing import QUANTITY_SAMPLES, DemandSourcing, PurchaseLot
 from coopnode.modules.shopping.planner.objective_weights import PlanningObjective, compute_price_minor
 from coopnode.modules.shopping.planner.problem import DeliveryRate
@@ -89,7 +90,7 @@ def select_cheapest_changes(
             for change in group
             if cost + change.cost < cost_limit
         ]
-        candidates.sort(key=_furthest_first)
+        candidates.sort(key=lambda state: (-state[0], state[1]))
         states = []
         for state in candidates:
             if not states or state[1] < states[-1][1]:
@@ -99,10 +100,6 @@ def select_cheapest_changes(
             states = [states[0], *states[1 :: len(states) // MAX_KNAPSACK_STATES + 1]]
     moved, cost, taken = states[0]
     return list(taken) if moved >= gap and cost < cost_limit else None
-
-
-def _furthest_first(state: tuple[int, int, tuple[SourcingChange, ...]]) -> tuple[int, int]:
-    return -state[0], state[1]
 
 
 class AllocationEvaluator:
@@ -197,12 +194,8 @@ class AllocationEvaluator:
                 saved = sum(lot.price_minor for lot in current.lots) - sum(lot.price_minor for lot in reduced_lots)
                 if saved > 0:
                     amount = sum(lot.quantity * offers[lot.offer].pack_size for lot in reduced_lots)
-                    cost = max(required - amount, 0) * self._objective.penalties[
-                        demand
-                    ] + self._objective.money_weight * sum(
-                        lot.price_minor + lot.quantity * offers[lot.offer].substitution_cost_minor
-                        for lot in reduced_lots
-                    )
+                    cost = max(required - amount, 0) * self._objective.penalties[demand]
+                    cost += sum(item_sourcing.compute_lot_cost(self._objective, lot) for lot in reduced_lots)
                     yield SourcingChange(
                         saved, max(cost - current.cost, 0), demand, DemandSourcing(cost, reduced_lots, [], [])
                     )
@@ -215,26 +208,19 @@ class AllocationEvaluator:
             offer = self._objective.problem.offers[lot.offer]
             for quantity in {0, *(lot.quantity * part // QUANTITY_SAMPLES for part in range(QUANTITY_SAMPLES))}:
                 if not quantity or quantity >= offer.min_quantity:
-                    fewer = (
-                        (lot._replace(quantity=quantity, price_minor=compute_price_minor(offer, quantity)),)
-                        if quantity
-                        else ()
-                    )
-                    yield lots[:index] + fewer + lots[index + 1 :]
+                    fewer = lot._replace(quantity=quantity, price_minor=compute_price_minor(offer, quantity))
+                    yield lots[:index] + ((fewer,) if quantity else ()) + lots[index + 1 :]
 
 
 class _OrderBalancer:
     """Moves purchases between delivering sellers so that their orders reach shipping thresholds."""
 
     def __init__(self, objective: PlanningObjective, allocation: PurchaseAllocation, shippers: Sequence[int]) -> None:
-        self._allocation, self._shippers, self._money = (
-            allocation,
-            shippers,
-            objective.money_weight + objective.surcharge,
-        )
+        self._allocation, self._shippers = allocation, shippers
+        self._money = objective.money_weight + objective.surcharge
         self._methods = {seller: objective.sellers[seller].deliveries for seller in shippers}
         self._sourcings = list(allocation.sourcings)
-        self._sold = self._sum_orders(self._sourcings)
+        self._sold = _sum_sales(self._sourcings, self._shippers)
         self._targets = dict.fromkeys(shippers, 0)
         """The order value each seller needs to keep its current fee."""
         self._shadow_prices = dict.fromkeys(shippers, int(self._money * INITIAL_SHADOW_PRICE))
@@ -265,23 +251,15 @@ class _OrderBalancer:
             if current is original:
                 continue
             trial = [*sourcings[:demand], original, *sourcings[demand + 1 :]]
-            self._sourcings, self._sold = trial, self._sum_orders(trial)
+            self._sourcings, self._sold = trial, _sum_sales(trial, self._shippers)
             if (total := self._get_total_cost()) < best_cost:
                 sourcings, best_cost = trial, total
         return sourcings
 
-    def _sum_orders(self, sourcings: list[DemandSourcing]) -> dict[int, int]:
-        sold = dict.fromkeys(self._shippers, 0)
-        for sourcing in sourcings:
-            for lot in sourcing.lots:
-                if lot.seller in sold:
-                    sold[lot.seller] += lot.price_minor
-        return sold
-
     def _get_total_cost(self) -> int:
         total = sum([sourcing.cost for sourcing in self._sourcings])
-        for seller, goods in self._sold.items():
-            method = find_cheapest_shipping(self._methods[seller], goods)
+        for seller, methods in self._methods.items():
+            method = find_cheapest_shipping(methods, self._sold[seller])
             # An order below its minimum is infeasible.
             total += self._money * method[0] if method else 1 << 100
         return total
@@ -364,16 +342,16 @@ class _OrderBalancer:
                     continue
                 for lot in current.lots:
                     other = lot.seller
-                    if other in sold and other != seller:
+                    if other in targets and other != seller:
                         lost = lot.price_minor - other_sales.get(other, 0)
                         if lost > 0 and (gap := targets[other] - sold[other] + lost) > 0:
                             cost += min(gap, lost) * shadow_prices[other]
                 yield SourcingChange(moved, max(cost, 0), demand, alternative)
 
 
-def _sum_sales(sourcings: Iterable[DemandSourcing]) -> dict[int, int]:
-    """Return the value of the planned purchases from each seller, in minor units."""
-    sold: dict[int, int] = {}
+def _sum_sales(sourcings: Iterable[DemandSourcing], sellers: Iterable[int] = ()) -> dict[int, int]:
+    """Return the value of the planned purchases from each seller, in minor units. *sellers* are always included."""
+    sold = dict.fromkeys(sellers, 0)
     for sourcing in sourcings:
         for lot in sourcing.lots:
             sold[lot.seller] = sold.get(lot.seller, 0) + lot.price_minor

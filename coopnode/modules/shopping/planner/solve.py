@@ -20,7 +20,7 @@ from coopnode.modules.shopping.planner.plan import (
     PurchasePlan,
     ShortfallReason,
 )
-from coopnode.modules.shopping.planner.problem import PlanningMode, PurchaserProblem
+from coopnode.modules.shopping.planner.problem import PlanLimits, PlanningMode, PurchaserProblem
 from coopnode.modules.shopping.planner.route import END, FIRST_SELLER_NODE, START, PurchaserTour
 from coopnode.modules.shopping.planner.shipping_costs import find_cheapest_shipping
 
@@ -87,24 +87,19 @@ def build_plan(
     units = objective.money_weight * (goods + fees + substitution_cost) + sum(
         penalty * unmet for penalty, unmet in zip(objective.penalties, shortfalls, strict=True)
     )
+    purchases = (PlannedPurchase(lot.offer, lot.quantity, lot.price_minor, lot.seller in shippers) for lot in lots)
     return PurchasePlan(
         mode=objective.mode,
         stops=tuple(planned_stops),
-        purchases=tuple(
-            sorted(
-                (PlannedPurchase(lot.offer, lot.quantity, lot.price_minor, lot.seller in shippers) for lot in lots),
-                key=lambda purchase: purchase.offer,
-            )
-        ),
+        purchases=tuple(sorted(purchases, key=lambda purchase: purchase.offer)),
         orders=tuple(sorted(orders, key=lambda order: order.shop)),
         shortfalls=tuple(
-            DemandShortfall(demand, unmet, _explain_shortfall(objective, route, demand, stops, shippers))
+            DemandShortfall(demand, unmet, _explain_shortfall(objective, route, demand, stops))
             for demand, unmet in enumerate(shortfalls)
             if unmet
         ),
         goods_minor=goods,
         delivery_minor=fees,
-        travel_minor=route.compute_detour_m(tour) * problem.costs.per_km_minor // 1000,
         distance_m=schedule.distance_m,
         duration_s=schedule.duration_s,
         cost_minor=objective.to_minor(units + route.compute_cost(tour)),
@@ -116,7 +111,7 @@ def build_plan(
 
 
 def _explain_shortfall(
-    objective: PlanningObjective, route: PurchaserTour, demand: int, stops: tuple[int, ...], shippers: tuple[int, ...]
+    objective: PlanningObjective, route: PurchaserTour, demand: int, stops: tuple[int, ...]
 ) -> ShortfallReason:
     problem = objective.problem
     offers = [offer for offer in problem.offers if offer.demand == demand]
@@ -130,7 +125,6 @@ def _explain_shortfall(
         (seller, offer_index)
         for seller, offer_index in supply
         if seller in stops
-        or seller in shippers
         or objective.sellers[seller].deliveries
         or route.compute_schedule([START, seller + FIRST_SELLER_NODE, END]) is not None
     ]
@@ -146,9 +140,5 @@ def _explain_shortfall(
         < objective.penalties[demand] * problem.offers[offer_index].pack_size
         for seller, offer_index in reachable
     )
-    limits = problem.limits
-    has_limits = any(
-        limit is not None
-        for limit in (limits.max_stops, limits.max_distance_m, limits.max_duration_s, limits.budget_minor)
-    )
+    has_limits = problem.limits != PlanLimits()
     return ShortfallReason.OUT_OF_REACH if is_affordable and has_limits else ShortfallReason.TOO_EXPENSIVE

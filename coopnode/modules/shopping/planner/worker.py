@@ -15,6 +15,7 @@ import sys
 from asyncio.subprocess import PIPE, Process
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import BinaryIO
 
 from coopnode.common.environment import Environment
@@ -180,21 +181,12 @@ def serve(reader: BinaryIO, writer: BinaryIO, env: Environment) -> None:
 
 def _solve_request(problem: PurchaserProblem, request: PlanRequest, env: Environment) -> PurchasePlan:
     mode, clock_ms = request.mode, env.monotonic_ms
+    search = partial(solve_plan, problem, mode, clock_ms=clock_ms)
     if not request.solver_time_ms:
-        return solve_plan(
-            problem, mode, iterations=request.iterations, time_limit_ms=request.time_limit_ms, clock_ms=clock_ms
-        )
+        return search(iterations=request.iterations, time_limit_ms=request.time_limit_ms)
     if not is_solver_available():
-        return solve_plan(
-            problem, mode, iterations=sys.maxsize, time_limit_ms=request.solver_time_ms, clock_ms=clock_ms
-        )
-    plan = solve_plan(
-        problem,
-        mode,
-        iterations=WARM_START_ITERATIONS,
-        time_limit_ms=min(request.solver_time_ms // 5, WARM_START_MS),
-        clock_ms=clock_ms,
-    )
+        return search(iterations=sys.maxsize, time_limit_ms=request.solver_time_ms)
+    plan = search(iterations=WARM_START_ITERATIONS, time_limit_ms=min(request.solver_time_ms // 5, WARM_START_MS))
     return solve_exactly(
         problem, mode, plan, seconds=(request.solver_time_ms - plan.elapsed_ms) / 1000, clock_ms=clock_ms
     )

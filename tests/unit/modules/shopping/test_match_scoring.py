@@ -112,6 +112,11 @@ def test_product_code_must_contain_a_digit() -> None:
     assert not score_title("coffee", "Filter coffee machine", sku="coffee").by_code
 
 
+@pytest.mark.parametrize(("text", "title", "is_same"), [("luz", "Luces", True), ("taza", "Taco", False)])
+def test_spanish_c_equals_z_only_where_it_sounds_alike(text: str, title: str, is_same: bool) -> None:
+    assert score_title(text, title, language="es").is_certain is is_same
+
+
 def test_synonym_is_reported() -> None:
     score = score_title("bread rolls", "Brötchen")
     assert score.is_plausible

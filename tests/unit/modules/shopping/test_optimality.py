@@ -18,7 +18,7 @@ TRIP_PROBLEM = TripProblem(
     PurchaserProblem((ItemDemand(4, 8_000),), (), ()), TripOptions(), NOON, "EUR", (), (), (), (), (), ()
 )
 PLAN = PurchasePlan(
-    PlanningMode.BEST, (), (), (), (), 0, 0, 0, 0, 0, 2_000, 1_980, is_optimal=False, engine="cp-sat", elapsed_ms=0
+    PlanningMode.BEST, (), (), (), (), 0, 0, 0, 0, 2_000, 1_980, is_optimal=False, engine="cp-sat", elapsed_ms=0
 )
 
 

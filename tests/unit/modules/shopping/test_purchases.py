@@ -25,6 +25,7 @@ STOCK = {
         *("Velta laptop X12", "Velta laptop X13"),
         *("Steel Lawn Roller", "3 in. Deck Screws (5 lb.-Pack)", "Hammer holster"),
         *("Chili flakes 40 g", "Roquefort 150 g", "Semi skimmed milk 1 l", "Brush for pools", "Wooden brush"),
+        *("Roofing nail 1 kg", "Rivet 4 mm, box", "Grommet (250 per bag)", "Toy shovel"),
         *("Raspberries 125 g", "Corn flakes cereal 500 g"),
         *(f"{kind} wrench" for kind in ("Basin", "Strap", "Torque", "Impact", "Lug", "Crowfoot")),
     ),
@@ -185,6 +186,10 @@ def test_converted_amount_is_marked_as_an_estimate(store: ShoppingScenario) -> N
         ("2 peppers", "Red peppers"),
         ("50 deck screws 3 in", "3 in. Deck Screws (5 lb.-Pack)"),
         ("4 deck screws", "3 in. Deck Screws (5 lb.-Pack)"),
+        ("10 roofing nails", "Roofing nail"),
+        ("40 rivets", "Rivet"),
+        ("20 grommets", "Grommet"),
+        ("shovel", "Toy shovel"),
         ("Zorba", "Zorba"),
         ("wrench", ""),
         ("Gorgonzola", "Roquefort"),
@@ -199,3 +204,22 @@ def test_doubtful_line_buys_one_pack_after_a_choice(store: ShoppingScenario, tex
     (product,) = chosen.acceptable_products
     assert product.best_offer.listing["title"].startswith(title)
     assert (product.best_offer.quantity, chosen.choices) == (1, ())
+
+
+@pytest.mark.parametrize(
+    ("text", "honest", "title", "sku", "price_minor"),
+    [("honey", "Wildflower honey 500 g", "Honey", "1", 9_000), ("A4 paper", "A4 paper", "Postcard", "A4-paper", 300)],
+)
+def test_seller_cannot_capture_a_line_with_a_title_or_code(
+    tmp_path: Path, text: str, honest: str, title: str, sku: str, price_minor: int
+) -> None:
+    def create_rivals(path: Path) -> LocalCoop:
+        coop = LocalCoop(path)
+        first, second = coop.create("First", "Second")
+        first.publish_records([listing_record("0", honest, price_minor=400, currency="EUR")])
+        second.publish_records([listing_record(sku, title, price_minor=price_minor, currency="EUR")])
+        coop.sync()
+        return coop
+
+    with open_scenario(tmp_path, create_rivals) as shops:
+        assert [product.best_offer.listing["title"] for product in shops.match_text(text).choices] == [honest, title]

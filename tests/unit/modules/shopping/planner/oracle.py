@@ -78,8 +78,6 @@ def assert_valid_plan(problem: PurchaserProblem, plan: PurchasePlan) -> None:
     times = simulate_route(problem, order)
     assert times is not None
     assert times[:2] == (plan.distance_m, plan.duration_s)
-    assert not order or problem.limits.allows_pickup
-    assert not plan.orders or problem.limits.allows_delivery
     shipped = {item.shop: item for item in plan.orders}
     goods = dict.fromkeys(shipped, 0)
     remaining = [need.amount for need in problem.demands]
@@ -88,7 +86,6 @@ def assert_valid_plan(problem: PurchaserProblem, plan: PurchasePlan) -> None:
         assert purchase.quantity >= offer.min_quantity
         assert offer.stock_quantity is None or purchase.quantity <= offer.stock_quantity
         assert purchase.price_minor == line_price(offer, purchase.quantity)
-        assert not offer.is_substitute or problem.demands[offer.demand].allows_substitutes
         assert offer.shop in (shipped if purchase.delivered else order)
         if purchase.delivered:
             goods[offer.shop] += purchase.price_minor
@@ -105,7 +102,6 @@ def assert_valid_plan(problem: PurchaserProblem, plan: PurchasePlan) -> None:
     assert plan.delivery_minor == sum(item.fee_minor for item in plan.orders)
     budget = problem.limits.budget_minor
     assert budget is None or plan.goods_minor + plan.delivery_minor <= budget
-    assert plan.paid_minor == plan.goods_minor + plan.delivery_minor + plan.travel_minor
     assert plan.bound_minor is None or plan.bound_minor <= plan.cost_minor
 
 
@@ -137,11 +133,9 @@ def optimal_cost(problem: PurchaserProblem) -> Fraction:
     for choices in product(("shut", "go", "send"), repeat=len(problem.shops)):
         visited = [shop for shop in shops if choices[shop] == "go"]
         shipped = [shop for shop in shops if choices[shop] == "send"]
-        if any(problem.shops[shop].place is None for shop in visited) or (visited and not problem.limits.allows_pickup):
+        if any(problem.shops[shop].place is None for shop in visited):
             continue
-        if any(not problem.shops[shop].deliveries for shop in shipped) or (
-            shipped and not problem.limits.allows_delivery
-        ):
+        if any(not problem.shops[shop].deliveries for shop in shipped):
             continue
         trips = [order for order in permutations(visited) if simulate_route(problem, order) is not None]
         if trips:
@@ -186,9 +180,7 @@ def _purchase_options(
     offers = [
         replace(offer, stock_quantity=_max_packs(offer, need.amount))
         for offer in problem.offers
-        if offer.demand == number
-        and offer.shop in available_shops
-        and (need.allows_substitutes or not offer.is_substitute)
+        if offer.demand == number and offer.shop in available_shops
     ]
     counts = [[0, *range(offer.min_quantity, (offer.stock_quantity or 0) + 1)] for offer in offers]
     for packs in product(*counts):

@@ -35,7 +35,6 @@ def offers(draw: st.DrawFn, needs: int, shops: int) -> SupplyOffer:
         price_tiers=tuple(tiers),
         min_quantity=draw(st.sampled_from((1, 1, 1, 2))),
         stock_quantity=draw(optional(st.integers(0, 3))),
-        is_substitute=substitute,
         substitution_cost_minor=draw(st.integers(0, 100)) if substitute else 0,
     )
 
@@ -57,9 +56,7 @@ def shops(draw: st.DrawFn, places: int, sends: bool) -> PlannerShop:
 @st.composite
 def problems(draw: st.DrawFn, *, sends: bool = True, limited: bool = True) -> PurchaserProblem:
     """Generate a problem with up to three shops, three demands and six offers."""
-    needs = draw(
-        st.lists(st.builds(ItemDemand, st.integers(1, 4), st.integers(0, 1500), st.booleans()), min_size=1, max_size=3)
-    )
+    needs = draw(st.lists(st.builds(ItemDemand, st.integers(1, 4), st.integers(0, 1500)), min_size=1, max_size=3))
     places = draw(st.integers(1, 4))
     drawn_shops = draw(st.lists(shops(places, sends), min_size=1, max_size=3))
     distance = st.sampled_from((*range(0, 3000, 250), UNREACHABLE))
@@ -73,8 +70,6 @@ def problems(draw: st.DrawFn, *, sends: bool = True, limited: bool = True) -> Pu
             max_distance_m=optional(st.integers(0, 5000)),
             max_duration_s=optional(st.integers(0, 5000)),
             budget_minor=optional(st.integers(0, 1500)),
-            allows_pickup=st.sampled_from((True, True, False)),
-            allows_delivery=st.sampled_from((True, True, False)),
         )
         if limited
         else st.just(PlanLimits())

@@ -45,15 +45,15 @@ def test_response_is_parsed_and_null_means_unreachable() -> None:
 @pytest.mark.parametrize(
     ("response", "message"),
     [
-        ("<html>", "not valid JSON"),
-        ("[1]", "not a JSON object"),
-        ('{"code": "InvalidQuery", "message": "Query string malformed"}', "returned an error: Query string malformed"),
-        ('{"code": "Ok", "durations": [[0]]}', "no distances"),
-        ('{"code": "Ok", "distances": [[0, 1]], "durations": [[0]]}', "row 1 of 'distances'"),
+        ("<html>", "malformed"),
+        ("[1]", "Expected `object`"),
+        ('{"code": "InvalidQuery", "message": "Query string malformed"}', "InvalidQuery"),
+        ('{"code": "Ok", "durations": [[0]]}', "field `distances`"),
+        ('{"code": "Ok", "distances": [[0, 1]], "durations": [[0]]}', "1 rows and columns"),
         ('{"code": "Ok", "distances": [[0]], "durations": [[0], [1]]}', "1 rows"),
-        ('{"code": "Ok", "distances": [[-1]], "durations": [[0]]}', "'-1'"),
-        ('{"code": "Ok", "distances": [[true]], "durations": [[0]]}', "'True'"),
-        ('{"code": "Ok", "distances": [[NaN]], "durations": [[0]]}', "'nan'"),
+        ('{"code": "Ok", "distances": [[-1]], "durations": [[0]]}', ">= 0"),
+        ('{"code": "Ok", "distances": [[true]], "durations": [[0]]}', "got `bool`"),
+        ('{"code": "Ok", "distances": [[NaN]], "durations": [[0]]}', "malformed"),
     ],
 )
 def test_invalid_response_is_rejected_with_reason(response: str, message: str) -> None:

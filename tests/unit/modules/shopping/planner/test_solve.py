@@ -132,10 +132,9 @@ def test_visit_fits_within_opening_hours() -> None:
         (make_problem(make_offer(0, 0, 350), limits=PlanLimits(max_distance_m=1999)), ShortfallReason.OUT_OF_REACH),
         (make_problem(make_offer(0, 0, 350), limits=PlanLimits(max_duration_s=539)), ShortfallReason.OUT_OF_REACH),
         (make_problem(make_offer(0, 0, 350), limits=PlanLimits(max_stops=0)), ShortfallReason.OUT_OF_REACH),
-        (make_problem(make_offer(0, 0, 350), limits=PlanLimits(allows_pickup=False)), ShortfallReason.OUT_OF_REACH),
         (make_problem(make_offer(0, 0, 350), limits=PlanLimits(budget_minor=349)), ShortfallReason.OUT_OF_REACH),
     ],
-    ids=["no_offer", "sold_out", "low_stock", "too_expensive", "far", "long", "no_stops", "no_visits", "budget"],
+    ids=["no_offer", "sold_out", "low_stock", "too_expensive", "far", "long", "no_stops", "budget"],
 )
 def test_missing_item_has_reason(problem: PurchaserProblem, reason: ShortfallReason) -> None:
     assert solve_plan(problem, PlanningMode.BEST, iterations=50).shortfalls[0] == DemandShortfall(0, 1, reason)
@@ -157,9 +156,7 @@ def test_demand_is_partially_covered() -> None:
 
 def test_order_is_consolidated_for_free_shipping() -> None:
     offers = (make_offer(0, 0, 900), make_offer(1, 0, 1000), make_offer(1, 1, 1000))
-    problem = make_problem(
-        *offers, demands=(ItemDemand(1, 9000), ItemDemand(10, 9000)), limits=PlanLimits(allows_delivery=True)
-    )
+    problem = make_problem(*offers, demands=(ItemDemand(1, 9000), ItemDemand(10, 9000)))
     shops = (
         replace(problem.shops[0], place=None, deliveries=(DeliveryRate(0),)),
         replace(problem.shops[1], place=None),
@@ -170,8 +167,11 @@ def test_order_is_consolidated_for_free_shipping() -> None:
 
 def test_only_detour_counts_when_start_and_end_differ() -> None:
     travel = structs.replace(STREET, start=FARM, end=HOME)
-    plan = solve_plan(make_problem(make_offer(0, 0, 350), travel=travel), PlanningMode.BEST, iterations=50)
-    assert (plan.distance_m, plan.travel_minor) == (5000, 0)
+    problem = replace(
+        make_problem(make_offer(0, 0, 350), travel=travel), demands=(BREAD,), costs=TravelCosts(per_km_minor=30)
+    )
+    plan = solve_plan(problem, PlanningMode.BEST, iterations=50)
+    assert (plan.distance_m, plan.cost_minor) == (5000, 350)
 
 
 def test_search_is_deterministic_and_never_worsens() -> None:

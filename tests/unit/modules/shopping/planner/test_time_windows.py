@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from coopnode.modules.shopping.planner.time_windows import OpeningHoursCaveat, OpeningWindows, compute_opening_windows
+from coopnode.modules.shopping.planner.time_windows import compute_opening_windows
 
 MONDAY = datetime(2026, 12, 21, 9, 0)  # noqa: DTZ001  - (local time)
 DAY = timedelta(hours=12)
@@ -26,44 +26,34 @@ HOUR = 3600
     ],
 )
 def test_hours_become_seconds_since_trip_start(text: str, open_s: tuple[tuple[int, int], ...]) -> None:
-    assert compute_opening_windows(text, MONDAY, DAY) == OpeningWindows(open_s)
+    assert compute_opening_windows(text, MONDAY, DAY) == open_s
 
 
 def test_unparsable_hours_are_unknown() -> None:
-    assert compute_opening_windows("whenever I like", MONDAY, DAY) == OpeningWindows(
-        None, (OpeningHoursCaveat.UNREADABLE,)
-    )
-    assert compute_opening_windows("", MONDAY, DAY).windows_s is None
+    assert compute_opening_windows("whenever I like", MONDAY, DAY) is None
+    assert compute_opening_windows("", MONDAY, DAY) is None
 
 
 def test_hours_that_crash_the_library_are_unknown() -> None:
-    assert compute_opening_windows("(sunset+23:59)-26:00", MONDAY, DAY) == OpeningWindows(
-        None, (OpeningHoursCaveat.UNREADABLE,)
-    )
+    assert compute_opening_windows("(sunset+23:59)-26:00", MONDAY, DAY) is None
 
 
 def test_public_holidays_need_a_country() -> None:
     christmas = datetime(2026, 12, 25, 9, 0)  # noqa: DTZ001
     text = "Mo-Fr 08:00-18:00; PH off"
-    assert compute_opening_windows(text, christmas, DAY, "DE") == OpeningWindows(())
-    assert compute_opening_windows(text, christmas, DAY) == OpeningWindows(
-        ((0, 9 * HOUR),), (OpeningHoursCaveat.HOLIDAYS,)
-    )
-    assert compute_opening_windows(text, christmas, DAY, "Atlantis") == OpeningWindows(
-        ((0, 9 * HOUR),), (OpeningHoursCaveat.HOLIDAYS,)
-    )
+    assert compute_opening_windows(text, christmas, DAY, "DE") == ()
+    assert compute_opening_windows(text, christmas, DAY) == ((0, 9 * HOUR),)
+    assert compute_opening_windows(text, christmas, DAY, "Atlantis") == ((0, 9 * HOUR),)
 
 
-def test_uncertain_hours_have_remarks() -> None:
-    assert compute_opening_windows("sunrise-sunset", MONDAY, DAY).caveats == (OpeningHoursCaveat.SUN,)
-    assert compute_opening_windows("Mo 09:00-12:00 unknown", MONDAY, DAY) == OpeningWindows(
-        (), (OpeningHoursCaveat.PERHAPS,)
-    )
-    assert compute_opening_windows('Mo 09:00-12:00 "by appointment"', MONDAY, DAY).comment == "by appointment"
+def test_sun_times_and_comments_are_open_but_unknown_is_closed() -> None:
+    assert compute_opening_windows("sunrise-sunset", MONDAY, DAY) == ((0, 10 * HOUR),)
+    assert compute_opening_windows("Mo 09:00-12:00 unknown", MONDAY, DAY) == ()
+    assert compute_opening_windows('Mo 09:00-12:00 "by appointment"', MONDAY, DAY) == ((0, 3 * HOUR),)
 
 
 def test_window_is_rounded_inward() -> None:
     early = MONDAY.replace(hour=7, minute=30, microsecond=400_000)
-    ((since, until),) = compute_opening_windows("Mo 08:00-09:00", early, DAY).windows_s or ()
+    ((since, until),) = compute_opening_windows("Mo 08:00-09:00", early, DAY) or ()
     assert (early + timedelta(seconds=since)).strftime("%H:%M") == "08:00"
     assert (early + timedelta(seconds=until)).strftime("%H:%M") == "08:59"
