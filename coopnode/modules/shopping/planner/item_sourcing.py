@@ -379,6 +379,7 @@ class KnapsackSourcingSolver:
         """
         # Skip parts that already cover the demand, so that nothing is bought twice.
         others = [part for part in self._get_front(open_bits & ~(1 << index)).parts if part.remaining]
+        others = others or self._fronts[0].parts  # Free goods have displaced buying nothing.
         alternatives = []
         for amount, cost, lots in self._supplies[index]:
             rest, best = min(

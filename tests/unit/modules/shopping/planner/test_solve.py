@@ -140,6 +140,14 @@ def test_missing_item_has_reason(problem: PurchaserProblem, reason: ShortfallRea
     assert solve_plan(problem, PlanningMode.BEST, iterations=50).shortfalls[0] == DemandShortfall(0, 1, reason)
 
 
+def test_free_goods_do_not_break_the_search_for_a_minimum_order() -> None:
+    free = SupplyOffer(0, 0, 1, (SupplyPriceTier(1, 17), SupplyPriceTier(3, 0)))
+    offers = free, SupplyOffer(0, 1, 2, (SupplyPriceTier(1, 375),)), make_offer(1, 1, 79)
+    shop = PlannerShop(deliveries=(DeliveryRate(0, minimum_minor=500),))
+    problem = PurchaserProblem((ItemDemand(3, 4_000), BREAD), offers, (shop, shop))
+    assert_valid_plan(problem, solve_plan(problem, PlanningMode.BEST, iterations=60))
+
+
 def test_limits_are_inclusive() -> None:
     limits = PlanLimits(max_stops=1, max_distance_m=2000, max_duration_s=540, budget_minor=350)
     assert visited_shops(
