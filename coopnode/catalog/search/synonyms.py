@@ -115,6 +115,10 @@ class ProductThesaurus:
             names: tuple[ConceptName, ...] = ()
             longest = max([self._get_max_name_length(tokens[positions[start]], code) for code in languages])
             length = min(longest, len(positions) - start)
+            if not length and "de" not in languages:  # Most words start no name.
+                phrases.append(ConceptPhrase((tokens[positions[start]],)))
+                start += 1
+                continue
             while length and not names:
                 window = [tokens[position] for position in positions[start : start + length]]
                 candidates = (

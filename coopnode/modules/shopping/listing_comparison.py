@@ -164,6 +164,7 @@ class _WordAlignment:
             for word in extras.values()
         )
         shelves = {part for at in head_links for part in self._find_in_category(title.words[at])}
+        german = self._language == "de" and self._weigh_german(head_links, main.get(min(order, default=0) - 1), rivals)
         return {
             "uncertain_head": bool(rivals),
             "unknown_head": self._language != "de" and bool(rivals) and not any(word.is_noun for word in rivals),
@@ -188,11 +189,7 @@ class _WordAlignment:
             ),
             "extra_words": math.log2(1 + extra_count),
             "reordered": not self._synonyms and order != sorted(order),
-            **(
-                self._weigh_german(head_links, main.get(min(order, default=0) - 1), rivals)
-                if self._language == "de"
-                else {}
-            ),
+            **(german or {}),
         }
 
     def _find_in_category(self, word: ProductWord) -> set[str]:
@@ -273,7 +270,7 @@ class _WordAlignment:
             for name in word.phrase.names
             if name.concept in wanted and (is_bare or len(name.words) >= len(indexes) or position not in literal)
         }
-        if self._language == "de":  # "Soja Drink"
+        if self._language == "de" and not names:  # "Soja Drink"
             for spelling, positions in self._title.spellings:
                 if len(positions) > 1 and wanted & _get_word_concepts(spelling):
                     names |= dict.fromkeys(positions, load_thesaurus().segment((spelling,))[0].names[0])
@@ -390,9 +387,8 @@ class _WordAlignment:
             return True
         for word, links in zip(self._line.words, self._links, strict=True):
             roles = {self._title.words[position].role for position in links}
-            if links and all(
-                self._title.words[at].phrase.concepts & _get_opposites(word) - word.phrase.concepts for at in links
-            ):
+            opposites = _get_opposites(word) - word.phrase.concepts if links else None
+            if opposites and all(self._title.words[at].phrase.concepts & opposites for at in links):
                 return True  # "semi skimmed" for "skimmed"
             if word.role in _NEGATIONS:
                 others = roles or {other.role for other in self._find_outside_title(word)}
@@ -431,7 +427,8 @@ class _WordAlignment:
         if word is self._head:
             return self._measure_likeness(word) < _MIN_LIKENESS
         opposites = _get_opposites(word)  # "Smoked salmon" is one concept but still smoked.
-        return any(opposites & (other.phrase.concepts | _get_word_concepts(other.text)) for other in self._title.words)
+        others = self._title.words if opposites else ()
+        return any(opposites & (other.phrase.concepts | _get_word_concepts(other.text)) for other in others)
 
 
 def is_same_word(word: str, other: str, language: str) -> bool:

@@ -37,8 +37,8 @@ from coopnode.modules.shopping.product_kinds import are_different_kinds, get_ais
 from coopnode.modules.shopping.product_text import analyze_text
 from coopnode.storage import Transaction
 
-MAX_CANDIDATES = 20
-"""Products retrieved per search."""
+MAX_CANDIDATES, MAX_FURTHER_CANDIDATES = 17, 8
+"""Products retrieved by the first search for a line, and by each further one."""
 MAX_SEARCHED_READINGS = 3
 MAX_RECHECKED_PRODUCTS = 3
 """Products whose other offers are examined if no search result matches a line in full."""
@@ -118,7 +118,7 @@ class ShoppingListMatcher:
         """Search for the readings of a line until one is matched in full, and return the results, best first."""
         hits: dict[int, ScoredCandidate] = {}
         for query in _iter_queries(readings, filters):
-            for product in self._search(tx, query):
+            for product in self._search(tx, structs.replace(query, limit=MAX_FURTHER_CANDIDATES) if hits else query):
                 if product.product_id not in hits and (hit := _score_offer(catalog, readings, product, product.offer)):
                     hits[product.product_id] = hit
             if any(hit.score.is_certain and not hit.score.is_misplaced for hit in hits.values()):
@@ -137,7 +137,8 @@ class ShoppingListMatcher:
         result = self._search_service.search(tx, query)
         if result.is_partial_match or result.total <= len(result.products):
             return result.products
-        return (*result.products, *self._search_service.search(tx, structs.replace(query, synonyms_only=True)).products)
+        query = structs.replace(query, synonyms_only=True, limit=MAX_FURTHER_CANDIDATES)
+        return (*result.products, *self._search_service.search(tx, query).products)
 
     def _add_other_offers(
         self,

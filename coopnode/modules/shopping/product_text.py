@@ -57,21 +57,21 @@ _FRENCH_LINK = re.compile(r" (?:de|du|a|au|aux|en|pour) ")
 _DIRECTION_WORDS = frozenset({"to", "auf", "zu", "nach", "vers"})
 _IGNORED_WORDS = STOP_WORDS | _DIRECTION_WORDS | {"x"}
 _REWRITES = tuple(
-    (re.compile(pattern), replacement)
-    for pattern, replacement in (
-        (r"(?<=\d)x(?=\d)", " x "),
-        (r"\b([a-z])-(?=\d)", r"\1"),
-        (r"\b[dl]'", "de "),
-        (r"(?<=\d) plus\b", "+"),
-        (r"\b([a-z])#", r"\1sharp"),
-        (r"(?<=\d)(?:er)?[ -]?(?:pack|pk|pcs|stuck|stk)\b", ""),
-        (r" \+ |\bw/(?!o\b)", " with "),
-        (r"\bw/o\b", " without "),
-        (r" ?(?:->|→) ?", " to "),
-        (r"(?<!\S)-(?=[^\W\d]{3})", " without "),
-        (r"\b(?:compatible with|kompatibel mit|compatible avec)\b", " for "),
-        (r"\bno\.? ?(?=\d)", ""),
-        (r"\b([^\W\d]{3,})(?:[ -]free\b(?![ -](?:range|standing|run))|frei(?:e[rsnm]?)?\b)", r"\1 free"),
+    (hint, re.compile(pattern), replacement)  # A pattern is tried only if the text contains its hint.
+    for hint, pattern, replacement in (
+        ("x", r"(?<=\d)x(?=\d)", " x "),
+        ("-", r"\b([a-z])-(?=\d)", r"\1"),
+        ("'", r"\b[dl]'", "de "),
+        ("plus", r"(?<=\d) plus\b", "+"),
+        ("#", r"\b([a-z])#", r"\1sharp"),
+        ("", r"(?<=\d)(?:er)?[ -]?(?:pack|pk|pcs|stuck|stk)\b", ""),
+        ("", r" \+ |\bw/(?!o\b)", " with "),
+        ("w/o", r"\bw/o\b", " without "),
+        ("", r" ?(?:->|→) ?", " to "),
+        ("-", r"(?<!\S)-(?=[^\W\d]{3})", " without "),
+        ("ompatib", r"\b(?:compatible with|kompatibel mit|compatible avec)\b", " for "),
+        ("no", r"\bno\.? ?(?=\d)", ""),
+        ("fre", r"\b([^\W\d]{3,})(?:[ -]free\b(?![ -](?:range|standing|run))|frei(?:e[rsnm]?)?\b)", r"\1 free"),
     )
 )
 _TRAILING_COUNT = re.compile(r"(?<=[^\W\d_]{3}) x(\d{1,3})$")
@@ -138,16 +138,17 @@ def analyze_text(text: str, language: str | None = None, grammar: str = "") -> P
     folded = tokenizer.fold_text(text if language is None else _TRAILING_COUNT.sub(r" \1", text))
     if translations := _TRANSLATED_PREPOSITIONS.get(language or grammar):
         folded = " ".join(translations.get(word, word) for word in folded.split())
-    for pattern, replacement in _REWRITES:
-        folded = pattern.sub(replacement, folded)
+    for hint, pattern, replacement in _REWRITES:
+        folded = pattern.sub(replacement, folded) if hint in folded else folded
     tokens = list(_iter_tokens(folded))[:MAX_WORDS]
     words = _build_words(tokens, language)
     if language and not any(word.phrase.names for word in words):  # Some listings declare the wrong language.
         words = _build_words(tokens, "")
-    chunks = [chunk.strip(",;()").replace("-", "") for chunk in folded.split()]  # Keeps "USB-C" whole.
+    chunks = (chunk.strip(",;()").replace("-", "") for chunk in folded.split())  # Keeps "USB-C" whole.
+    names = [token.text for token in tokens]
     directions = frozenset(
         (before, after)
-        for texts in (chunks, [token.text for token in tokens])
+        for texts in (() if _DIRECTION_WORDS.isdisjoint(names) else (list(chunks), names))
         for before, word, after in zip(texts, texts[1:], texts[2:], strict=False)
         if word in _DIRECTION_WORDS and before != after
     )
