@@ -27,6 +27,7 @@ from typing import Any
 from benchmarks.matching import open_shop
 from coopnode.catalog.search.tokenizer import fold_text
 from coopnode.modules.shopping.match_models import LineMatch
+from coopnode.modules.shopping.parser.parse import parse_line
 
 CATALOG_LANGUAGES = {
     "rewe": "de",
@@ -137,7 +138,11 @@ def main() -> None:
             listings, counts = load_listings(options.directory, catalog), Counter[str]()
             with open_shop(listings) as shop:
                 for line in lines:
-                    counts += judge_match(line, shop.match_text(line.text), is_sold=any(map(line.accepts, listings)))
+                    is_sold = any(map(line.accepts, listings))
+                    if parsed := parse_line(line.text):
+                        counts += judge_match(line, shop.match_line(parsed), is_sold=is_sold)
+                    else:  # Taken for a heading or greeting, so nothing is bought.
+                        counts.update(lines=1, sold=int(is_sold))
             print(f"{catalog}, {len(listings)} listings: {dict(counts)}")
             total += counts
     for name, base in (("wrong", "lines"), ("unasked", "sold"), ("offered", "sold")):
