@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import csv
-import unicodedata
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 
 from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
 from coopnode.common.money import format_minor, parse_amount
+from coopnode.common.unicode import normalize_unicode
 from coopnode.core.trading_names import SHORT_ID_LENGTH
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import SUPPLIER_PURCHASES, decode_record
@@ -121,4 +121,4 @@ def _read_rows(text: str) -> list[tuple[int, str, str]]:
 
 
 def _normalize(name: str) -> str:
-    return " ".join(unicodedata.normalize("NFKC", name).casefold().split())
+    return " ".join(normalize_unicode("NFKC", name).casefold().split())
