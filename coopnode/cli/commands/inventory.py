@@ -150,7 +150,8 @@ def list_stock(state: CliContext, limit: int, offset: int) -> None:
 
 
 def _print_product(item: rpc_schemas.InventoryItemDetails) -> None:
-    from coopnode.common.money import format_minor, format_tax_rate
+    from coopnode.common.money import format_milli, format_minor, format_tax_rate
+    from coopnode.common.units import get_unit_symbol
     from coopnode.inventory.importers.detail_fields import DETAIL_FIELDS
 
     listing = item.listing
@@ -164,7 +165,19 @@ def _print_product(item: rpc_schemas.InventoryItemDetails) -> None:
             "Regular price": format_minor(listing["regular_price_minor"], listing["currency"])
             if "regular_price_minor" in listing
             else None,
-            "Tax": f"{format_tax_rate(listing['tax_bp'])} % {basis}" if "tax_bp" in listing else None,
+            "Tax": f"{format_tax_rate(listing['tax_bp'])} % {basis}"
+            if "tax_bp" in listing
+            else None
+            if listing.get("tax_included", True)
+            else basis,
+            "Unit": f"{format_milli(listing.get('pack_milli', 1_000))} {get_unit_symbol(unit) or unit}"
+            if (unit := listing.get("unit"))
+            else None,
+            "Price tiers": ", ".join(
+                f"{format_minor(minor, listing['currency'], listing.get('base_quantity', 1))} from {quantity}"
+                for quantity, minor in listing.get("price_tiers", ())
+            )
+            or None,
             **{
                 name.replace("_", " ").capitalize(): field.format_listing(listing) or None
                 for name, field in DETAIL_FIELDS.items()

@@ -76,6 +76,8 @@ def import_inventory(
 
             def confirm(pending: ImportOutcome) -> bool:
                 display.close()
+                for remark in () if yes else pending.report.remarks:  # Otherwise the summary has them.
+                    output.print_note(str(remark))
                 _print_questions(pending)
                 return yes or (_can_prompt() and _prompt(pending))
 

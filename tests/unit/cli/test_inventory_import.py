@@ -319,3 +319,10 @@ def test_invalid_currency_is_rejected(member: NodeCli) -> None:
     assert "is not a currency" in member.run_misused(
         *("stock", "import", member.write_file("sku,title,price\nA1,Bread,4.20\n"), "--currency", "dollar")
     )
+
+
+def test_skipped_rows_are_named_before_the_question(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
+    path = member.write_file("sku,title,price net,unit,shelf\nA1,Tile,9.00,m2,B4\n,Total,9.00,,\n")
+    monkeypatch.setattr(inventory_import, "_can_prompt", lambda: True)
+    assert "A totals row" in member.invoke("stock", "import", path, stdin="y\n").stderr
+    assert "Tax: added Unit: 1 m²" in " ".join(member.invoke("stock", "show", "A1").stdout.split())
