@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterator, Sequence
 from enum import Enum, auto
 from functools import lru_cache
-from itertools import groupby
+from itertools import groupby, pairwise
 
 from msgspec import Struct
 
@@ -57,21 +57,21 @@ _FRENCH_LINK = re.compile(r" (?:de|du|a|au|aux|en|pour) ")
 _DIRECTION_WORDS = frozenset({"to", "auf", "zu", "nach", "vers"})
 _IGNORED_WORDS = STOP_WORDS | _DIRECTION_WORDS | {"x"}
 _REWRITES = tuple(
-    (re.compile(pattern), replacement)
-    for pattern, replacement in (
-        (r"(?<=\d)x(?=\d)", " x "),
-        (r"\b([a-z])-(?=\d)", r"\1"),
-        (r"\b[dl]'", "de "),
-        (r"(?<=\d) plus\b", "+"),
-        (r"\b([a-z])#", r"\1sharp"),
-        (r"(?<=\d)(?:er)?[ -]?(?:pack|pk|pcs|stuck|stk)\b", ""),
-        (r" \+ |\bw/(?!o\b)", " with "),
-        (r"\bw/o\b", " without "),
-        (r" ?(?:->|→) ?", " to "),
-        (r"(?<!\S)-(?=[^\W\d]{3})", " without "),
-        (r"\b(?:compatible with|kompatibel mit|compatible avec)\b", " for "),
-        (r"\bno\.? ?(?=\d)", ""),
-        (r"\b([^\W\d]{3,})(?:[ -]free\b(?![ -](?:range|standing|run))|frei(?:e[rsnm]?)?\b)", r"\1 free"),
+    (hint, re.compile(pattern), replacement)  # A pattern is tried only if the text contains its hint.
+    for hint, pattern, replacement in (
+        ("x", r"(?<=\d)x(?=\d)", " x "),
+        ("-", r"\b([a-z])-(?=\d)", r"\1"),
+        ("'", r"\b[dl]'", "de "),
+        ("plus", r"(?<=\d) plus\b", "+"),
+        ("#", r"\b([a-z])#", r"\1sharp"),
+        ("", r"(?<=\d)(?:er)?[ -]?(?:pack|pk|pcs|stuck|stk)\b", ""),
+        ("", r" \+ |\bw/(?!o\b)", " with "),
+        ("w/o", r"\bw/o\b", " without "),
+        ("", r" ?(?:->|→) ?", " to "),
+        ("-", r"(?<!\S)-(?=[^\W\d]{3})", " without "),
+        ("ompatib", r"\b(?:compatible with|kompatibel mit|compatible avec)\b", " for "),
+        ("no", r"\bno\.? ?(?=\d)", ""),
+        ("fre", r"\b([^\W\d]{3,})(?:[ -]free\b(?![ -](?:range|standing|run))|frei(?:e[rsnm]?)?\b)", r"\1 free"),
     )
 )
 _TRAILING_COUNT = re.compile(r"(?<=[^\W\d_]{3}) x(\d{1,3})$")
@@ -96,8 +96,9 @@ class ProductWord(Struct, frozen=True):
     @property
     def is_identifier(self) -> bool:
         """Whether it is a size, model number or letter, as in "USB-C", which must match exactly."""
-        is_letter = len(self.text) == 1 and self.text.isascii()
-        return is_letter or self.text.endswith("+") or any(map(str.isdigit, self.text))
+        if self.text.isalpha():
+            return len(self.text) == 1 and self.text.isascii()
+        return self.text.endswith("+") or any(map(str.isdigit, self.text))
 
     @property
     def is_noun(self) -> bool:
@@ -107,7 +108,7 @@ class ProductWord(Struct, frozen=True):
     @property
     def is_food(self) -> bool:
         """Whether it is known to name a food."""
-        return any(load_thesaurus().aisles.get(name.concept) for name in self.phrase.names)
+        return any(map(load_thesaurus().aisles.get, self.phrase.concepts))
 
 
 class ProductText(Struct, frozen=True):
@@ -119,6 +120,8 @@ class ProductText(Struct, frozen=True):
     directions: frozenset[tuple[str, str]]
     """The pairs of "VGA to HDMI"."""
     is_head_first: bool
+    spellings: tuple[tuple[str, tuple[int, ...]], ...]
+    """Each word and each adjacent pair written together, with the words' indexes."""
 
     @property
     def head_concepts(self) -> frozenset[int]:
@@ -135,16 +138,17 @@ def analyze_text(text: str, language: str | None = None, grammar: str = "") -> P
     folded = tokenizer.fold_text(text if language is None else _TRAILING_COUNT.sub(r" \1", text))
     if translations := _TRANSLATED_PREPOSITIONS.get(language or grammar):
         folded = " ".join(translations.get(word, word) for word in folded.split())
-    for pattern, replacement in _REWRITES:
-        folded = pattern.sub(replacement, folded)
+    for hint, pattern, replacement in _REWRITES:
+        folded = pattern.sub(replacement, folded) if hint in folded else folded
     tokens = list(_iter_tokens(folded))[:MAX_WORDS]
     words = _build_words(tokens, language)
     if language and not any(word.phrase.names for word in words):  # Some listings declare the wrong language.
         words = _build_words(tokens, "")
-    chunks = [chunk.strip(",;()").replace("-", "") for chunk in folded.split()]  # Keeps "USB-C" whole.
+    chunks = (chunk.strip(",;()").replace("-", "") for chunk in folded.split())  # Keeps "USB-C" whole.
+    names = [token.text for token in tokens]
     directions = frozenset(
         (before, after)
-        for texts in (chunks, [token.text for token in tokens])
+        for texts in (() if _DIRECTION_WORDS.isdisjoint(names) else (list(chunks), names))
         for before, word, after in zip(texts, texts[1:], texts[2:], strict=False)
         if word in _DIRECTION_WORDS and before != after
     )
@@ -156,7 +160,15 @@ def analyze_text(text: str, language: str | None = None, grammar: str = "") -> P
         nouns = []  # "Pouding à la vanille" is no vanilla.
     candidates = nouns or [index for index in main if not words[index].phrase.is_qualifier] or main
     head = candidates[0 if is_head_first else -1] if candidates else None
-    return ProductText(tuple(words), head, directions, is_head_first)
+    return ProductText(tuple(words), head, directions, is_head_first, tuple(_iter_spellings(words)))
+
+
+def _iter_spellings(words: Sequence[ProductWord]) -> Iterator[tuple[str, tuple[int, ...]]]:
+    yield from ((word.text, (index,)) for index, word in enumerate(words) if not word.number)
+    for index, (first, second) in enumerate(pairwise(words)):
+        is_rating = first.text == first.number and second.text.isalpha()  # "2700 K"
+        if first.role is second.role and (is_rating or not first.number):
+            yield first.text + second.text, (index, index + 1)
 
 
 def _is_french(words: Sequence[ProductWord], nouns: Sequence[int]) -> bool:
@@ -216,7 +228,7 @@ def _build_words(tokens: Sequence[ProductWord], language: str | None) -> list[Pr
             continue
         for phrase in load_thesaurus().segment([token.text for token in group], language):
             # A stem alone would make sausages ("saucisses") of a sauce.
-            is_inflected = any(
+            is_inflected = not phrase.names or any(
                 abs(len(name.words[-1]) - len(phrase.words[-1])) <= MAX_ENDING_CHARS for name in phrase.names
             )
             known = phrase if is_inflected else ConceptPhrase(phrase.words)
