@@ -1,6 +1,6 @@
 """Node settings: a TOML file in the data directory, with defaults and environment overrides.
 
-Unknown keys and wrong types are errors.
+Unknown keys and wrong types are errors, except for the settings of a later version that has used the data directory.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ import os
 import re
 import tomllib
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from datetime import UTC, tzinfo
 from difflib import get_close_matches
@@ -38,6 +39,8 @@ from coopnode.protocol.limits import MAX_INT, MAX_NAME_BYTES
 HTTPS_OFF, HTTPS_AUTO = "off", "auto"
 MAX_PRIVILEGED_PORT = 1023
 ENV_PREFIX = "COOPNODE_"
+KNOWN_SETTINGS_FILE = "known-settings"
+"""Lists the settings of every version that has used a data directory, to tell them from typos after a rollback."""
 MAX_REQUESTS_PER_MINUTE = 1_000_000
 MAX_WORKERS = 64
 MAX_GUEST_CHECKOUTS_PER_HOUR = 100_000
@@ -463,6 +466,26 @@ def load_config(path: Path, changes: Mapping[str, SettingValue] | None = None) -
     return replace(config, public_url=config.public_url.rstrip("/"))
 
 
+def record_known_settings(path: Path) -> None:
+    """Add this version's settings to the list beside the settings file, if the disk allows it."""
+    if not (known := _read_known_settings(path)).issuperset(SETTINGS):
+        with suppress(OSError):
+            write_durably(path.with_name(KNOWN_SETTINGS_FILE), "\n".join(sorted({*known, *SETTINGS})).encode())
+
+
+def list_ignored_settings(path: Path) -> list[str]:
+    """Return the settings that have a value, but that only another version knows."""
+    names = _read_known_settings(path) - SETTINGS.keys()
+    return sorted({*(names & _read_toml(path).keys()), *filter(is_set_by_environment, names)}) if names else []
+
+
+def _read_known_settings(path: Path) -> set[str]:
+    try:
+        return set(path.with_name(KNOWN_SETTINGS_FILE).read_text("ascii", "ignore").split())
+    except OSError:
+        return set()
+
+
 def is_set_by_environment(name: str) -> bool:
     """Return whether an environment variable overrides the setting."""
     return ENV_PREFIX + name.upper() in os.environ
@@ -481,9 +504,13 @@ class _SettingError(NodeError):
 
 def _merge_sources(path: Path, changes: Mapping[str, SettingValue]) -> NodeConfig:
     """Merge the settings from the TOML file and from environment variables, and check their types."""
-    values = {**_read_permitted_settings(path), **changes}
+    values = _read_permitted_settings(path)
+    if unknown := values.keys() - SETTINGS.keys():
+        for name in unknown & _read_known_settings(path):
+            del values[name]
+    values.update(changes)
     types = {name: type(setting.default) for name, setting in SETTINGS.items()}
-    _check_environment(types)
+    _check_environment(path, types)
     for name, expected_type in types.items():
         text = os.environ.get(ENV_PREFIX + name.upper())
         if text is not None:
@@ -723,9 +750,12 @@ def update_settings(path: Path, values: Mapping[str, SettingValue]) -> None:
     """
     host_config = DataDirectory(path.parent).find_host_config()
     with serialize_writes(path.parent):  # the node and a command may write at the same time
+        record_known_settings(path)
         if host_config is not None:
             granted = {
-                name: value for name, value in {**_read_toml(host_config), **values}.items() if _needs_host(name, value)
+                name: value
+                for name, value in {**_read_toml(host_config), **values}.items()
+                if name not in SETTINGS or _needs_host(name, value)
             }
             _write_settings(host_config, _FILE_HEADER, granted)
         _write_settings(path, path.read_text("utf-8-sig") if path.exists() else _FILE_HEADER, dict(values))
@@ -762,14 +792,14 @@ Other unknown names are ignored, because container engines set variables with th
 """
 
 
-def _check_environment(types: dict[str, type]) -> None:
+def _check_environment(path: Path, types: dict[str, type]) -> None:
     """Raise NodeError for a misspelled setting variable, which would otherwise be silently ignored."""
     for variable in os.environ:
         name = variable.removeprefix(ENV_PREFIX).lower()
         if not variable.startswith(ENV_PREFIX) or name in types or name in _OTHER_VARIABLES:
             continue
         suggestions = get_close_matches(name, types, 1, _TYPO_SIMILARITY)
-        if suggestions:
+        if suggestions and name not in _read_known_settings(path):
             raise NodeError(
                 "{variable} is not a setting. Did you mean {suggestion}?",
                 variable=variable,

@@ -612,6 +612,7 @@ def open_context(
     lock = data_dir.lock()
     try:
         disk_reserve.release_reserve(data_dir)
+        config_module.record_known_settings(data_dir.config)
         return NodeContext(data_dir, keys, config, env, open_database(data_dir.database, config.database_url)), lock
     except BaseException:
         lock.release()

@@ -39,7 +39,7 @@ from coopnode.storage.image_store import ImageStore
 from coopnode.storage.instance_ids import RUN_IDS_KEY
 
 MAGIC = b"coopnode backup 1\n"
-INCLUDED_FILES = ("keys.json", "config.toml", "columns.json", "confirmed-layouts", "high-water.json")
+INCLUDED_FILES = ("keys.json", "config.toml", "columns.json", "confirmed-layouts", "known-settings", "high-water.json")
 """Files backed up besides the database and own images. Everything else is regenerated or downloaded."""
 _FILE_NAME_PATTERN = re.compile(r"coopnode-([0-9a-f]{8})-[0-9]{8}-[0-9]{9}\.backup")
 _SALT_BYTES = 16

@@ -57,8 +57,8 @@ def backup_before_upgrade(data_dir: DataDirectory, passphrase: str | None, env: 
     if file is None:
         return f"This node is being upgraded from an earlier version of coopnode. No backup was made: {reason}."
     return (
-        "This node is being upgraded from an earlier version of coopnode. To roll back, install that version "
-        f"and run: coopnode restore {file}"
+        "This node is being upgraded from an earlier version of coopnode. To roll back, install that version. "
+        f"Only if the upgrade has damaged your data, run: coopnode restore {file}"
     )
 
 

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 # Statements are split at semicolons, so the SQL comments must not contain any.
 INITIAL_SCHEMA_SQL = """
+-- What each additive migration created, for an older version to read after a rollback.
+CREATE TABLE _sqlite_migration_definitions (name TEXT PRIMARY KEY, statements TEXT NOT NULL) STRICT, WITHOUT ROWID;
+
 -- Key-value metadata.
 CREATE TABLE meta (
     name TEXT PRIMARY KEY,

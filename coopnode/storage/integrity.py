@@ -108,7 +108,7 @@ def _find_schema_mismatches(connection: sqlite3.Connection, names: list[str]) ->
     reference: Any = Database(memory=True)
     build_migrations().apply(reference)
     applied = {row[0] for row in connection.execute("SELECT name FROM _sqlite_migrations")}
-    if applied != {row[0] for row in reference.execute("SELECT name FROM _sqlite_migrations")}:
+    if not applied >= {row[0] for row in reference.execute("SELECT name FROM _sqlite_migrations")}:
         return []  # An older database, which the next start will migrate.
     expected_tables = [row[0] for row in reference.execute("SELECT name FROM sqlite_master WHERE type = 'table'")]
     sql = "SELECT name, type, pk FROM pragma_table_info(?)"

@@ -10,6 +10,7 @@ import re
 import sqlite3
 from collections import Counter
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -18,10 +19,13 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.orders import events
 from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage._sqlite_utils import Database
 from coopnode.storage.database import Transaction
 from coopnode.storage.engines import open_database, open_read_only
 from coopnode.storage.integrity import MODULE_SIGNED_TABLES, iter_signed_rows
+from coopnode.storage.migrations import build_migrations
 from coopnode.storage.table_layouts import get_table_layouts
+from coopnode.storage.versions import list_newer_migrations
 
 MIN_ROWID, MAX_ROWID = -(2**63), 2**63 - 1
 SQLITE_MAGIC, HEADER_BYTES = b"SQLite format 3\0", 100
@@ -50,6 +54,8 @@ def salvage_database(source: Path, target: Path) -> Counter[str]:
         new = sqlite3.connect(target, isolation_level=None)
         try:
             new.execute("PRAGMA synchronous = FULL")
+            with suppress(sqlite3.DatabaseError, UnicodeError, TypeError):  # Their record may be corrupt too.
+                build_migrations(newer=list_newer_migrations(old.connection)).apply(Database(new))
             new.execute("BEGIN")
             for (name,) in new.execute(
                 "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE '%sqlite_%'"

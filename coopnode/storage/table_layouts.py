@@ -8,7 +8,7 @@ from typing import Any
 from msgspec import Struct
 
 from coopnode.storage._sqlite_utils import Database
-from coopnode.storage.migrations import build_migrations
+from coopnode.storage.migrations import NewerMigrations, build_migrations
 
 ROWID = "rowid"
 POSTGRES_TYPES = {"INTEGER": "BIGINT", "BLOB": "BYTEA"}
@@ -29,10 +29,10 @@ class TableLayout(Struct, frozen=True):
 
 
 @cache
-def get_table_layouts(applied: frozenset[str] | None = None) -> dict[str, TableLayout]:
+def get_table_layouts(applied: frozenset[str] | None = None, newer: NewerMigrations = ()) -> dict[str, TableLayout]:
     """Return all tables in creation order, optionally as they are after only the *applied* migrations."""
     scratch: Any = Database(memory=True)
-    build_migrations(applied).apply(scratch)
+    build_migrations(applied, newer).apply(scratch)
     layouts = {}
     for name, sql in scratch.execute(
         "SELECT name, sql FROM sqlite_master WHERE type = 'table' AND name NOT LIKE '%sqlite_%' ORDER BY rowid"

@@ -1,22 +1,21 @@
 """Schema version checks and upgrades.
 
 All pending migrations run in one transaction, so an interrupted upgrade leaves the database usable by the old version.
-A database from a newer version is never modified.
+A database from a newer version is used as it is if its further migrations are additive, and otherwise never modified.
 """
 
 from __future__ import annotations
 
-import re
 import sqlite3
 from contextlib import closing
 from pathlib import Path
 from typing import Any
 
 from coopnode import __version__
-from coopnode.storage.migrations import MIGRATIONS, build_migrations
+from coopnode.storage.migrations import DEFINITIONS_TABLE, MIGRATIONS, NewerMigrations, build_migrations, is_additive
 
 REQUIRED_VERSION_KEY = "needs_version"
-"""Key in `meta` for the oldest coopnode version that can read this schema."""
+"""Key in `meta` for the coopnode version that last migrated this schema."""
 LEGACY_MIGRATION = "m001_first_tables"
 """Identifies a database of coopnode 0.1, which predates the baseline schema and cannot be upgraded."""
 LEGACY_SCHEMA_MESSAGE = (
@@ -28,7 +27,6 @@ UNKNOWN_SCHEMA_MESSAGE = (
     "This database has a schema that this version of coopnode does not know and cannot upgrade. Use the version that "
     "created it, or export your data with that version and start with a new data directory. Nothing was changed."
 )
-_BASELINE_NAME = re.compile(r"(\w+\.)?v001_baseline(_[0-9a-f]{8})?")
 
 
 def describe_incompatible_schema(connection: sqlite3.Connection) -> str:
@@ -38,8 +36,11 @@ def describe_incompatible_schema(connection: sqlite3.Connection) -> str:
         return LEGACY_SCHEMA_MESSAGE
     if not (unknown := applied - _get_known_migrations()):
         return ""
-    if any(_BASELINE_NAME.fullmatch(name) for name in unknown):
+    edited = {name.rpartition("_")[0] for name in _get_known_migrations() - applied}
+    if "v001_baseline" in edited or any(name.rpartition("_")[0] in edited for name in unknown):
         return UNKNOWN_SCHEMA_MESSAGE
+    if unknown == dict(list_newer_migrations(connection)).keys():
+        return ""
     row = connection.execute("SELECT value FROM meta WHERE name = ?", (REQUIRED_VERSION_KEY,)).fetchone()
     required_version = "" if row is None else bytes(row[0]).decode("utf-8", "replace")
     if required_version == __version__:  # A development build between two releases.
@@ -49,6 +50,14 @@ def describe_incompatible_schema(connection: sqlite3.Connection) -> str:
         f"This data directory was written by a newer version of coopnode{detail}. Install that version. "
         "Nothing was changed."
     )
+
+
+def list_newer_migrations(connection: sqlite3.Connection) -> NewerMigrations:
+    """Return the additive migrations that a later version applied before the node was rolled back."""
+    if not (unknown := _get_applied_migrations(connection) - _get_known_migrations()):
+        return ()
+    query = f"SELECT name, statements FROM _sqlite_migrations JOIN {DEFINITIONS_TABLE} USING (name) ORDER BY id"
+    return tuple((name, sql) for name, sql in connection.execute(query) if name in unknown and is_additive(sql))
 
 
 def is_legacy_database(path: Path) -> bool:

@@ -8,17 +8,20 @@ from __future__ import annotations
 import shutil
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from coopnode import __version__
+from coopnode.catalog.search.index import INDEX_FORMAT
 from tests.e2e.shop_process import (
     ShopProcess,
     count_yes_no,
     create_coop,
     get_proposal_state,
+    start_all,
     wait_for_same_roots,
     wait_for_sync,
     wait_until,
@@ -26,29 +29,22 @@ from tests.e2e.shop_process import (
 from tests.e2e.test_order_messaging import (
     INITIAL_STOCK,
     add_stock,
+    get_order,
     get_stock_quantity,
     place_order,
     wait_for_order_sync,
     wait_for_relays,
 )
+from tests.unit.cli.runner import NodeCli
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 ROOT = Path(__file__).resolve().parents[2]
 FUTURE_COLLECTION = "later"
 """The name under which the future version publishes discounts, so that this version does not know the record type."""
 FUTURE_MIGRATION = """
-
-def v900_next(db: Any) -> None:
-    _execute_statements(
-        db,
-        "ALTER TABLE meta RENAME TO old_meta;"
-        "CREATE TABLE meta (name TEXT PRIMARY KEY, value BLOB NOT NULL) STRICT;"
-        "INSERT INTO meta SELECT name, value FROM old_meta",
-    )
-
-
-MIGRATIONS.append(v900_next)
+MIGRATIONS.append(_create_migration("v900_next", "CREATE TABLE notes (text TEXT NOT NULL) STRICT"))
 """
+FUTURE_SETTING = '    motto: str = define_setting("", SettingSection.GENERAL, Message("Motto"), is_live=True)\n'
 
 
 class VersionedShop(ShopProcess):
@@ -63,18 +59,21 @@ class VersionedShop(ShopProcess):
 
     def try_cli(self, *args: str) -> subprocess.CompletedProcess[str]:
         """Run a CLI command with this node's version."""
+        if self.source_dir is None:
+            return super().try_cli(*args)
         command = [*self.command_prefix, sys.executable, "-m", "coopnode", "--home", str(self.home), *args]
         return subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
 
 
 @pytest.fixture(scope="module")
 def future_source(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A copy of this source tree with a higher version, one more migration and a new record type."""
+    """A copy of this source tree with a higher version, more migrations, a setting, a record type and another index."""
     directory = tmp_path_factory.mktemp("future")
     package = directory / "coopnode"
     shutil.copytree(ROOT / "coopnode", package)  # Includes the bytecode cache, which speeds up startup.
     for name, old, new in (
         ("__init__.py", __version__, "77.1.0"),
+        ("catalog/search/index.py", INDEX_FORMAT, "next"),
         ("protocol/catalog/discounts.py", "discount", FUTURE_COLLECTION),
         ("protocol/catalog/records.py", "discount", FUTURE_COLLECTION),
     ):
@@ -83,6 +82,9 @@ def future_source(tmp_path_factory: pytest.TempPathFactory) -> Path:
         (package / name).write_text(source.replace(f'"{old}"', f'"{new}"'))
     with (package / "storage" / "migrations.py").open("a") as file:
         file.write(FUTURE_MIGRATION)
+    (package / "modules/bank/migrations/v900_next.sql").write_text("CREATE TABLE bank_notes (text TEXT) STRICT;")
+    config = package / "common/config.py"
+    config.write_text(config.read_text().replace("    log_format: str", f"{FUTURE_SETTING}    log_format: str", 1))
     return directory
 
 
@@ -155,34 +157,76 @@ def test_mixed_versions_gossip_search_order_and_vote(shops: list[ShopProcess], f
     hold_vote(bert, shops, "And on Tuesdays?")
 
 
-def test_upgrade_can_be_rolled_back(future_source: Path, tmp_path: Path) -> None:
-    _, bert = shops = [VersionedShop.create(tmp_path, name) for name in ("anna", "bert")]
+def switch_version(shops: list[VersionedShop], source_dir: Path | None) -> None:
+    """Stop all of these nodes, and then start them with another version."""
+    for shop in shops:
+        shop.stop()
+        shop.use_source(source_dir)
+    start_all([*shops])
+    wait_until(lambda: all(shop.rpc("status")["publication"]["state"] == "ready" for shop in shops), "readiness")
+
+
+def sell_at_counter(shop: ShopProcess) -> str:
+    """Return the ID of a new order, of which no other member has a copy."""
+    return str(shop.cli_json("order", "create", "flour", "--paid", "--handed-over")["id"])
+
+
+def test_two_of_four_roll_back_and_lose_nothing(future_source: Path, tmp_path: Path) -> None:
+    anna, bert, cora, _ = shops = [VersionedShop.create(tmp_path, name) for name in ("anna", "bert", "cora", "dora")]
     assert isinstance(bert, VersionedShop)
+    assert isinstance(cora, VersionedShop)
     try:
-        for shop in shops:
-            shop.start()
+        start_all(shops)
         create_coop(shops)
         add_stock(bert)
-        wait_for_same_roots(shops, 2)
-        bert.stop()
+        wait_for_relays(shops, 3)
 
-        bert.use_source(future_source)
-        bert.start()
-        wait_until(lambda: bert.rpc("status")["publication"]["state"] == "ready", "the upgraded node to be ready")
-        bert.cli("stock", "set", "flour", "7")
-        wait_for_same_roots(shops, 2)
-        bert.stop()
+        switch_version([bert, cora], future_source)
+        bert.cli("config", "set", "motto", "Fresh daily")
+        orders = [sell_at_counter(bert)]
 
-        bert.use_source(None)
-        result = bert.try_cli("status")
-        assert "newer version of coopnode (it requires 77.1.0" in result.stderr
-        (backup,) = bert.home.glob("before-upgrade-*.backup")
-        assert result.stderr.strip().endswith(f"coopnode restore {backup}")
-        bert.cli("restore", str(backup))
-        bert.start()
-        wait_until(lambda: bert.rpc("status")["publication"]["state"] == "ready", "the rolled-back node to be ready")
-        wait_for_same_roots(shops, 2)
-        assert get_stock_quantity(bert) == 7, "changes since the backup must be recovered from Anna"
+        switch_version([bert, cora], None)
+        assert "have no effect: motto." in (bert.home / "log.txt").read_text()
+        bert.cli("config", "set", "backup_keep", "3")
+        orders.append(sell_at_counter(bert))
+        wait_until(lambda: bert.get("/api/v1/listings?q=flour")["total"] == 1, "the index to be rebuilt")
+        search_and_order(anna, bert, INITIAL_STOCK - 3)
+        hold_vote(bert, shops, "Open on Sundays?")
+        bert.cli("backup", str(tmp_path / "bert.backup"))
+        bert.cli("backup", "--check", str(tmp_path / "bert.backup"))
+
+        switch_version([bert], future_source)
+        assert "Fresh daily" in bert.cli("config", "get", "motto")
+        assert all(get_order(bert, order) for order in orders)
+        assert get_stock_quantity(bert) == INITIAL_STOCK - 3
     finally:
         for shop in shops:
             shop.kill()
+
+
+@pytest.mark.on_file
+def test_backups_of_next_version_can_be_restored(future_source: Path, tmp_path: Path) -> None:
+    shop, store = VersionedShop(tmp_path / "anna"), tmp_path / "store"
+    store.mkdir()
+    recovery_key = shop.cli_json("init", "--port", "0")["recovery_key"]
+    shop.write_settings(discovery="false", backup_directory=f'"{store}"')
+    try:
+        shop.start().rpc("coop.create", name="Test co-op", charter="fast")
+        add_stock(shop)
+        shop.cli("backup", str(tmp_path / "old.backup"))
+        switch_version([shop], future_source)
+        shop.write_settings(motto='"Fresh daily"')
+        order = sell_at_counter(shop)
+        shop.cli("backup", str(tmp_path / "new.backup"))
+        now_ms = time.time() * 1_000
+        wait_until(
+            lambda: any(copy["current_at_ms"] > now_ms for copy in shop.rpc("status")["backup"]["copies"]), "the backup"
+        )
+    finally:
+        shop.kill()
+    for index, source in enumerate((tmp_path / "old.backup", tmp_path / "new.backup", f"--from={store}")):
+        restored = NodeCli(tmp_path / str(index))
+        result = restored.invoke("restore", str(source), stdin=recovery_key)
+        assert result.exit_code == 0, result.output
+        assert restored.invoke("order", "show", order).exit_code == 0, source
+        assert "Fresh daily" in (restored.home / "config.toml").read_text()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any
 
@@ -22,11 +22,11 @@ def v902_add_labels(db: Any) -> None:
 
 
 @contextmanager
-def pending_migrations() -> Iterator[None]:
-    """Register the extra migrations for the duration of the block."""
+def pending_migrations(*migrations: Callable[[Any], None]) -> Iterator[None]:
+    """Register these *migrations*, or else the two above, for the duration of the block."""
     with ExitStack() as stack:
         stack.callback(MIGRATIONS.__setitem__, slice(None), list(MIGRATIONS))
-        MIGRATIONS.extend((v901_add_notes, v902_add_labels))
+        MIGRATIONS.extend(migrations or (v901_add_notes, v902_add_labels))
         get_table_layouts.cache_clear()
         try:
             yield

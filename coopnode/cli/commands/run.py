@@ -110,8 +110,10 @@ def _run_node(data_dir: DataDirectory, overrides: dict[str, Any], *, with_stdin:
 
 def _prepare_start(data_dir: DataDirectory) -> str | None:
     """Return the passphrase of the keys, after updating a copied data directory from the continuous backup."""
-    from coopnode.common.config import load_config
+    from coopnode.common.config import list_ignored_settings, load_config
 
+    if names := list_ignored_settings(data_dir.config):
+        output.print_note(f"These settings of a newer version are kept, but have no effect: {', '.join(names)}.")
     passphrase = get_key_passphrase(data_dir)
     if data_dir.is_copy() and data_dir.database.exists() and not load_config(data_dir.config).database_url:
         from coopnode.common.environment import Environment

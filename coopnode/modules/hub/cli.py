@@ -79,7 +79,7 @@ def migrate_database(data_dir: DataDirectory, target_url: str, *, replace: bool)
     Returns the number of rows copied and the path of the old SQLite file, if there is one.
     """
     from coopnode.common import config
-    from coopnode.modules.hub.postgres.transfer import clear_database, transfer_database
+    from coopnode.modules.hub.postgres.transfer import check_not_rolled_back, clear_database, transfer_database
     from coopnode.storage import open_database
 
     current_url = config.load_config(data_dir.config).database_url
@@ -91,8 +91,10 @@ def migrate_database(data_dir: DataDirectory, target_url: str, *, replace: bool)
     source = open_database(data_dir.database, current_url)
     try:
         source.write(lambda _: None)  # in PostgreSQL this locks out other nodes
+        check_not_rolled_back(source)
         target = open_database(data_dir.database if target_url else staging_path, target_url)
         try:
+            check_not_rolled_back(target)
             if replace:
                 clear_database(target)
             with output.show_progress("Copying rows", None) as advance:

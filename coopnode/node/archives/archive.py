@@ -24,7 +24,15 @@ from coopnode.node.archives import archive_encryption
 from coopnode.storage import open_database
 from coopnode.storage.image_store import OWN_DIRECTORY, ImageStore, get_image_path
 
-ARCHIVED_FILES = ("keys.json", "config.toml", "columns.json", "confirmed-layouts", "node.db", "node.db-wal")
+ARCHIVED_FILES = (
+    "keys.json",
+    "config.toml",
+    "columns.json",
+    "confirmed-layouts",
+    "known-settings",
+    "node.db",
+    "node.db-wal",
+)
 REQUIRED_FILES = frozenset({"keys.json", "config.toml", "node.db"})
 IMAGES_DIR = f"images/{OWN_DIRECTORY}"
 _IMAGE_NAME = re.compile(rf"{IMAGES_DIR}/([0-9a-f]{{64}})")

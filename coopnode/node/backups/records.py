@@ -13,7 +13,7 @@ from coopnode.core.keystore import MemberKeys
 from coopnode.protocol.backups import MAX_PLAINTEXT_BYTES
 from coopnode.storage.change_log import RowChange
 
-SETTINGS_FILES = ("config.toml", "columns.json", "confirmed-layouts")
+SETTINGS_FILES = ("config.toml", "columns.json", "confirmed-layouts", "known-settings")
 
 
 class SnapshotRecord(Struct, frozen=True, array_like=True, tag="snapshot"):

@@ -27,11 +27,12 @@ from coopnode.storage.migrations import MIGRATION_SET, MIGRATIONS, build_migrati
 from tests.support.migrations import pending_migrations
 
 def v999_is_killed(db):
-    os.kill(os.getpid(), signal.SIGKILL)
+    if not getattr(db, "memory", False):  # not the scratch database from which table layouts are derived
+        os.kill(os.getpid(), signal.SIGKILL)
 
 with pending_migrations():
     MIGRATIONS.append(v999_is_killed)
-    open_database(Path(sys.argv[1]))
+    open_database(Path(sys.argv[1]), *sys.argv[2:])
 """
 
 

@@ -117,7 +117,7 @@ def open_reader_database(path: Path, url: str) -> ReadOnlyPostgresDatabase:
 
 
 def check_version(connection: sqlite3.Connection) -> None:
-    """Raise StorageError unless the database schema is exactly the one that this version of coopnode expects."""
+    """Raise StorageError unless this version of coopnode can read the schema without migrating it."""
     applied = _get_applied_migrations(connection)
     if not applied:
         raise StorageError(
@@ -127,7 +127,7 @@ def check_version(connection: sqlite3.Connection) -> None:
     if versions.LEGACY_MIGRATION in applied:
         raise IncompatibleSchemaError(versions.LEGACY_SCHEMA_MESSAGE)
     known_migrations = {migration.name for migration in build_migrations().pending(UtilsDatabase(memory=True))}
-    if applied != known_migrations:
+    if not applied >= known_migrations or versions.describe_incompatible_schema(connection):
         relation = "an older" if applied < known_migrations else "a newer"
         raise StorageError(
             f"The node in this PostgreSQL database uses {relation} version of coopnode than this one "
@@ -157,7 +157,7 @@ def apply_migrations(connection: PostgresConnection) -> None:
         problem = versions.describe_incompatible_schema(reader) if applied else ""
     if problem:
         raise IncompatibleSchemaError(problem)
-    if len(applied) == len(known_migrations):
+    if all(migration.name in applied for migration in known_migrations):
         return
     connection.execute("BEGIN IMMEDIATE")
     try:

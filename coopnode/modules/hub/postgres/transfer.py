@@ -62,6 +62,15 @@ def transfer_database(source: Database, target: Database, on_progress: ProgressC
     return total
 
 
+def check_not_rolled_back(database: Database) -> None:
+    """Raise StorageError if a database has tables of a later version, which a transfer would leave out."""
+    if database.read(lambda tx: versions.list_newer_migrations(tx.connection)):
+        raise StorageError(
+            "This database has tables of a newer version of coopnode. Run this command with that version. "
+            "Nothing was changed."
+        )
+
+
 def clear_database(database: Database) -> None:
     """Delete all rows from a database."""
 
@@ -78,9 +87,10 @@ def export_to_sqlite(source: Any, target: sqlite3.Connection) -> None:
     """
     target_database: Any = UtilsDatabase(target)
     applied = frozenset(row[0] for row in source.execute("SELECT name FROM _sqlite_migrations"))
-    build_migrations(applied).apply(target_database)
+    newer = versions.list_newer_migrations(source)
+    build_migrations(applied, newer).apply(target_database)
     target.execute("BEGIN")
-    for name, table in get_table_layouts(applied).items():
+    for name, table in get_table_layouts(applied, newer).items():
         after = None
         while rows := _select_batch(source, name, table, after):
             after = rows[-1][: len(table.order_key)]

@@ -48,6 +48,7 @@ def test_import_restores_data_without_sessions(exported: tuple[DataDirectory, Pa
     archive.import_node(file, code, new)
     assert {entry.name for entry in new.path.iterdir()} == {
         "keys.json",
+        "known-settings",
         "config.toml",
         "node.db",
         "images",
