@@ -110,6 +110,7 @@ nav:
       - reference/settings.md
       - reference/using-the-api.md
       - reference/http-api.md
+      - reference/compatibility.md
   - Development:
       - development/modules.md
       - development/operations.md

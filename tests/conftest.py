@@ -33,6 +33,7 @@ MIN_TMPFS_BYTES = 10 * 2**30
 
 SLOW_PATHS = (
     "browser",
+    "compatibility",
     "conformance/einvoices",
     "conformance/test_model_check.py",
     "conformance/verifier",

@@ -1,0 +1,117 @@
+"""This version keeps the promise in docs/reference/compatibility.md to every stored release."""
+
+from __future__ import annotations
+
+import json
+import lzma
+import sqlite3
+import tarfile
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode import __version__
+from coopnode.storage import open_database
+from coopnode.storage.change_log import ChangeLog
+from coopnode.storage.migrations import DEFINITIONS_TABLE, MIGRATIONS
+from tests.compatibility.clock import fixture_clock
+from tests.compatibility.contract import ContractComparison, build_contracts
+from tests.compatibility.freeze import PASSPHRASE, RELEASES
+from tests.unit.cli.runner import NodeCli
+
+pytestmark = pytest.mark.on_file
+every_release = pytest.mark.parametrize("release", sorted(RELEASES.iterdir()), ids=lambda path: path.name)
+
+
+@pytest.fixture
+def stored(release: Path, tmp_path: Path) -> Iterator[Path]:
+    """A release's unpacked files, an hour after they were made."""
+    with tarfile.open(release / "node.tar.xz") as archive:
+        for entry in archive:
+            path, file = tmp_path / entry.name, archive.extractfile(entry)
+            assert file is not None
+            path.parent.mkdir(0o700, parents=True, exist_ok=True)
+            path.touch(0o600)
+            path.write_bytes(file.read())
+    with fixture_clock(hours_later=1):
+        yield tmp_path
+
+
+def drop_new_fields(new: Any, old: Any) -> Any:
+    if isinstance(new, dict) and isinstance(old, dict):
+        return {key: drop_new_fields(value, old[key]) for key, value in new.items() if key in old}
+    if isinstance(new, list) and isinstance(old, list) and len(new) == len(old):
+        return list(map(drop_new_fields, new, old))
+    return new
+
+
+def test_released_version_has_fixtures() -> None:
+    assert "dev" in __version__ or (RELEASES / __version__).is_dir(), "run: python -m tests.compatibility.freeze"
+
+
+@every_release
+def test_every_schema_change_is_a_new_migration(release: Path, stored: Path) -> None:
+    edited = set((release / "migrations.txt").read_text().split()) - {migration.__name__ for migration in MIGRATIONS}
+    assert not edited, "add a migration instead; see docs/development/testing.md#compatibility"
+    schemas = []
+    for path in (stored / "home/node.db", stored / "new.db"):
+        with closing(open_database(path)) as database:
+            statements = database.read(lambda tx: ChangeLog(tx.connection).list_schema())
+        schemas.append({"".join(sql.split()) for sql in statements if "_sqlite_migrations" not in sql})
+    assert schemas[0] == schemas[1]
+
+
+@every_release
+def test_later_migrations_allow_a_rollback(release: Path, tmp_path: Path) -> None:
+    open_database(tmp_path / "node.db").close()
+    with closing(sqlite3.connect(tmp_path / "node.db")) as connection:
+        rows = connection.execute(f"SELECT name FROM _sqlite_migrations EXCEPT SELECT name FROM {DEFINITIONS_TABLE}")
+        assert {name for (name,) in rows} <= set((release / "migrations.txt").read_text().split()), "not additive"
+
+
+@every_release
+@pytest.mark.parametrize("source", ["", "{}/mill.backup", "--from={}/store"], ids=["directory", "file", "continuous"])
+def test_stored_shop_and_chain_are_intact(stored: Path, source: str) -> None:
+    expected = json.loads((stored / "expected.json").read_text())
+    node = NodeCli(stored / "restored" if source else stored)
+    if source:
+        environment = {} if source.startswith("--from") else {"COOPNODE_PASSPHRASE": PASSPHRASE}
+        result = node.invoke("restore", source.format(stored), stdin=expected["recovery_key"], **environment)
+        assert result.exit_code == 0, result.output
+    for command, output in expected["outputs"].items():
+        assert drop_new_fields(node.run_json(*command.split()), output) == output, command
+    assert int(node.run_json("stock", "show", "flour")["quantity"]) == 40 - 1 - 2
+    assert node.run_json("search", "flour")["total"] == 1
+    node.run_json("minutes", "verify")
+
+
+@every_release
+def test_api_commands_and_settings_are_only_extended(release: Path) -> None:
+    for name, contract in build_contracts().items():
+        frozen = json.loads(lzma.decompress((release / f"{name}.json.xz").read_bytes()))
+        assert ContractComparison(frozen, contract).list_breaks() == []
+
+
+@pytest.mark.parametrize(
+    ("change", "breaks_request", "breaks_response"),
+    [
+        ({"description": "Reworded"}, False, False),
+        ({"properties": {"title": {"type": "string"}, "new": {}}}, False, False),
+        ({"properties": {}}, True, True),
+        ({"properties": {"title": {"type": "integer"}}}, True, True),
+        ({"properties": {"title": {"type": "string", "maxLength": 5}}}, True, False),
+        ({"required": ["title", "new"]}, True, False),
+        ({"required": []}, False, True),
+    ],
+)
+def test_comparison_notices_breaking_changes(change: Any, *, breaks_request: bool, breaks_response: bool) -> None:
+    schema = {"description": "An item", "properties": {"title": {"type": "string"}}, "required": ["title"]}
+    for place, is_breaking in (("requestBody", breaks_request), ("responses", breaks_response)):
+        old, new = (
+            {"paths": {"/items": {"post": {place: {"$ref": f"#/components/{name}"}}}}, "components": {name: value}}
+            for name, value in (("Item", schema), ("Renamed", schema | change))
+        )
+        assert bool(ContractComparison(old, new).list_breaks()) == is_breaking
