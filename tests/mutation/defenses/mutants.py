@@ -794,6 +794,14 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
+        "coopnode/treasury/former_members.py",
+        (
+            "(is_decided or (allow_undecided and rows))",
+            "True",
+            "unit/treasury/test_former_members.py::test_one_witness_cannot_rewrite_the_reports",
+        ),
+    ),
+    *_in_file(
         "coopnode/protocol/catalog/countersignatures.py",
         (
             "if len(witnesses) < MIN_WITNESSES:",
