@@ -33,6 +33,8 @@ def html_to_text(source: str, max_bytes: int = MAX_TEXT_BYTES) -> str:
     """Return the text of `source`, which may or may not be HTML, in at most `max_bytes` of UTF-8."""
     # Anything beyond this would be truncated anyway.
     source = source[: 8 * max_bytes]
+    if source.isprintable() and not ("<" in source or "&" in source or "  " in source):  # one plain line
+        return truncate_utf8(source.strip(), max_bytes)
     if _LINE_TAG.search(source):
         source = re.sub(r"\s+", " ", source)
     if _TAG_OR_ENTITY.search(source):

@@ -13,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection
 from itertools import count
 
-MAX_PLAIN_KEYS = 20_000
+MAX_PLAIN_KEYS = 50_000
 """So many keys are kept in a dict, which is several times faster."""
 _SHARD_COUNT = 2_048
 """Keeps each sorted array short enough to insert into."""
@@ -26,6 +26,9 @@ def normalize_sku(key: bytes) -> bytes:
     """Remove what retyping or a spreadsheet changes in a SKU: case, separators, leading zeros and a final ".0"."""
     if key.isalnum():
         return key.lower().lstrip(b"0")
+    prefix, _, rest = key.partition(b"-")
+    if prefix.isalpha() and rest.isalnum():  # The commonest pattern needs no regular expression.
+        return (prefix + rest).lower()
     folded = key.lower() if key.isascii() else key.decode().casefold().encode()
     return _SEPARATOR.sub(b"", folded.removesuffix(b".0")).lstrip(b"0")
 
