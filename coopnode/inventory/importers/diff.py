@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from enum import Enum, auto
@@ -38,8 +37,8 @@ MAX_PLAUSIBLE_STOCK_MILLI = 10**10
 """Ten million or more is probably a barcode or a date."""
 MIN_PRICE_PER_GRAM_MINOR = 10
 """A price this high for one gram or milliliter suggests that the pack size was read as the stock, or not at all."""
-_MAY_BE_IMPLAUSIBLE = re.compile(rb"\xabprice_minor\0|\xa3(?:GRM|MLT)").search
-"""Finds a zero price or a tiny unit in an encoded listing."""
+_IMPLAUSIBLE_PARTS = b"\xabprice_minor\0", b"\xa3GRM", b"\xa3MLT"
+"""A zero price and the tiny units, as they appear in an encoded listing."""
 
 
 class RecordDiff(msgspec.Struct, frozen=True, gc=False):
@@ -162,8 +161,9 @@ class ImportDiff:
     def add_new_listings(self, listings: Mapping[bytes, bytes]) -> None:
         """Like `add_listing`, but faster, for encoded listings by key that do not exist yet."""
         self._counts["new"] += len(listings)
+        parts = list(filter(b"".join(listings.values()).__contains__, _IMPLAUSIBLE_PARTS))  # usually none
         for key, record in listings.items():
-            if _MAY_BE_IMPLAUSIBLE(record):
+            if parts and any(part in record for part in parts):
                 self._check_new_listing(key, record)
             self._products.add(key, 0)
         for key, record in islice(listings.items(), self._max_examples - len(self._examples["new"])):

@@ -13,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection
 from itertools import count
 
-MAX_PLAIN_KEYS = 50_000
+MAX_PLAIN_KEYS = 20_000
 """So many keys are kept in a dict, which is several times faster."""
 _SHARD_COUNT = 2_048
 """Keeps each sorted array short enough to insert into."""
