@@ -281,6 +281,7 @@ async def test_company_buys_from_two_sellers_and_moves(browser: Browser, nodes: 
     await check_page(admin, "blocked-buyers")
 
 
+@pytest.mark.on_file  # A shop on PostgreSQL has no continuous backup.
 async def test_purchase_and_standing_order_survive_restoring_an_older_file(
     browser: Browser, network: ShopNetwork, tmp_path: Path
 ) -> None:

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from coopnode.protocol.goal_rooms.changes import SCENARIO, TASK, RoomRole
+from coopnode.protocol.goal_rooms.models import is_guest_party
 from tests.unit.protocol.room_harness import BUYER, EXPERT, OTHER, SELLER, START_MS, item_key, make_room
 
 
@@ -54,3 +57,13 @@ def test_table_lists_non_empty_rows_in_insertion_order() -> None:
     replica.put_item(BUYER, SCENARIO, 0, **{"= Saves": "2000 a year", "= Noise": "some"})
     replica.put_item(BUYER, SCENARIO, 0, **{"= Noise": "", "= Price": "9500"})
     assert replica.get_item().rows == {"Price": "9500", "Saves": "2000 a year"}
+
+
+def test_seats_tell_staff_from_guests() -> None:
+    guest, staff, former = (SELLER[:-1] + bytes([seat]) for seat in (127, 128, 129))
+    assert [is_guest_party(party) for party in (SELLER, guest, staff)] == [False, True, False]
+    room = make_room((SELLER, "seller")).room
+    for party, left in ((guest, None), (staff, None), (former, b"entry")):
+        room.participants[party] = replace(room.participants[SELLER], party=party, leave_entry_id=left)
+    assert [participant.party for participant in room.list_staff(SELLER)] == [staff]
+    assert room.list_staff(BUYER) == []

@@ -171,3 +171,15 @@ def test_organizer_cannot_widen_the_tolerance(quantity: Any, tolerance_bp: int, 
     quote["lines"][0]["weight_tolerance_bp"] = tolerance_bp
     request: RequestBody = {"items": [["gouda", 2]], "max_prices": [2_000], "tolerances_bp": [1_000]}
     assert group_buys.is_quote_within_limit(request, quote) is is_agreed
+
+
+def test_only_weighed_goods_are_divided_finely_or_grow_with_the_delivery() -> None:
+    counted, weighed = make_product(bought_pieces=4), make_product(listing={"weight_tolerance_bp": 1_000})
+    assert (counted.division_step, weighed.division_step) == (1, Decimal("0.001"))
+    assert group_buys.add_final_weight(counted, [1, 2]) == [1, 2]
+
+
+def test_purchase_order_can_change_between_closing_and_sending() -> None:
+    opened = make_group_buy(supplier="Wholesaler")
+    closed = replace(opened, status=GroupBuyStatus.BUYING)
+    assert [state.is_unsent for state in (opened, closed, replace(closed, sent_ms=1))] == [False, True, False]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 from typing import Any
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -12,7 +13,7 @@ from coopnode.protocol.treasury import journal, sales_reports, statements
 from coopnode.protocol.treasury.journal import JournalEntry, JournalEntryKind
 from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import AccountEntry, AccountKey, BilledAmounts
-from coopnode.protocol.treasury.statements import StatementRun
+from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementRun
 from tests.support.reconciliation import reconcile_accounts
 from tests.unit.protocol.builders import FAST_SETTINGS
 
@@ -148,3 +149,10 @@ def test_buyer_cannot_omit_a_charge_and_collect_its_reversal() -> None:
     }
     run = statements.build_statements(accounts, reconcile_accounts({}), [], 202612, 202612)
     assert (run.statements[seller, "EUR"].balance_minor, run.discrepancies) == (50, ())
+
+
+@pytest.mark.parametrize(("paid_minor", "expected"), [(-100, True), (100, False), (0, False)])
+def test_missing_report_reopens_only_a_payout_that_it_would_undo(paid_minor: int, expected: bool) -> None:
+    missing = StatementDiscrepancy(202701, "EUR", b"seller", b"buyer", BilledAmounts(100, 0), BilledAmounts(0, 0))
+    run = StatementRun({(b"seller", "EUR"): MemberStatement(net_paid_minor=paid_minor)}, (), (missing,), {})
+    assert run.is_reopened(b"seller", "EUR") is expected
