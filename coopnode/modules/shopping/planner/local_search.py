@@ -248,7 +248,8 @@ class _LocalSearch:
     def _ruin(self) -> None:
         stops, shippers, uniform = self._route.stops, self._shippers, self._rng.random
         open_count = len(stops) - FIRST_SELLER_NODE + len(shippers)
-        if not open_count:
+        if not open_count:  # Two shops may be worth a trip that neither is alone, so start with any.
+            self._open_best_seller(set(), -(2**62))
             return
         count = 1 + int(uniform() ** 2 * min(MAX_RUIN_SIZE, open_count))
         if len(stops) - FIRST_SELLER_NODE >= count and uniform() < 0.5:
@@ -286,10 +287,10 @@ class _LocalSearch:
             self._shippers.remove(evaluation.below_minimum)
             self._toggle_sellers(evaluation.below_minimum)
 
-    def _open_best_seller(self, rejected: set[int]) -> bool:
+    def _open_best_seller(self, rejected: set[int], min_saving: int = 0) -> bool:
         """Add the seller with the largest net saving to the plan, and return whether there was one."""
         savings, is_open, route = self._allocation.savings, self._open, self._route
-        best = 0
+        best = min_saving
         choice: tuple[int, int | None] = (-1, None)
         is_full = len(route.stops) - FIRST_SELLER_NODE >= route.max_stops
         closed = [(saved, seller) for seller, saved in enumerate(savings) if saved > 0 and not is_open[seller]]
