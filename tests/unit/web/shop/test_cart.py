@@ -234,7 +234,7 @@ async def test_lists_and_plans_can_be_added_to_the_cart(shop: RunningNode) -> No
         for field in input_elements(planned)
         if field.get("name") in ("add", "shipping_method")
     ]
-    assert ("add", f"{members[MILL]}:2:potato") in fields, "sold per kilogram, so rounded up to two"
+    assert ("add", f"{members[MILL]}:1.5:potato") in fields, "loose goods are bought in the amount needed"
     await guest.post("/cart", fields)
     assert guest.cart.shipping_methods == {bytes.fromhex(members[MILL]): "pick-up"}
     page = await guest.page(f"/listing/{members[MILL]}/rolls")
