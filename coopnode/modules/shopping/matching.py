@@ -30,7 +30,7 @@ from coopnode.modules.shopping.match_scoring import (
     rank_listings,
     score_listing,
 )
-from coopnode.modules.shopping.pack_counts import PackSizeSource, RequiredAmount, get_measure
+from coopnode.modules.shopping.pack_counts import PackSizeSource, RequiredAmount, get_contents, get_measure
 from coopnode.modules.shopping.parser.models import ShoppingListLine
 from coopnode.modules.shopping.parser.parse import parse_line
 from coopnode.modules.shopping.product_kinds import are_different_kinds, get_aisles, get_expected_aisles
@@ -48,6 +48,8 @@ MAX_CHEAPEST_OFFERS, MAX_NEAREST_OFFERS = 16, 8
 """Offers considered per product if there are many."""
 _MAX_SURPLUS_RATIO = 3
 """A product's pack is too large if it forces buying this many times as much as the best-fitting product does."""
+_MAX_PORTION_MICRO, _MIN_PORTIONS = 50_000, 20
+"""Less than 50 g or ml is a sample or single portion if the product also comes in a pack of this many."""
 _MAX_PRICE_RATIO = 2
 """If the best match costs more than this many times another seller's good match, the buyer is asked."""
 _SIZE_REASONS = {
@@ -131,8 +133,6 @@ class ShoppingListMatcher:
                     hits[product.product_id] = hit
         return _rank_hits(list(hits.values()))
 
-    # Helpers
-
     def _search(self, tx: Transaction, query: SearchQuery) -> Sequence[ProductHit]:
         result = self._search_service.search(tx, query)
         if result.is_partial_match or result.total <= len(result.products):
@@ -184,11 +184,7 @@ class ShoppingListMatcher:
 
 def _shorten(products: Sequence[MatchedProduct]) -> list[MatchedProduct]:
     """Return the products to show for a line. A seller with many makes room for others' that fit the line too."""
-    fitting = [
-        product
-        for product in products[MAX_PRODUCTS:]
-        if product.is_acceptable or MatchReason.GOOD_MATCH in product.reasons
-    ]
+    fitting = [item for item in products[MAX_PRODUCTS:] if item.is_acceptable or MatchReason.GOOD_MATCH in item.reasons]
     ranked = [*products[:MAX_PRODUCTS], *fitting]
     return share_first_page(ranked, MAX_PRODUCTS, lambda product: product.best_offer.listing["member"])[:MAX_PRODUCTS]
 
@@ -335,16 +331,16 @@ def _select_products(
     line: ShoppingListLine, required: RequiredAmount, scored: Sequence[_ScoredProduct]
 ) -> list[MatchedProduct]:
     """Mark the products that the planner may buy, and put them first. *scored* is sorted best first."""
-    usable = [
-        (product, score)
-        for product, score in scored
-        if score.is_certain and MatchReason.OTHER_MEASURE not in product.reasons
-    ]
+    portions = _find_portions(line, required, scored)
+    regular = [item for item in scored if item[0].number not in portions]
+    usable = [item for item in regular if item[1].is_certain and MatchReason.OTHER_MEASURE not in item[0].reasons]
+    if len(usable) <= sum(score.is_certain for product, score in scored if product.number in portions):
+        usable = []  # The small pack may be the usual one, as with saffron.
     equivalent = [item[0] for item in usable if _is_equivalent(item, usable[0])]
     if any(are_different_kinds(product.best_offer.listing, equivalent[0].best_offer.listing) for product in equivalent):
         equivalent = []
     rejections = _check_pack_sizes(line, required, equivalent)
-    rival = _find_rival(line, required, [item for item in equivalent if item.number not in rejections], scored)
+    rival = _find_rival(line, required, [item for item in equivalent if item.number not in rejections], regular)
     numbers = set() if rival else {product.number for product in equivalent}
     # Among choices, another category is worth more than the same again.
     seen: Counter[tuple[str, ...]] = Counter()
@@ -360,6 +356,16 @@ def _select_products(
         repetition = 0 if numbers else min(seen[category], 3) * EQUIVALENCE_MARGIN
         ranked.append(((not (marked.is_acceptable or product is rival), repetition - score.log_odds), marked))
     return [product for _, product in sorted(ranked, key=lambda item: item[0])]
+
+
+def _find_portions(line: ShoppingListLine, required: RequiredAmount, scored: Sequence[_ScoredProduct]) -> set[int]:
+    """Return the products that would be the cheapest for a line without a size only because they are tiny."""
+    if line.pack_size or required.measure not in (None, BaseUnit.PIECE) or (scored and scored[0][1].by_code):
+        return set()
+    fitting = (product for product, score in scored if score.confidence >= MIN_CONFIDENCE)
+    packs = {product.number: get_contents(product.best_offer.listing) for product in fitting}
+    sizes = {key: pack[1] for key, pack in packs.items() if pack and pack[0] in (BaseUnit.KILOGRAM, BaseUnit.LITER)}
+    return {key for key, size in sizes.items() if size < min(_MAX_PORTION_MICRO, max(sizes.values()) / _MIN_PORTIONS)}
 
 
 def _find_rival(
@@ -414,12 +420,9 @@ def _check_pack_sizes(
     is_length = required.measure is BaseUnit.METER
     size = line.pack_size or (line.quantity if is_length else None)
     available = [product for product in products if product.best_offer.is_available] or products
-    if size is not None and any(pack_counts.has_pack_size(product.best_offer.listing, size) for product in available):
-        return {
-            product.number: MatchReason.OTHER_PACK_SIZE
-            for product in products
-            if not pack_counts.has_pack_size(product.best_offer.listing, size)
-        }
+    exact = {item.number for item in products if size and pack_counts.has_pack_size(item.best_offer.listing, size)}
+    if any(product.number in exact for product in available):
+        return {product.number: MatchReason.OTHER_PACK_SIZE for product in products if product.number not in exact}
     is_binding = line.pack_size is not None and (is_length or _is_counted_directly(line))
     sized = [product for product in products if product.best_offer.pack.size_source is not PackSizeSource.UNKNOWN]
     comparable = [product for product in sized if product.best_offer.is_available] or sized
@@ -460,11 +463,7 @@ def _apply_preference(
         else product
         for product in products
     ]
-    chosen = [
-        product
-        for product in updated
-        if product.number in preference.only and MatchReason.SOLD_OUT not in product.reasons
-    ]
+    chosen = [item for item in updated if item.number in preference.only and MatchReason.SOLD_OUT not in item.reasons]
     if not chosen:
         return updated, bool(preference.only)
     preferred = [

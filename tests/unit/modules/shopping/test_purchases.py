@@ -223,3 +223,34 @@ def test_seller_cannot_capture_a_line_with_a_title_or_code(
 
     with open_scenario(tmp_path, create_rivals) as shops:
         assert [product.best_offer.listing["title"] for product in shops.match_text(text).choices] == [honest, title]
+
+
+@pytest.mark.parametrize(
+    ("text", "titles", "bought"),
+    [
+        ("sugar", ("Sugar 1 g", "Sugar 500 g", "Sugar 1 kg"), "Sugar 500 g"),
+        ("2 packs of sugar", ("Sugar 1 g", "Sugar 500 g", "Sugar 1 kg"), "Sugar 500 g"),
+        ("1 g sugar", ("Sugar 1 g", "Sugar 1 kg"), "Sugar 1 g"),
+        ("sugar", ("Sugar 1 kg", "Sugar 25 kg"), "Sugar 1 kg"),
+        ("sugar", ("Sugar 1 g", "White sugar 1 kg"), None),
+        ("milk", ("Milk 10 ml", "Milk 1 l"), None),
+        ("saffron", ("Saffron 1 g", "Saffron 5 g"), "Saffron 1 g"),
+        ("saffron", ("Saffron 1 g", "Saffron 100 g"), None),
+    ],
+)
+def test_tiny_pack_does_not_win_by_price(
+    tmp_path: Path, text: str, titles: tuple[str, ...], bought: str | None
+) -> None:
+    def create_rivals(path: Path) -> LocalCoop:
+        coop = LocalCoop(path)
+        shops = coop.create("First", "Second")
+        for index, title in enumerate(titles):
+            record = listing_record(str(index), title, price_minor=5 + 100 * index, currency="EUR")
+            shops[index > 0].publish_records([record])
+        coop.sync()
+        return coop
+
+    with open_scenario(tmp_path, create_rivals) as scenario:
+        product = (match := scenario.match_text(text)).cheapest_product
+        assert (product.best_offer.listing["title"] if product else None) == bought
+        assert len(match.choices) == (0 if bought else 2)
