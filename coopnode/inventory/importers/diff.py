@@ -79,6 +79,7 @@ class _Finding(Enum):
     PRICE_FALL = auto()
     PRICE_REMOVED = auto()
     OTHER_CURRENCY = auto()
+    OTHER_TAX_BASIS = auto()
     OTHER_SIZE = auto()
     PRICE_PER_GRAM = auto()
     STALE_TIERS = auto()
@@ -102,7 +103,7 @@ class ImportDiff:
         self._findings = Counter[_Finding]()
         self._first_findings: dict[_Finding, Message] = {}
         self._checksums = Counter[_Finding]()
-        """Identifies the products with a finding that always needs a decision."""
+        """Identifies the changes behind each finding that needs a decision even in a feed."""
         self._priced = self._stocked = 0
         self.unknown_skus = 0
 
@@ -184,10 +185,11 @@ class ImportDiff:
         """Record that the file has another spelling of a product's SKU."""
         self._require_decision(_Finding.SIMILAR_SKU, sku)
 
-    def _require_decision(self, finding: _Finding, sku: bytes) -> None:
-        self._checksums[finding] += crc32(sku)
+    def _require_decision(self, finding: _Finding, sku: bytes, *change: str) -> None:
+        self._checksums[finding] += crc32(sku + " ".join(change).encode())
         if self._count_finding(finding):
-            self._first_findings[finding] = Message("{detail}", detail=sku.decode())
+            example = _describe_example(sku, *change) if change else Message("{detail}", detail=sku.decode())
+            self._first_findings[finding] = example
 
     def iter_examples(self) -> Iterator[ListingChange]:
         """Yield the example changes, sorted by kind of change and SKU."""
@@ -225,12 +227,21 @@ class ImportDiff:
                     count=counts[finding],
                     example=self._first_findings[finding],
                 ),
-                (finding.name, self._checksums[finding]) if finding in self._checksums else "",
+                self._get_key(finding),
             )
         if _is_most(withdrawn := self._counts["withdrawn"], product_count):
             yield Message(
                 "{count:,} of your {total:,} products would be withdrawn.", count=withdrawn, total=product_count
             )
+
+    def list_feed_warnings(self, *, is_file: bool) -> list[Message]:
+        """Return the warnings that hold a feed. A shop's API, unlike a file, states what its own buyers pay."""
+        findings = _Finding if is_file else (_Finding.ZERO_PRICE, _Finding.SIMILAR_SKU, _Finding.OTHER_CURRENCY)
+        keys = {self._get_key(finding) for finding in findings} - {""}
+        return [warning for warning in self.iter_warnings(0) if warning.values.get("key") in keys]
+
+    def _get_key(self, finding: _Finding) -> str:
+        return f"{finding.name} {self._checksums[finding]}" if finding in self._checksums else ""
 
     def _check_price(self, sku: bytes, before: ListingRecord, after: ListingRecord) -> None:
         if after.get("price_minor") == 0 != before.get("price_minor"):
@@ -249,6 +260,8 @@ class ImportDiff:
             new = after["price_minor"] * before.get("base_quantity", 1)
             if "price_tiers" in before and "price_tiers" not in after and get_basis(before) != get_basis(after):
                 findings.append(_Finding.TIERS_REMOVED)
+            if old == new and before.get("tax_included", True) != after.get("tax_included", True):
+                self._require_decision(_Finding.OTHER_TAX_BASIS, sku)
             if old and not (old < new * MAX_PRICE_FACTOR and new < old * MAX_PRICE_FACTOR):
                 findings.append(_Finding.PRICE_JUMP)
             elif new < old and new <= old * (1 - PRICE_SHIFT):
@@ -256,6 +269,7 @@ class ImportDiff:
             if old != new and any(tier_minor > after["price_minor"] for _, tier_minor in after.get("price_tiers", ())):
                 findings.append(_Finding.STALE_TIERS)
         for finding in findings:
+            self._checksums[finding] += crc32(sku + f" {after.get('price_minor')} {after.get('currency')}".encode())
             if self._count_finding(finding):
                 old_text, new_text = (
                     price.text if price else "\u2013" for price in map(get_listing_price, (before, after))
@@ -264,10 +278,8 @@ class ImportDiff:
 
     def _check_size(self, sku: bytes, before: ListingRecord, after: ListingRecord) -> None:
         old, new = _get_size(before), _get_size(after)
-        if old and new and old != new and "price_minor" in after and self._count_finding(_Finding.OTHER_SIZE):
-            self._first_findings[_Finding.OTHER_SIZE] = _describe_example(
-                sku, _format_size(before), _format_size(after)
-            )
+        if old and new and old != new and "price_minor" in after:
+            self._require_decision(_Finding.OTHER_SIZE, sku, _format_size(before), _format_size(after))
 
     def _check_new_listing(self, sku: bytes, record: bytes) -> None:
         if b"price_minor\0" in record:
@@ -276,8 +288,8 @@ class ImportDiff:
             return
         listing = unpack(record)
         is_high = listing.get("price_minor", 0) >= MIN_PRICE_PER_GRAM_MINOR * listing.get("base_quantity", 1)
-        if is_high and listing.get("unit") in ("GRM", "MLT") and self._count_finding(_Finding.PRICE_PER_GRAM):
-            self._first_findings[_Finding.PRICE_PER_GRAM] = Message("{detail}", detail=sku.decode())
+        if is_high and listing.get("unit") in ("GRM", "MLT"):
+            self._require_decision(_Finding.PRICE_PER_GRAM, sku)
 
     def _check_stock(self, sku: bytes, before: StockRecord | None, after: StockRecord | None) -> None:
         old_milli = 0 if before is None else before.quantity_milli or 0
@@ -325,6 +337,7 @@ def _describe_finding(finding: _Finding) -> Message:
         _Finding.PRICE_FALL: Message("Most prices would fall by a quarter or more. Are these your cost prices?"),
         _Finding.PRICE_REMOVED: Message("A price would be removed."),
         _Finding.OTHER_CURRENCY: Message("A price would change its currency."),
+        _Finding.OTHER_TAX_BASIS: Message("A price would keep its amount, but change between net and gross."),
         _Finding.OTHER_SIZE: Message("The unit or pack size that a price and its stock refer to would change."),
         _Finding.PRICE_PER_GRAM: Message("A price would be for a single gram or milliliter. Is the pack size missing?"),
         _Finding.TIERS_REMOVED: Message("Quantity discounts would be removed, because the price has a new basis."),

@@ -98,12 +98,12 @@ def plan_feed_run(
     current_count = previous_count - len(removed_listings) if is_incremental else report.imported
     impact = replace(impact, before=previous_count, read=current_count, removed=len(removed_listings) + len(paused))
     preview = diff.to_preview()
-    doubts = [*doubts, *(warning for warning in diff.iter_warnings(0) if warning.values.get("key"))]
-    impact = replace(impact, doubts=list(map(_get_doubt_id, doubts)))
-    confirmed = {*_load_confirmed_doubts(tx, feed), *(accepted.doubts if accepted else ())}
+    warnings = diff.list_feed_warnings(is_file=source.shop_sync is None)
+    impact = replace(impact, doubts=list(map(_get_doubt_id, doubts)), warnings=list(map(_get_doubt_id, warnings)))
+    confirmed = {*_load_confirmed_doubts(tx, feed), *((*accepted.doubts, *accepted.warnings) if accepted else ())}
     if not any(doubt_id.startswith(_LAYOUT_CHANGED) for doubt_id in confirmed):  # the first layout is no change
         doubts = [doubt for doubt in doubts if doubt.id != _LAYOUT_CHANGED]
-    open_doubts = [doubt for doubt in doubts if _get_doubt_id(doubt) not in confirmed]
+    open_doubts = [doubt for doubt in doubts + warnings if _get_doubt_id(doubt) not in confirmed]
     reasons = [*open_doubts, *filter(None, [check_impact(impact, accepted)])]
     hold_reason = (None if is_incremental else _check_bad_rows(report)) or (reduce(_join, reasons) if reasons else None)
     if dry_run:
@@ -160,7 +160,7 @@ async def apply_feed_plan(
             raise NotFoundError("The feed was removed during the run. Nothing was changed.")
         tx.table(FeedTable).release_records(feed.name, plan.removed)
         claim(0, tx)
-        confirmed = sorted({*_load_confirmed_doubts(tx, feed), *plan.impact.doubts})
+        confirmed = sorted(plan.impact.doubts)  # A question that goes away and comes back is asked again.
         tx.meta.set(CONFIRMED_DOUBTS_PREFIX + feed.name, json.dumps(confirmed).encode() if confirmed else None)
         request = CommitImport(plan_id, feed.name, source.report, b"", msgspec.msgpack.encode(deduction))
         return import_operations.commit_import(tx, context, request)
@@ -197,8 +197,8 @@ def _preview_draft(
 
 
 def ask_about_layout(layout_id: str) -> Message:
-    """Return the question that holds a feed if it has only been published with other layouts."""
-    return with_key(Message("The file's format or columns have changed."), layout_id)
+    """Return the question that holds a feed if it was last published with another layout."""
+    return with_key(Message("The file's format, currency, tax basis or columns have changed."), layout_id)
 
 
 _LAYOUT_CHANGED = ask_about_layout("").id

@@ -37,7 +37,9 @@ class FeedImpact:
     sold_out: int = 0
     """Stock levels that were not zero and are now zero or missing."""
     doubts: Sequence[str] = ()
-    """Identifies the questions about the file, such as an unread currency column. Each is confirmed only once."""
+    """Identifies the questions about the file, such as an unread currency column. Confirmed while they last."""
+    warnings: Sequence[str] = ()
+    """Identifies the implausible changes to prices and SKUs. Confirmed for one sync."""
 
     def is_within(self, accepted: FeedImpact) -> bool:
         """Return whether no count of removals, price jumps or sellouts exceeds what the seller has confirmed."""

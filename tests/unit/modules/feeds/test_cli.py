@@ -54,7 +54,10 @@ def test_running_node_follows_file_changes(member: NodeCli) -> None:
         wait_until(lambda: "needs confirmation" in member.invoke("feed", "list").stdout)
         assert "prices have dropped" in member.invoke("status").stdout
         (listed,) = member.run_json("feed", "list")["feeds"]
-        assert listed["error_message"] == "2 of 2 prices have dropped by 90 % or more."
+        assert listed["error_message"] == (
+            "A price would triple or fall to a third. Products affected: 2, such as A1 (from 4.20 EUR to 0.04 EUR). "
+            "2 of 2 prices have dropped by 90 % or more."
+        )
         assert "coopnode feed accept till" in member.invoke("feed", "log", "till").stderr
         assert "Published: 0 new, 2 changed, 0 removed" in member.invoke("feed", "accept", "till").stdout
     assert member.run_json("feed", "log", "till")["runs"][0]["status"] == "published"

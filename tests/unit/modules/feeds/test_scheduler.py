@@ -87,7 +87,7 @@ async def test_manually_added_product_is_never_removed(member: FeedHarness) -> N
 async def test_product_belongs_to_first_feed_that_imports_it(member: FeedHarness) -> None:
     member.add_feed(member.write_csv(*make_rows(4)))
     await member.run_feed()
-    member.add_feed(member.write_csv("a000,Other,1.00,99", "z,New,1.00,5", name="second.csv"), name="second")
+    member.add_feed(member.write_csv("a000,Other,9.00,99", "z,New,1.00,5", name="second.csv"), name="second")
     second = await member.run_feed("second")
     assert (second.new, second.foreign_records) == (1, 2)
     assert member.stock()["a000"] == "1"
@@ -131,6 +131,7 @@ async def test_broken_export_is_published_without_safety_checks(
     member.add_feed(member.write_csv(*make_rows(10)))
     await member.run_feed()
     monkeypatch.setattr("coopnode.modules.feeds.apply_changes.check_impact", lambda *_: None)
+    monkeypatch.setattr("coopnode.inventory.importers.diff.ImportDiff.iter_warnings", lambda *_: ())
     member.write_csv(*BROKEN_EXPORTS[case])
     assert (await member.run_feed()).status is FeedRunStatus.PUBLISHED
 
@@ -501,3 +502,42 @@ async def test_each_new_zero_price_similar_sku_and_note_holds_the_feed(member: F
         assert (run.status, question in str(run.error_message)) == (FeedRunStatus.NEEDS_CONFIRMATION, True)
         await member.run_feed(accept=True)
         assert (await member.run_feed()).status is FeedRunStatus.UNCHANGED
+
+
+@pytest.mark.parametrize(
+    ("text", "old", "new", "question"),
+    [
+        ("sku,title,price,currency\na,Tea,10,{}", "EUR", "CZK", "its currency"),
+        ("sku,title,price\na,Tea,10{}", " CHF", "", "its currency"),
+        ("sku,title,price\na,Sofa,{}\nb,Jam,3\nc,Oil,4", "1299", "12.99", "fall to a third"),
+        ("sku,title,price\na,Tea,{0}\nb,Jam,{0}\nc,Oil,{0}", "10", "6", "cost prices"),
+        ("sku,title,price,unit\na,Tea,2,{}", "100 g", "kg", "unit or pack size"),
+        ("sku,title,price,base_quantity\na,Nail,2,{}", "1", "100", "fall to a third"),
+        ("sku,title,price,tax_included\na,Tea,2,{}", "no", "yes", "net and gross"),
+        ("{}sku,title,price\na,Tea,2", "Prices plus VAT\n", "", "have changed"),
+        ("sku,title,price,Pénznem\na,Tea,2,{0}\nb,Jam,3,{0}", "euró", "forint", "forint"),
+        ("sku,title,price\na,Tea,{}", "2", "0", "price of 0"),
+    ],
+)
+async def test_doubtful_price_holds_the_feed_every_time(
+    member: FeedHarness, text: str, old: str, new: str, question: str
+) -> None:
+    member.add_feed(file := member.write_csv())
+    for _ in range(2):
+        file.write_text(text.format(old))
+        await member.run_feed()
+        await member.run_feed(accept=True)
+        published = member.published_listings()
+        file.write_text(text.format(new))
+        assert question in str((await member.run_feed()).error_message)
+        assert member.published_listings() == published
+        await member.run_feed(accept=True)
+        assert (await member.run_feed()).status is FeedRunStatus.UNCHANGED
+
+
+async def test_confirmation_covers_only_the_price_that_was_shown(member: FeedHarness) -> None:
+    member.add_feed(file := member.write_csv())
+    for price in (100, 30, 20):
+        file.write_text(f"sku,title,price\na,Tea,{price}\n")
+        await member.run_feed(accept=price == 20)
+    assert member.published_listings()["a"]["price_minor"] == 10_000
