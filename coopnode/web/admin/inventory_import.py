@@ -93,26 +93,20 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def continue_locked(request: web.Request, form: Form) -> web.StreamResponse:
         file = next(iter(get_upload_dir().glob("*")), None)
-        if file is None or file.name != form.get("file"):
+        if file is None or _identify_upload(file) != form.get("file"):
             return await render(request, {"errors": FormErrors.of(i18n._("Please upload the file again."))}, 400)
         if "column-0" in form:
             try:
                 await asyncio.to_thread(_save_column_mapping, admin, file, form)
             except ParseError as error:
                 error_message = Message("{reason:sentence}", reason=error).translate()
-                return await render(
-                    request,
-                    {
-                        **await asyncio.to_thread(_get_column_mapping, admin, file),
-                        "errors": FormErrors.of(error_message),
-                    },
-                    400,
-                )
+                values = await asyncio.to_thread(_get_column_mapping, admin, file, form)
+                values |= {"file": form["file"], "options": parse_options(form), "errors": FormErrors.of(error_message)}
+                return await render(request, values, 400)
         return await process_file(request, file, form)
 
-    async def process_file(request: web.Request, file: Path, form: Form) -> web.StreamResponse:
-        data_dir = node.context.data_dir
-        options = ImportOptions(
+    def parse_options(form: Form) -> ImportOptions:
+        return ImportOptions(
             node.context.config.currency,
             keep_going=form.get("skip_bad_rows") == "1",
             is_complete=form.get("complete") == "1",
@@ -120,10 +114,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             allow_free=form.get("allow_free") == "1",
         )
 
+    async def process_file(request: web.Request, file: Path, form: Form) -> web.StreamResponse:
+        data_dir, options = node.context.data_dir, parse_options(form)
+
         def confirm(outcome: ImportOutcome) -> bool:
             return form.get("confirmed") == _hash_questions(outcome)
 
-        values: Json = {"file": file.name, "options": options}
+        values: Json = {"file": _identify_upload(file), "options": options}
         try:
             outcome = await run_locked(
                 request, lambda execute: runner.run_import(execute, data_dir, file, options, confirm)
@@ -174,24 +171,33 @@ def _hash_questions(outcome: ImportOutcome) -> str:
     return hashlib.sha256("\n".join(map(str, outcome.questions)).encode()).hexdigest()[:32]
 
 
-def _get_column_mapping(admin: AdminAuth, file: Path) -> Json:
+def _identify_upload(file: Path) -> str:
+    """Tell an upload from a later one with the same name, which the seller has not reviewed."""
+    return str(file.stat().st_mtime_ns)
+
+
+def _parse_mapping(columns: tuple[str, ...], form: Form) -> dict[str, str]:
+    return {column: form.get(f"column-{index}", "") for index, column in enumerate(columns)}
+
+
+def _get_column_mapping(admin: AdminAuth, file: Path, form: Form | None = None) -> Json:
     """Return the template context for mapping an uploaded file's columns to listing fields, with suggestions."""
     saved_mappings = import_pipeline.load_column_mappings(admin.node.context.data_dir)
     try:
         table = open_table(file, saved_mappings)
     except UnreadableFileError:
-        return {"file": file.name}  # not tabular: the format defines the fields
-    mapping = saved_mappings(table.names)
+        return {}  # not tabular: the format defines the fields
+    mapping = _parse_mapping(table.columns, form) if form else saved_mappings(table.names)
     if mapping is None and has_vendor_format(table):
-        return {"file": file.name}
-    return {"file": file.name, "columns": column_mapping.suggest_mapping(table, mapping)}
+        return {}
+    return {"columns": column_mapping.suggest_mapping(table, mapping)}
 
 
 def _save_column_mapping(admin: AdminAuth, file: Path, form: Form) -> None:
     """Save the submitted column mapping. Raises ParseError if it is invalid."""
     data_dir = admin.node.context.data_dir
     table = open_table(file, saved := import_pipeline.load_column_mappings(data_dir))
-    mapping = {column: form.get(f"column-{index}", "") for index, column in enumerate(table.columns)}
+    mapping = _parse_mapping(table.columns, form)
     column_mapping.validate_mapping(mapping)
     is_native = native_csv.matches_format(table.names) and mapping == column_mapping.get_native_mapping(table)
     if saved(table.names) or not is_native or column_mapping.propose_mapping(table):  # else it would be a new layout

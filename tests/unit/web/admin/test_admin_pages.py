@@ -374,6 +374,9 @@ async def test_import_asks_for_column_mapping_and_previews(node: RunningNode, me
     name = re.findall(r'name="file" value="([^"]+)"', mapping_response.text)[0]
     form = {"form": member.form, "file": name, "column-0": "sku", "column-1": "", "column-2": ""}
     assert "One column must be mapped to the product name" in parse_page(await send("/continue", form), 400).text
+    rejected = await send("/continue", form | {"column-2": "brand", "complete": "1"})
+    assert 'value="brand" selected' in rejected.text
+    assert re.search(r'name="complete"[^>]* checked', rejected.text)
     preview = await send("/continue", form | {"column-1": "title", "preview": "1"})
     rendered = parse_page(preview).text
     assert all(text in rendered for text in ("What buyers will see", "Bem (frisch)", "No column is read as the price"))
@@ -388,6 +391,17 @@ async def test_import_asks_for_column_mapping_and_previews(node: RunningNode, me
     again = upload_form(member, b"Nr;Warenbezeichnung;Bem\n2;Meersalz;\n", preview="1")
     rendered = parse_page(await send("", again)).text
     assert "1 changed · 0 withdrawn · 0 unchanged · 1 not in the file" in rendered.replace("\n", " ")
+
+
+async def test_import_continues_only_with_the_previewed_upload(node: RunningNode, member: AdminSession) -> None:
+    headers, uploads = {"Cookie": member.cookie, "Origin": node.url}, []
+    for price in (b"24", b"2"):
+        form = upload_form(member, b"sku,title,base_quantity,price\nA,Nail,100," + price, preview="1")
+        response = await node.request("POST", "/admin/stock/import", data=form, headers=headers)
+        uploads += re.findall(r'name="file" value="([^"]+)"', response.text)
+    assert "€2.00 per 100" in parse_page(response).text
+    assert (await member.post_form("/admin/stock/import/continue", file=uploads[0])).status == 400
+    assert (await node.perform(rpc(ListInventory)))["total"] == 0
 
 
 async def test_import_asks_for_confirmation_and_can_be_undone(node: RunningNode, member: AdminSession) -> None:
