@@ -3,27 +3,30 @@
 from __future__ import annotations
 
 import zipfile
+from collections.abc import Sequence
 from pathlib import Path
 
 _OPENDOCUMENT = "urn:oasis:names:tc:opendocument:xmlns"
 
 
-def write_ods(path: Path, rows: list[tuple[str | float, ...]]) -> Path:
-    """Write a minimal OpenDocument spreadsheet."""
+def write_ods(path: Path, rows: list[tuple[str | float, ...]], **sheets: Sequence[tuple[str | float, ...]]) -> Path:
+    """Write a minimal OpenDocument spreadsheet with `rows` in its first sheet, followed by the named `sheets`."""
 
     def format_cell(value: str | float) -> str:
         kind = f'"float" office:value="{value}"' if not isinstance(value, str) else '"string"'
         return f"<table:table-cell office:value-type={kind}><text:p>{value}</text:p></table:table-cell>"
 
-    body = "".join(f"<table:table-row>{''.join(map(format_cell, row))}</table:table-row>" for row in rows)
+    tables = ""
+    for name, sheet in {"Sheet1": rows, **sheets}.items():
+        body = "".join(f"<table:table-row>{''.join(map(format_cell, row))}</table:table-row>" for row in sheet)
+        tables += f'<table:table table:name="{name}">{body}</table:table>'
     namespaces = " ".join(f'xmlns:{name}="{_OPENDOCUMENT}:{name}:1.0"' for name in ("office", "table", "text"))
     with zipfile.ZipFile(path, "w") as archive:
         archive.writestr("mimetype", "application/vnd.oasis.opendocument.spreadsheet")
         archive.writestr("META-INF/manifest.xml", f'<manifest:manifest xmlns:manifest="{_OPENDOCUMENT}:manifest:1.0"/>')
         archive.writestr(
             "content.xml",
-            f"<office:document-content {namespaces}><office:body><office:spreadsheet>"
-            f'<table:table table:name="Sheet1">{body}</table:table>'
+            f"<office:document-content {namespaces}><office:body><office:spreadsheet>{tables}"
             "</office:spreadsheet></office:body></office:document-content>",
         )
     return path

@@ -31,6 +31,8 @@ def choose_column_mapping(data_dir: DataDirectory, file: Path, changes: Sequence
     if not changes and saved_mapping(table.names) is None and has_vendor_format(table):
         output.print_note(f"{file.name} has a known format and needs no mapping. To override it, use --column.")
         return
+    if file.with_name(sidecar := file.name + import_pipeline.SIDECAR_SUFFIX).exists():
+        raise InvalidInputError("The columns are mapped by {name}. Edit or remove that file.", name=sidecar)
     suggestions = column_mapping.suggest_mapping(table, saved_mapping(table.names))
     mapping = {column: suggestion.field for column, suggestion in zip(table.columns, suggestions, strict=True)}
     for change in changes:
@@ -57,7 +59,7 @@ def _apply_change(mapping: dict[str, str], change: str) -> None:
     from coopnode.inventory.importers.column_mapping import FIELD_LABELS, IGNORED, REPEATABLE_FIELDS, UNDECIDED
 
     name, equals, field = change.rpartition("=")
-    column, field = " ".join(name.split()).casefold(), field.strip().casefold()
+    column, field = " ".join(name.split()).casefold(), "_".join(field.casefold().split())
     if not equals or column not in mapping:
         raise InvalidInputError(
             "'{change}' does not name a column: use COLUMN=FIELD, such as VK=price.", change=change[:60]

@@ -62,6 +62,8 @@ def import_inventory(
 
     state.data_dir.check_exists()
     _check_readable(file)
+    if (interactive or changes) and format_name != "auto":
+        raise click.UsageError("--format fixes the columns, so it cannot be combined with --map or --column.")
     currency_code = currency or state.load_config().currency
     if not re.fullmatch("[A-Z]{3}", currency_code):
         raise InvalidInputError("'{currency}' is not a currency code such as EUR.", currency=currency_code[:40])

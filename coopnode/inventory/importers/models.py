@@ -98,6 +98,8 @@ class ImportedListing:
 
     For example, a shop's export with an empty description column, `PRICE_FIELDS` or `ALL_FIELDS`.
     """
+    replaced_price: ListingRecord | None = field(default=None, compare=False)
+    """The regular price, if a sale without dates has taken its place in `listing`. Only for the seller's review."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,6 +137,10 @@ class WithdrawnRow(SkippedRow):
     """A product that the file marks as deleted, hidden or a draft. It is unpublished, or skipped if it is unknown."""
 
     sku: str = field(kw_only=True)
+
+
+class ReplacedSku(WithdrawnRow):
+    """A SKU that is withdrawn because its rows are imported under other SKUs. No row is skipped."""
 
 
 class UnreadColumn(Struct, frozen=True):

@@ -63,7 +63,7 @@ def iter_valid_records(
         elif isinstance(row, models.BadRow):
             report.add_bad_row(row.describe())
         else:
-            report.skipped += 1
+            report.skipped += not isinstance(row, models.ReplacedSku)
             if context:
                 context.report_remark(row.cause, row.row)
         yield from records

@@ -215,7 +215,9 @@ class ProductRowParser:
             else self._parse_stock(row)
         )
         line = None if row.line == row.number else row.line
-        return ImportedListing(sku, listing, stock, row.number, line, dated_prices, complete)
+        return ImportedListing(
+            sku, listing, stock, row.number, line, dated_prices, complete, self._prices.replaced_price
+        )
 
     def _drop_worded_price(self, row: TableRow) -> bool:
         """Clear a price such as "on request", and return whether there was one."""

@@ -13,6 +13,7 @@ from contextlib import suppress
 from datetime import UTC, date, datetime
 from functools import partial
 from hashlib import sha256
+from itertools import islice
 from pathlib import Path
 from zlib import crc32
 
@@ -37,9 +38,12 @@ from coopnode.inventory.importers.patches import encode_rows
 from coopnode.inventory.importers.tables import RawRow, TableSource
 from coopnode.inventory.importers.unread_columns import ask_about_columns
 from coopnode.inventory.rpc_schemas import ImportReport, ImportSample
+from coopnode.protocol.catalog.listings import ListingRecord
 
 MAX_UNREAD_COLUMNS = 200
 MAX_SAVED_ANSWERS = 10_000
+_MAX_DISCOUNT_FACTOR = 10
+_LABEL_ROWS = 200
 _SAMPLE_POSITIONS = frozenset({1, 2, 3, 20, 100})
 _TAX_BASES = {
     True: Message("including tax"),
@@ -84,15 +88,16 @@ class FileReading:
         # A program's export has as many numbered columns as its products need.
         columns = [name for name in columns if self._is_plain or not re.search(r"\d", name)]
         mapping = sorted(pair for pair in (self._file.mapping or {}).items() if pair[1])
-        terms = (self._context.noted_currency, self._context.tax_included) if self._context.applied_notes else ()
-        self.layout_id = _hash(self.format_name, columns, mapping, *terms)
+        self._header_id = _hash(self.format_name, columns)
+        self.layout_id = f"{self._header_id}:{_hash(mapping, self._context.currency, self._context.tax_included)}"
+        """Saved with the answers, but only the last one for each header."""
         is_own_export = self.format_name == "ndjson" or "image_hashes" in columns
         rows = self._watch(datetime.fromtimestamp(now_ms / 1_000, UTC).date(), options.allow_free or is_own_export)
         self.records = pipeline.iter_valid_records(rows, report, now_ms, self._context)
 
     def _watch(self, today: date, allow_free: bool) -> Iterator[RowResult]:
-        """Pass on the rows, keep samples, and report prices that are zero or have ended."""
-        position = zero_count = checksum = 0
+        """Pass on the rows, keep samples, and report prices that are zero, nearly zero or have ended."""
+        position = zero_count = checksum = discount_checksum = 0
         for row in self._file.rows:
             if isinstance(row, ImportedListing):
                 if (position := position + 1) in _SAMPLE_POSITIONS:
@@ -110,6 +115,14 @@ class FileReading:
                         ),
                         checksum,
                     )
+                elif price and (row.replaced_price or row.dated_prices or "price_tiers" in row.listing):
+                    if _has_extreme_discount(row, today):
+                        discount_checksum += crc32(row.sku.encode(errors="replace"))
+                        doubt = Message(
+                            "A sale or quantity price is 90 % or more below the regular price, as for '{sku}'.",
+                            sku=row.sku[:64],
+                        )
+                        self._context.doubts["discount"] = with_key(doubt, discount_checksum)
                 elif price is None and row.dated_prices:
                     last_day = max((dated.valid_until or date.max).toordinal() for dated in row.dated_prices)
                     if last_day < today.toordinal():
@@ -145,15 +158,23 @@ class FileReading:
     def _ask_about_layout(self, table: TableSource, unread: list[str]) -> Iterator[Message]:
         # Tables without a header cannot be told apart, so an earlier answer may have been about another one.
         has_header = any(not name.startswith("#") for name in table.columns)
-        if (mapping := self._file.mapping) and (self._is_new("mapping") or not has_header):
+        is_changed = any(key.startswith(self._header_id) and key != self.layout_id for key in self._answers)
+        if is_changed:
+            self._answers[self.layout_id] = False
+            yield with_key(
+                Message("The last file with these columns had another mapping, currency or tax basis."), self.layout_id
+            )
+        if (mapping := self._file.mapping) and (self._is_new("mapping") or is_changed or not has_header):
             pairs = (f"{name} → {mapping[name.casefold()]}" for name in table.header if mapping.get(name.casefold()))
             yield with_key(
                 Message("This layout is new. Its columns are read as: {columns}.", columns=_join(pairs)), self.layout_id
             )
             if "title" in mapping.values() and {"price", SIZE_PRICE_FIELD}.isdisjoint(mapping.values()):
                 yield with_key(Message("No column is read as the price."), self.layout_id)
-        examples = _find_examples(table, [name for name in unread if _hash(self.layout_id, name) not in self._answers])
-        if names := sorted(filter(self._is_new, examples)):
+        parts = _identify_columns(table, [name for name in unread if _hash(self.layout_id, name) not in self._answers])
+        unconfirmed = [name for name, part in parts.items() if _hash(self.layout_id, part) not in self._answers]
+        examples = _find_examples(table, unconfirmed)
+        if names := sorted(filter(self._is_new, (parts[name] for name in examples))):
             columns = _join(f"{name} ({example[:30]})" for name, example in examples.items())
             yield with_key(
                 Message("These columns have values, but are not read: {columns}.", columns=columns), _hash(names)
@@ -192,7 +213,8 @@ class FileReading:
         if self._table and not all(self._answers.values()):
             if self._file.mapping:
                 pipeline.save_column_mapping(self._data_dir, self._table.columns, self._file.mapping)
-            write_durably(self._data_dir.layouts, "\n".join(list(self._answers)[-MAX_SAVED_ANSWERS:]).encode())
+            answers = [*(key for key in self._answers if not key.startswith(self._header_id)), self.layout_id]
+            write_durably(self._data_dir.layouts, "\n".join(answers[-MAX_SAVED_ANSWERS:]).encode())
 
     def build_samples(self) -> list[ImportSample]:
         """Return a few products with the cells that they come from."""
@@ -215,30 +237,65 @@ class FileReading:
         return list(samples.values())
 
 
+def _has_extreme_discount(row: ImportedListing, today: date) -> bool:
+    listing, regular = row.listing, row.replaced_price or row.listing
+    base = listing.get("base_quantity", 1)
+    prices = [(listing["price_minor"], base), *((minor, base) for _, minor in listing.get("price_tiers", ()))]
+    for dated in row.dated_prices or ():
+        if (dated.valid_until or date.max).toordinal() >= today.toordinal():
+            prices.append((dated.price_minor, dated.base_quantity or base))
+    factor = _MAX_DISCOUNT_FACTOR * regular.get("base_quantity", 1)
+    return any(minor * factor <= regular["price_minor"] * quantity for minor, quantity in prices)
+
+
+def _format_price(listing: ListingRecord, price_minor: int) -> str:
+    return money.format_minor(price_minor, listing["currency"], listing.get("base_quantity", 1))
+
+
 def _describe_offer(row: ImportedListing) -> Iterator[Message]:
     listing = row.listing
     if "price_minor" in listing:
-        price = money.format_minor(listing["price_minor"], listing["currency"], listing.get("base_quantity", 1))
+        price = _format_price(listing, listing["price_minor"])
         amount, unit = money.format_milli(listing.get("pack_milli", 1_000)), listing.get("unit", "C62")
         symbol = units.get_unit_symbol(unit) or (Message("pc.") if unit in ("C62", "H87") else unit)
         yield Message("{price} for {amount} {unit}", price=price, amount=amount, unit=symbol)
+        if regular := row.replaced_price:
+            yield Message("sale price, instead of {price}", price=_format_price(regular, regular["price_minor"]))
         yield _TAX_BASES[listing.get("tax_included")]
+        for quantity, price_minor in listing.get("price_tiers", [])[:3]:
+            detail = f"≥ {quantity}: {_format_price(listing, price_minor)}"
+            yield Message("{detail}", detail=detail)
     else:
         yield Message("no price in the file")
     for dated in (row.dated_prices or ())[:3]:
         price = money.format_minor(dated.price_minor, dated.currency, dated.base_quantity or 1)
         detail = f"{price} ({dated.valid_from or '…'} \u2013 {dated.valid_until or '…'})"
-        yield Message("{detail}", detail=detail)
+        yield Message("sale price: {price}", price=detail) if dated.is_sale else Message("{detail}", detail=detail)
     if "deposit_minor" in listing and "currency" in listing:
         yield Message("deposit: {price}", price=money.format_minor(listing["deposit_minor"], listing["currency"]))
     if "tax_bp" in listing:
         yield Message("tax rate {percent} %", percent=money.format_tax_rate(listing["tax_bp"]))
+    if "tax_class" in listing:
+        yield Message("tax class: {name}", name=listing["tax_class"])
     if counts := [level.quantity_milli for level in row.stock if level.quantity_milli is not None]:
         yield Message("stock: {quantity}", quantity=" + ".join(map(money.format_milli, counts)))
     elif row.stock:
         yield Message("In stock") if row.stock[0].available else Message("Sold out")
     else:
         yield Message("no stock in the file")
+
+
+def _identify_columns(table: TableSource, names: list[str]) -> dict[str, str]:
+    """Return what is confirmed about unread columns: the name, and a word that all rows repeat, such as a currency."""
+    raw_rows = islice(table.iter_raw_rows(), _LABEL_ROWS) if names else ()
+    rows = [row.cells for row in raw_rows if isinstance(row, RawRow) and row.number > table.header_row]
+    rows = [cells for cells in rows if len(cells) - cells.count("") > 1]
+    parts = {name: name for name in names}
+    for index, name in enumerate(table.header):
+        values = {cells[index] for cells in rows if index < len(cells)} if name in parts else set()
+        if len(values) == 1 and not re.search(r"\d", word := values.pop()):
+            parts[name] += f"\0{word}"
+    return parts
 
 
 def _find_examples(table: TableSource, names: list[str]) -> dict[str, str]:

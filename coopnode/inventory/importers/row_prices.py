@@ -55,6 +55,8 @@ class RowPriceParser:
         self._has_sales = any(name in names for name in _SALE_FIELDS)
         self._is_plain = not (self._terms or self._has_sales or is_export or column.tax_included is not None)
         self._plain_prices: dict[object, ListingRecord] = {}
+        self.replaced_price: ListingRecord | None = None
+        """`ImportedListing.replaced_price` for the last row."""
 
     def add_prices(self, row: TableRow, listing: ListingRecord) -> tuple[DatedPrice, ...] | None:
         """Add the price and its terms to `listing` and return the dated prices. Raises ParseError."""
@@ -94,12 +96,14 @@ class RowPriceParser:
     ) -> tuple[DatedPrice, ...] | None:
         price = self._parse_cell(row, "price", self._parse_regular_amount, currency) if row.get("price") else None
         sale = self._parse_sale(row, price, currency)
-        start = end = None
+        tax = listing.get("tax_included"), listing.get("tax_bp")
+        start = end = self.replaced_price = None
         if sale is not None:
             start, end = (self._parse_cell(row, name, self._parse_date) for name in ("sale_from", "sale_until"))
         if sale is not None and price is not None and not (start or end):
+            if sale < price:
+                self.replaced_price = listing | round_price(price, currency, *tax)
             price, sale = min(price, sale), None
-        tax = listing.get("tax_included"), listing.get("tax_bp")
         if price is not None:
             listing |= round_price(price, currency, *tax)
             self._add_tiers(row, listing, currency)
@@ -122,6 +126,9 @@ class RowPriceParser:
         )
         if price is None or not (percent or amount):
             return None
+        if 0 < percent < 1 and "%" not in row.get("discount_percent") and not self._is_export:
+            doubt = Message("A discount of {number} is read as {number} %, not as a fraction.", number=str(percent))
+            self._context.report_doubt("fraction", doubt)
         sale = price - amount if amount else price * (1 - percent / 100)
         if sale < 0:
             raise ParseError("has a negative price")

@@ -17,7 +17,9 @@ MAX_PLAIN_KEYS = 20_000
 """So many keys are kept in a dict, which is several times faster."""
 _SHARD_COUNT = 2_048
 """Keeps each sorted array short enough to insert into."""
-_NO_SEPARATORS = str.maketrans("", "", "-_ ./")
+_DASHES_AND_SPACES, _INVISIBLE = "\u2010\u2011\u2012\u2013\u2014\u2212\xa0\u2009\u202f", "\xad\u200b\u2060\ufeff"
+_PLAIN_SEPARATORS = str.maketrans(_DASHES_AND_SPACES, "-" * len(_DASHES_AND_SPACES), _INVISIBLE)
+_NO_SEPARATORS = str.maketrans("", "", "-_ ./" + _DASHES_AND_SPACES + _INVISIBLE)
 _SEPARATOR = re.compile(rb"[-_ ./](?:(?!\d)|(?<!\d.))")
 """Between two digits, a separator matters: 1-11 is not 11-1."""
 
@@ -29,7 +31,7 @@ def normalize_sku(key: bytes) -> bytes:
     prefix, _, rest = key.partition(b"-")
     if prefix.isalpha() and rest.isalnum():  # The commonest pattern needs no regular expression.
         return (prefix + rest).lower()
-    folded = key.lower() if key.isascii() else key.decode().casefold().encode()
+    folded = key.lower() if key.isascii() else key.decode().casefold().translate(_PLAIN_SEPARATORS).encode()
     return _SEPARATOR.sub(b"", folded.removesuffix(b".0")).lstrip(b"0")
 
 

@@ -23,6 +23,7 @@ import msgspec
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers import spreadsheet_worker
 from coopnode.inventory.importers.archives import TemporaryPath
+from coopnode.inventory.importers.column_names import describe_price_column
 from coopnode.inventory.importers.models import SHEET_ROWS, BadRow, ReadContext
 from coopnode.inventory.importers.spreadsheet_worker import WorkerExitCode
 from coopnode.inventory.importers.tables import (
@@ -83,6 +84,9 @@ class SpreadsheetTable(TableSource):
             if header := self.used.get(index):
                 for row, cells in _iter_rows(self.directory, index, sheet):
                     context.report_note(cells if row < header.row else cells[len(header.columns) :])
+                terms = describe_price_column(sheet.name, context.currency)
+                if terms.currency not in ("", context.currency) or terms.tax_included is False:
+                    context.report_note([sheet.name])
                 for comment in sheet.comments:
                     context.report_note([comment])
                 if len(self.sheets) > 1:
@@ -91,6 +95,9 @@ class SpreadsheetTable(TableSource):
             elif sheet.header is None:
                 context.report_remark(Message("Sheet '{sheet}' was skipped: it is hidden or empty.", sheet=sheet.name))
             else:
+                if len(sheet.header.names) <= 2:  # a cover sheet, whose terms may change
+                    for _, cells in islice(_iter_rows(self.directory, index, sheet), MAX_HEADER_ROW):
+                        context.report_note(cell for cell in cells if any(map(str.isalpha, cell)))
                 context.omissions.append(
                     Message(
                         "Sheet '{sheet}' is skipped: it has other columns ({columns}). To import it, hide the others.",

@@ -15,7 +15,7 @@ from typing import TypeAlias
 from coopnode.common.i18n import Message
 from coopnode.common.money import detect_decimal_separator
 from coopnode.common.text import slugify
-from coopnode.inventory.importers.models import BadRow, ImportFormat, ReadContext, RowResult
+from coopnode.inventory.importers.models import BadRow, ImportFormat, ReadContext, ReplacedSku, RowResult
 from coopnode.inventory.importers.product_rows import ProductRowParser, RowRules
 from coopnode.inventory.importers.tables import UNREAD, TableHeader, TableRow, TableSource
 
@@ -169,7 +169,9 @@ def _separate_variants(rows: Iterable[PreparedRow]) -> Iterator[PreparedRow]:
         for sku, variants in by_sku.items():
             suffixes = [row.get("token") or row.get("variant_name") for row in variants]
             if len(set(suffixes)) > 1:
-                yield variants[0].to_withdrawn_row(sku, Message("a shared SKU is replaced by one for each variant"))
+                yield ReplacedSku(
+                    variants[0].number, Message("a shared SKU is replaced by one for each variant"), sku=sku
+                )
                 for row, suffix in zip(variants, suffixes, strict=True):
                     row.cells.update(sku=slugify(sku, suffix), variant_of=row.get("variant_of") or sku)
         yield from group

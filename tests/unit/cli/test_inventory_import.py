@@ -326,3 +326,24 @@ def test_skipped_rows_are_named_before_the_question(member: NodeCli, monkeypatch
     monkeypatch.setattr(inventory_import, "_can_prompt", lambda: True)
     assert "A totals row" in member.invoke("stock", "import", path, stdin="y\n").stderr
     assert "Tax: added Unit: 1 m²" in " ".join(member.invoke("stock", "show", "A1").stdout.split())
+
+
+def test_only_the_last_confirmed_mapping_and_currency_need_no_question(member: NodeCli) -> None:
+    command = "stock", "import", member.write_file("Nr;Name;A;B\n1;Tea;4,20;3,90\n")
+    for column in "BA":
+        member.run_json(*command, "--column", f"{column}=price", "--yes")
+    member.run_json(*command, "--column", "B=price", "--dry-run")
+    assert "B → price" in member.invoke(*command).stderr
+    member.run_json(*command, "--currency", "CHF", "--yes")
+    member.write_file("Nr;Name;A;B\n2;Jam;4,20;3,90\n")
+    assert "another mapping, currency" in member.invoke(*command).stderr
+    assert member.list_skus() == ["1"]
+
+
+def test_mapping_that_would_be_ignored_is_refused(member: NodeCli) -> None:
+    path = member.write_file("sku,title,price,retail\nA,Tea,2,4\n")
+    command = "stock", "import", path, "--column", "retail=price", "--yes"
+    assert "cannot be combined" in member.invoke(*command, "--format", "plain").stderr
+    Path(f"{path}.columns.toml").write_text('title = "title"\nprice = "price"\n')
+    assert "Edit or remove" in member.run_failing(*command)
+    assert member.list_skus() == []

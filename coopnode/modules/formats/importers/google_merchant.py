@@ -109,7 +109,7 @@ def _parse_listing(origin: TableRow | XmlRecord, item: FeedItemFields, context: 
         raise ParseError("has no SKU")
     for name in item.keys() - _READ_FIELDS:
         context.report_unread(name[:60], is_harmless=_HARMLESS.fullmatch(name) is not None)
-    pricing, dated_prices = _parse_prices(item, context.currency)
+    pricing, dated_prices, replaced_price = _parse_prices(item, context.currency)
     listing: ListingRecord = {
         "title": fields.parse_title(html_to_text(first_value("title"))),
         **pricing,
@@ -132,11 +132,15 @@ def _parse_listing(origin: TableRow | XmlRecord, item: FeedItemFields, context: 
         listing |= parse_size(measure, replace(context, country="US"))  # Google defines gallons and pints as US units
     fields.apply_barcode(first_value("gtin", "upc", "ean"), listing)
     stock = _parse_stock(first_value("availability"), first_value("quantity", "sell_on_google_quantity"))
-    return origin.to_listing(sku, listing, stock, dated_prices, PRICE_FIELDS if pricing else frozenset())
+    row = origin.to_listing(sku, listing, stock, dated_prices, PRICE_FIELDS if pricing else frozenset())
+    row.replaced_price = replaced_price
+    return row
 
 
-def _parse_prices(item: FeedItemFields, currency: str) -> tuple[ListingRecord, tuple[DatedPrice, ...]]:
-    """Return the price and tax fields, and the sale if it has dates."""
+def _parse_prices(
+    item: FeedItemFields, currency: str
+) -> tuple[ListingRecord, tuple[DatedPrice, ...], ListingRecord | None]:
+    """Return the price and tax fields, the sale if it has dates, and otherwise the price that it replaces."""
     regular, sale = (_parse_price(item.get(name, [""])[0], currency) for name in ("price", "sale_price"))
     start, _, end = item.get("sale_price_effective_date", [""])[0].partition("/")
     if not sale.get("price_minor"):  # feed generators write 0.00 for no sale
@@ -148,7 +152,7 @@ def _parse_prices(item: FeedItemFields, currency: str) -> tuple[ListingRecord, t
     rates = {tax.split(":")[2] for tax in item.get("tax", ()) if tax.count(":") == 3}
     if len(rates) == 1 and (rate := rates.pop()):
         pricing["tax_bp"] = fields.parse_tax_bp(rate)
-    return pricing, dated_prices
+    return pricing, dated_prices, regular if regular and regular["price_minor"] != pricing["price_minor"] else None
 
 
 def _parse_price(price: str, currency: str) -> ListingRecord:

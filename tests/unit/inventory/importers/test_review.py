@@ -12,6 +12,7 @@ from coopnode.inventory.importers.tables import UnknownColumnsError
 from coopnode.storage.tables.inventory import InventoryTable
 from tests.support.import_files import read_listings
 from tests.support.members import InMemoryCoop
+from tests.support.spreadsheets import write_ods
 from tests.unit.inventory.importers.importing_shop import ImportingShop
 from tests.unit.inventory.importers.sample_files import listings_by_sku, read_example, summarize_offers, write_file
 
@@ -195,7 +196,14 @@ def test_zero_price_needs_a_decision(shop: ImportingShop) -> None:
 
 @pytest.mark.parametrize(
     ("old", "new", "is_similar"),
-    [("00123", "123", True), ("äb-1", "ÄB 1", True), ("7", "7.0", True), ("1-11", "11-1", False)],
+    [
+        ("00123", "123", True),
+        ("äb-1", "ÄB 1", True),
+        ("7", "7.0", True),
+        ("1-11", "11-1", False),
+        ("A-1", "A\u20131", True),
+        ("A 1", "A\xa01", True),
+    ],
 )
 def test_similar_skus_need_a_decision(shop: ImportingShop, old: str, new: str, is_similar: bool) -> None:
     assert bool(shop.import_text(f"sku,title\n{old},Jam\n{new},Jam\n", dry_run=True).questions) == is_similar
@@ -255,3 +263,53 @@ def test_datanorm_quantity_prices_become_tiers(shop: ImportingShop) -> None:
     assert "surcharges" in ask(shop, text + "Z;N;F;01;1;;;3;+;2;1;500;;1;50;499;\n")
     assert not ask(shop, text + "Z;N;F;01;1;;;1;+;2;1;700;;1;50;499;\nZ;N;F;02;1;;;1;+;2;100;60000;;1;500;99999998;\n")
     assert shop.get_listings()["F"]["price_tiers"] == [[50, 700], [500, 600]]
+
+
+def test_shared_sku_skips_no_row(shop: ImportingShop) -> None:
+    report = shop.import_text("Token,Item Name,Variation Name,SKU,Price\nAA,Tea,Small,T,2\nBB,Tea,Large,T,3\n").report
+    assert (report.imported, report.skipped) == (2, 0)
+
+
+def test_preview_shows_sales_tiers_and_tax_class(shop: ImportingShop) -> None:
+    header = "sku,title,price,sale_price,sale_from,tax_class,price_tiers\n"
+    outcome = shop.import_text(header + "A,Tea,10,7,,,\nB,Jam,10,,,reduced,5: 9\nC,Oil,10,7,2099-01-01,,", dry_run=True)
+    tea, jam, oil = ("; ".join(map(str, sample.terms)) for sample in outcome.samples)
+    assert tea.startswith("7.00 EUR for 1 pc.; sale price, instead of 10.00 EUR")
+    assert "≥ 5: 9.00 EUR; tax class: reduced" in jam
+    assert "sale" not in jam
+    assert "sale price: 7.00 EUR (2099-01-01" in oil
+
+
+@pytest.mark.parametrize(
+    ("text", "question"),
+    [
+        ("sku,title,price,sale_price\nA,Tea,100,0.20", "90 %"),
+        ("sku,title,price,price_tiers\nA,Tea,10,5: 0", "90 %"),
+        ("sku,title,price,discount_percent,sale_from\nA,Tea,10,100,2099-01-01", "90 %"),
+        ("id,title,availability,link,price,sale_price\nA,Tea,in stock,https://a.example/,50 EUR,1 EUR", "90 %"),
+        ("sku,title,price,discount_percent\nA,Tea,100,0.2", "read as 0.2 %"),
+    ],
+)
+def test_implausible_discount_needs_a_decision(shop: ImportingShop, text: str, question: str) -> None:
+    assert question in ask(shop, text)
+
+
+def test_vanished_note_is_confirmed(shop: ImportingShop) -> None:
+    text = "sku;title;price\nB;Jam;4\n"
+    shop.import_text("Prices in CHF\nsku;title;price\nA;Tea;4\n", confirm=True)
+    assert "another mapping, currency" in ask(shop, text)
+    shop.import_text(text, confirm=True)
+    assert not ask(shop, text + "C;Oil;5\n")
+
+
+def test_sheet_names_and_cover_sheets_are_notes(shop: ImportingShop, tmp_path: Path) -> None:
+    def confirm(path: Path) -> str:
+        outcome = runner.run_import(shop.execute, shop.context.data_dir, path, runner.ImportOptions("EUR"), bool)
+        return " ".join(map(str, outcome.questions))
+
+    path, header = tmp_path / "list.ods", ("sku", "title", "price")
+    for name in ("CHF", "Netto", "Fruit", "All", "TOP", "Fishing nets"):
+        questions = confirm(write_ods(path, [], **{name: [header, ("A", "Tea", "4")]}))
+        assert (name in questions) == (name in ("CHF", "Netto"))
+    for terms in ("Ceny s DPH", "Ceny bez DPH"):
+        assert terms in confirm(write_ods(path, [header, ("A", "Tea", 4)], Info=[("Terms",), (terms,)]))
