@@ -92,16 +92,9 @@ test-stories: venv ## buy and sell on PostgreSQL and as a hosted member
 	$(PYTEST) $(PARALLEL) --postgresql tests/e2e/test_checkout.py tests/browser/test_company_story.py $(ARGS)
 	$(PYTEST) $(PARALLEL) --hosted tests/unit/web/admin/test_orders.py tests/unit/web/admin/test_invoices.py $(ARGS)
 
-# The copy keeps stale build output out of the wheel, and is deleted so that only installed files can be found.
 .PHONY: test-wheel
-test-wheel: ## build the wheel, install it without extras and run its demo outside the checkout
-	@set -e; unset PYTHONPATH; work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; mkdir "$$work/source"; \
-	git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$$work/source"; \
-	$(PYTHON) -m venv "$$work/venv"; cd "$$work"; \
-	venv/bin/pip wheel --quiet --disable-pip-version-check --no-deps ./source; rm -r source; \
-	venv/bin/pip install --quiet --disable-pip-version-check --no-compile coopnode-*.whl; \
-	venv/bin/coopnode demo --once
-
+test-wheel: ## rehearse `make release` in build/wheel
+	@$(PYTHON) -m tests.tools.release build/wheel
 .PHONY: lint
 lint: venv ## check style, formatting and import contracts
 	$(BIN)/ruff check --quiet .
@@ -223,10 +216,10 @@ lock: venv ## upgrade requirements.lock and regenerate the list of dependencies
 		$$(sed -n 's/^\([a-z0-9.-]*\)==.*/--no-emit-package \1/p' requirements.lock) --output-file requirements-https.lock
 	$(BIN)/python -m tests.tools.dependencies
 
-.PHONY: sbom
-sbom: venv ## write a CycloneDX software bill of materials to build/sbom.json
-	@mkdir -p build
-	$(BIN)/python -m tests.tools.dependencies build/sbom.json
+.PHONY: release
+release: ## build and try the sdist and wheel; write them to dist/ with a bill of materials and checksums
+	@test -z "$$(git status --porcelain)" || { echo 'Commit your changes first: a release is built from one commit.' >&2; exit 1; }
+	@$(PYTHON) -m tests.tools.release dist
 
 .PHONY: clean
 clean: ## remove build output and caches, but not .venv

@@ -1,15 +1,13 @@
 """Generate the dependency list and the software bill of materials (SBOM).
 
 `make lock` updates requirements.lock and regenerates the dependencies page; a test checks both against setup.cfg. `make
-sbom` builds a CycloneDX SBOM from these two files alone.
+release` builds a CycloneDX SBOM from these two files alone.
 """
 
 from __future__ import annotations
 
 import configparser
-import json
 import re
-import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
 from importlib import metadata
@@ -31,7 +29,7 @@ _PAGE_HEADER = (
     "# Dependencies\n\nPackages installed by `pip install coopnode`. "
     "`requirements.lock` pins versions and hashes;\nthe container image is built from "
     "it. The reason for each direct dependency is in [decisions](decisions.md#dependencies).\n`make lock` "
-    "upgrades to the latest versions; `make sbom` writes a CycloneDX SBOM to build/sbom.json.\n\n| package | "
+    "upgrades to the latest versions; `make release` writes a CycloneDX SBOM.\n\n| package | "
     "version | license | required by |\n|---|---|---|---|\n"
 )
 
@@ -60,7 +58,7 @@ def read_requirements() -> dict[str, str]:
     """Return the minimum version of each requirement in setup.cfg."""
     parser = configparser.ConfigParser()
     parser.read(ROOT / "setup.cfg", "utf-8")
-    rows = (line.strip() for line in parser["options"]["install_requires"].split("\n"))
+    rows = (line.partition(";")[0].strip() for line in parser["options"]["install_requires"].split("\n"))
     return dict(row.split(">=") for row in rows if row and not row.startswith("#"))
 
 
@@ -147,7 +145,4 @@ def _iter_requirements(name: str) -> Iterator[str]:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) > 1:
-        Path(sys.argv[1]).write_text(json.dumps(build_sbom(), indent=1) + "\n", "utf-8")
-    else:
-        write_page()
+    write_page()
