@@ -58,8 +58,10 @@ def convert_heic(data: bytes) -> bytes:
     """
     if data[4:8] != b"ftyp":
         return data
-    import pi_heif  # type: ignore[import-untyped]
-
+    try:
+        import pi_heif
+    except ImportError:  # it has no wheels for Python 3.15
+        raise InvalidInputError("This installation cannot read HEIC photos. Save the photo as JPEG first.") from None
     output = BytesIO()
     try:
         photo = pi_heif.open_heif(BytesIO(data))

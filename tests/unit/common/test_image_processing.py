@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import base64
 import gzip
 import random
+import sys
 from hashlib import sha256
 from io import BytesIO
 from pathlib import Path
@@ -15,12 +17,13 @@ from aiohttp import web
 from PIL import Image
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.image_processing import LARGE_SIZE_PX, get_image_version, resize_image
+from coopnode.common.image_processing import LARGE_SIZE_PX, convert_heic, get_image_version, resize_image
 from coopnode.p2p import image_fetcher
 from coopnode.p2p.address_policy import AddressKind, AddressPolicy
 from coopnode.storage import Transaction
 from coopnode.storage.image_store import ImageStore
 from tests.support.network import LiveNode, run_canary, run_cluster, wait_until
+from tests.support.photos import RED_HEIC
 from tests.unit.web.harness import Record, listing_record
 
 
@@ -211,3 +214,9 @@ def _publish(tx: Transaction, live_node: LiveNode, rows: list[Record]) -> None:
 def test_multi_image_jpeg_is_read() -> None:
     data = make_image(kind="MPO", save_all=True, append_images=[Image.new("RGB", (40, 20))])
     assert Image.open(BytesIO(resize_image(data, 100))).size == (100, 50)
+
+
+def test_heic_without_a_decoder_says_what_to_do(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "pi_heif", None)
+    with pytest.raises(InvalidInputError, match="as JPEG"):
+        convert_heic(base64.b64decode(RED_HEIC))
