@@ -43,6 +43,7 @@ validation:
 nav:
   - Home: index.md
   - tutorial.md
+  - limitations.md
   - Sellers:
       - sellers/admin.md
       - sellers/products.md
@@ -75,6 +76,7 @@ nav:
       - buyers/assistants.md
       - buyers/goal-rooms.md
   - Members:
+      - members/founding.md
       - members/membership.md
       - members/voting.md
       - members/successor.md
@@ -87,7 +89,7 @@ nav:
       - members/partners.md
   - Operators:
       - operators/installation.md
-      - operators/terminal-tutorial.md
+      - operators/runbook.md
       - operators/https.md
       - operators/behind-a-router.md
       - operators/command-line.md

@@ -85,6 +85,11 @@ def test_commands_named_in_messages_and_help_texts_exist() -> None:
     assert not errors, "\n".join(errors)
 
 
+def test_readme_and_docs_stay_within_their_word_budgets() -> None:
+    assert len((ROOT / "README.md").read_text("utf-8").split()) <= 700
+    assert sum(len(page.read_text("utf-8").split()) for page in ROOT.glob("docs/**/*.md")) <= 50_000
+
+
 def test_every_setting_is_described() -> None:
     described = re.findall(r"^\| `(\w+)` \| `.+` \| .+ \|$", render_settings(), re.M)
     assert described == [item.name for item in fields(NodeConfig)]

@@ -1,4 +1,4 @@
-"""Tests that every test cited in docs/concepts/threat-model.md exists."""
+"""Tests that each part of the threat model states its limitations and has defenses with existing tests."""
 
 from __future__ import annotations
 
@@ -9,7 +9,8 @@ import pytest
 
 TESTS_DIR = Path(__file__).parent
 THREAT_MODEL = (TESTS_DIR.parent / "docs" / "concepts" / "threat-model.md").read_text("utf-8")
-CITED_TESTS = sorted(set(re.findall(r"`([\w/]+\.py)::(\w+)`", THREAT_MODEL)))
+DEFENSES = (TESTS_DIR / "mutation" / "defenses" / "README.md").read_text("utf-8")
+CITED_TESTS = sorted(set(re.findall(r"`([\w/]+\.py)::(\w+)`", DEFENSES)))
 
 
 @pytest.mark.parametrize(("file", "name"), CITED_TESTS)
@@ -18,8 +19,9 @@ def test_cited_test_exists(file: str, name: str) -> None:
 
 
 def test_every_threat_cites_a_test_and_every_section_lists_gaps() -> None:
-    rows = [line for line in THREAT_MODEL.splitlines() if line.startswith("| ") and not line.startswith("| Threat |")]
+    rows = [line for line in DEFENSES.splitlines() if line.startswith("| ") and not line.startswith("| Threat |")]
     assert len(rows) > 40
     assert [row for row in rows if "::test_" not in row] == []
     sections = THREAT_MODEL.split("\n## ")[2:]  # the first section describes the attackers
+    assert [section.partition("\n")[0] for section in sections] == re.findall(r"^## (.*)", DEFENSES, re.M)
     assert [section.partition("\n")[0] for section in sections if "\n**Limitations:** " not in section] == []

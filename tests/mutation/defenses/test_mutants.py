@@ -9,7 +9,7 @@ import pytest
 
 from tests.mutation.defenses.__main__ import DefenseResult, run_tests, run_without_defense
 from tests.mutation.defenses.mutants import DEFENSE_MUTANTS, DefenseMutant
-from tests.test_threat_model import CITED_TESTS, THREAT_MODEL
+from tests.test_threat_model import CITED_TESTS, DEFENSES
 
 ROOT = Path(__file__).resolve().parents[3]
 SELF_CHECKING_TESTS = {
@@ -42,7 +42,7 @@ COMBINED_ATTACK_TEST = "test_buyers_are_served_during_attack"
 
 def test_every_defense_test_has_a_mutant() -> None:
     mutated = {test.partition("::")[2] for defense in DEFENSE_MUTANTS for test in defense.tests}
-    paired = {name for pair in re.findall(r"::(\w+)`, control `\S+::(\w+)`", THREAT_MODEL) for name in pair}
+    paired = {name for pair in re.findall(r"::(\w+)`, control `\S+::(\w+)`", DEFENSES) for name in pair}
     assert {name for _, name in CITED_TESTS} - mutated - paired == {*SELF_CHECKING_TESTS, COMBINED_ATTACK_TEST}
 
 
