@@ -116,7 +116,7 @@ class FileReading:
                         checksum,
                     )
                 elif price and (row.replaced_price or row.dated_prices or "price_tiers" in row.listing):
-                    if _has_extreme_discount(row, today):
+                    if self.format_name != "ndjson" and _has_extreme_discount(row, today):  # NDJSON may have any types
                         discount_checksum += crc32(row.sku.encode(errors="replace"))
                         doubt = Message(
                             "A sale or quantity price is 90 % or more below the regular price, as for '{sku}'.",

@@ -313,3 +313,8 @@ def test_sheet_names_and_cover_sheets_are_notes(shop: ImportingShop, tmp_path: P
         assert (name in questions) == (name in ("CHF", "Netto"))
     for terms in ("Ceny s DPH", "Ceny bez DPH"):
         assert terms in confirm(write_ods(path, [header, ("A", "Tea", 4)], Info=[("Terms",), (terms,)]))
+
+
+def test_malformed_tiers_are_an_invalid_row(shop: ImportingShop) -> None:
+    text = '{"sku": "A", "listing": {"title": "Tea", "price_minor": 5, "currency": "EUR", "price_tiers": 3}}\n'
+    assert "price_tiers" in str(shop.import_text(text, format_name="ndjson").report.bad_rows[0])
