@@ -59,20 +59,12 @@ def missing_scopes_error(scopes: Iterable[Permission]) -> NodeError:
 
 def list_tokens(tx: Transaction, context: NodeContext, _: ListApiTokens) -> ApiTokenList:
     """Return all tokens, including expired ones."""
-    now_ms = context.env.now_ms()
-    return ApiTokenList(
-        [
-            ApiTokenView(
-                row.name,
-                row.scopes.split(),
-                row.created_at_ms,
-                row.expires_at_ms,
-                _is_expired(row, now_ms),
-                row.last_used_ms,
-            )
-            for row in tx.api_tokens.list_all()
-        ]
-    )
+    return ApiTokenList([_build_view(row, context.env.now_ms()) for row in tx.api_tokens.list_all()])
+
+
+def _build_view(row: ApiTokenRow, now_ms: int) -> ApiTokenView:
+    scopes, is_expired = row.scopes.split(), _is_expired(row, now_ms)
+    return ApiTokenView(row.name, scopes, row.created_at_ms, row.expires_at_ms, is_expired, row.last_used_ms)
 
 
 def add_token(tx: Transaction, context: NodeContext, request: AddApiToken) -> IssuedSecret:

@@ -91,14 +91,10 @@ def add_webhook(tx: Transaction, context: NodeContext, request: AddWebhook) -> I
 def set_webhook(tx: Transaction, context: NodeContext, request: SetWebhook) -> WebhookEndpointList:
     """Change an endpoint's URL or filter, or pause or resume it."""
     row = _require_endpoint(tx, request.name)
-    tx.webhooks.save_endpoint(
-        replace(
-            row,
-            url=row.url if request.url is None else _parse_url(context.config, request.url),
-            events=row.events if request.events is None else _parse_events(request.events),
-            is_paused=row.is_paused if request.is_paused is None else int(request.is_paused),
-        )
-    )
+    url = row.url if request.url is None else _parse_url(context.config, request.url)
+    events = row.events if request.events is None else _parse_events(request.events)
+    is_paused = row.is_paused if request.is_paused is None else int(request.is_paused)
+    tx.webhooks.save_endpoint(replace(row, url=url, events=events, is_paused=is_paused))
     tx.jobs.end_backoff(kind=WEBHOOK_JOB, destination=row.name)
     return list_webhooks(tx, context, ListWebhooks())
 

@@ -126,12 +126,8 @@ def _is_same_in_other_words(entry: IncomingRow, row: BankTransactionRow) -> bool
     is_same_payer = (new.iban and new.iban == row.iban) or (
         new.name and normalize_text(new.name) == normalize_text(row.name)
     )
-    return (
-        new.format != row.format
-        and bool(is_same_payer)
-        and (first in second or second in first)
-        and _is_same(entry, row)
-    )
+    has_same_text = first in second or second in first
+    return new.format != row.format and bool(is_same_payer) and has_same_text and _is_same(entry, row)
 
 
 def _may_be_same(entry: IncomingRow, row: BankTransactionRow) -> bool:

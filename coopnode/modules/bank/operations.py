@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import asdict
+
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor, format_money, parse_price_input
@@ -59,25 +61,21 @@ def import_statements(tx: Transaction, context: NodeContext, request: ImportBank
             )
     # Files that were joined together may repeat a whole statement.
     statements = list(dict.fromkeys(request.statements))
-    entry_count, distinct_count = (
-        sum(len(item.entries) for item in items) for items in (request.statements, statements)
-    )
+    entry_count = sum(len(item.entries) for item in request.statements)
+    distinct_count = sum(len(item.entries) for item in statements)
     rows, duplicate_count = service.store_new_entries(tx, statements, InvoiceIndex(MessageBox(tx, context)))
     recalled = recovery.recall_allocations(MessageBox(tx, context), rows, with_recent=True)
     rows = [_require_transaction(tx, row.id) if row.id in recalled else row for row in rows]
     duplicate_count += sum(row.status == TransactionStatus.MATCHED for row in rows)
     rows = [row for row in rows if row.status != TransactionStatus.MATCHED]
     result = record_transactions(tx, context, RecordBankTransactions())
+    result.review_count += sum(row.review_reason != ReviewReason.QUEUED for row in rows)
     return BankImportReport(
+        **asdict(result),
         statements=[
             StatementSummary(item.format, item.account, len(item.entries), _describe_balances(item))
             for item in statements
         ],
-        matched_count=result.matched_count,
-        review_count=result.review_count + sum(row.review_reason != ReviewReason.QUEUED for row in rows),
-        exceptions=result.exceptions,
-        short_payments=result.short_payments,
-        has_queued=result.has_queued,
         duplicate_count=duplicate_count + entry_count - distinct_count,
         unrelated_count=distinct_count - len(rows) - duplicate_count,
         pending_count=sum(statement.pending_count for statement in request.statements),
@@ -107,10 +105,8 @@ def record_transactions(tx: Transaction, context: NodeContext, _: RecordBankTran
 
 def list_transactions(tx: Transaction, context: NodeContext, request: ListBankTransactions) -> BankTransactionList:
     """Return a page of imported transactions."""
-    builder, counts = (
-        views.TransactionViewBuilder(MessageBox(tx, context)),
-        tx.table(BankTransactionTable).count_by_status(),
-    )
+    builder = views.TransactionViewBuilder(MessageBox(tx, context))
+    counts = tx.table(BankTransactionTable).count_by_status()
     rows = tx.table(BankTransactionTable).list_by_status(request.status.value, PAGE_SIZE, max(0, request.offset))
     return BankTransactionList(
         [builder.build(row) for row in rows],
@@ -263,11 +259,9 @@ def _get_unallocated_minor(tx: Transaction, row: BankTransactionRow) -> int:
 
 
 def _check_restore(tx: Transaction, row: BankTransactionRow, *, is_confirmed: bool) -> None:
-    if (
-        not is_confirmed
-        and row.status != TransactionStatus.MATCHED
-        and (warning := recovery.get_restore_warning(tx, row))
-    ):
+    if is_confirmed or row.status == TransactionStatus.MATCHED:
+        return
+    if warning := recovery.get_restore_warning(tx, row):
         raise InvalidInputError(warning)
 
 

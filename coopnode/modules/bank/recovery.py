@@ -135,10 +135,8 @@ def _add_missing(table: BankTransactionTable, row: BankTransactionRow, payments:
 
 def _may_repeat(row: BankTransactionRow, orphans: list[list[_Payment]], *, is_recorded: bool) -> bool:
     """Return whether it may have been recorded from a file in another format, which gave it another ID."""
-    if row.status == TransactionStatus.IGNORED or row.review_reason in (
-        ReviewReason.POSSIBLE_DUPLICATE,
-        ReviewReason.OVERASSIGNED,
-    ):
+    is_flagged = row.review_reason in (ReviewReason.POSSIBLE_DUPLICATE, ReviewReason.OVERASSIGNED)
+    if is_flagged or row.status == TransactionStatus.IGNORED:
         return False
     for payments in orphans:
         total_minor = sum(payment.amount_minor for payment in payments if payment.currency == row.currency)
@@ -166,14 +164,8 @@ def _iter_payments(mailbox: MessageBox, first_day: str) -> Iterator[_Payment]:
             events = iter_events(order, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
             times = {event.body.get("payment_id"): event.body.get("paid_ms", 0) for event in events}
             for item in order.payments:
-                yield _Payment(
-                    item.payment_id,
-                    _format_day(times.get(item.payment_id, 0)),
-                    item.amount_minor,
-                    item.currency,
-                    sale.thread_id,
-                    duplicate,
-                )
+                day = _format_day(times.get(item.payment_id, 0))
+                yield _Payment(item.payment_id, day, item.amount_minor, item.currency, sale.thread_id, duplicate)
     for credit in get_accounts(tx).list_prepaid_entries(context, CatalogReader(tx, context)):
         day, _, payment_id = credit.reference.partition(" ")
         try:

@@ -74,25 +74,21 @@ def store_new_entries(
 def _store_series(
     tx: Transaction, statements: Sequence[BankStatement], invoices: InvoiceIndex
 ) -> tuple[list[BankTransactionRow], int]:
-    entries = [
-        (statement, entry)
-        for statement in statements
-        for entry in statement.entries
-        if entry.amount_minor > 0
-        or (
-            entry.amount_minor < 0
-            and (entry.is_reversal or find_sales(tx, entry.text) or invoices.bills.search(entry.text))
-        )
-        or any(invoice.total_minor == -entry.amount_minor > 0 for invoice in invoices.search(entry.text))
-    ]
+    def is_relevant(entry: StatementEntry) -> bool:
+        if entry.amount_minor >= 0:
+            return entry.amount_minor > 0
+        if entry.is_reversal or find_sales(tx, entry.text) or invoices.bills.search(entry.text):
+            return True
+        return any(invoice.total_minor == -entry.amount_minor for invoice in invoices.search(entry.text))
+
+    table = tx.table(BankTransactionTable)
+    entries = [(statement, entry) for statement in statements for entry in filter(is_relevant, statement.entries)]
     if not entries:
         return [], 0
     incoming = [(_build_row(statement, entry), statement.opening_minor) for statement, entry in entries]
     first, last = (date.fromisoformat(pick(row.booked_on for row, _ in incoming)) for pick in (min, max))
     margin = timedelta(days=duplicates.MAX_DATE_SHIFT_DAYS)
-    stored = tx.table(BankTransactionTable).list_between(
-        str(max(first, date.min + margin) - margin), str(min(last, date.max - margin) + margin)
-    )
+    stored = table.list_between(str(max(first, date.min + margin) - margin), str(min(last, date.max - margin) + margin))
     certain, possible = duplicates.find_duplicates(incoming, stored)
     rows: list[BankTransactionRow] = []
     numbers: dict[str, Iterator[int]] = {}
@@ -109,20 +105,12 @@ def _store_series(
             reason = ReviewReason.POSSIBLE_DUPLICATE
         elif entries[index][1].is_batch:
             reason = ReviewReason.BATCH
+        elif find_sales(tx, row.remittance) or invoices.search(row.remittance) or invoices.bills.search(row.remittance):
+            reason = ReviewReason.QUEUED
         else:
-            is_named = (
-                find_sales(tx, row.remittance)
-                or invoices.search(row.remittance)
-                or invoices.bills.search(row.remittance)
-            )
-            reason = ReviewReason.QUEUED if is_named else ReviewReason.NO_REFERENCE
-        rows.append(
-            row._replace(
-                id=next(new for new in ids if tx.table(BankTransactionTable).get(new) is None),
-                review_reason=reason.value,
-            )
-        )
-        tx.table(BankTransactionTable).add(rows[-1])
+            reason = ReviewReason.NO_REFERENCE
+        rows.append(row._replace(id=next(new for new in ids if table.get(new) is None), review_reason=reason.value))
+        table.add(rows[-1])
     return rows, len(certain)
 
 
@@ -243,11 +231,9 @@ def find_sales(tx: Transaction, text: str) -> list[bytes]:
     """Return the IDs of the sales whose payment references, or those of their collective invoices, are in a text."""
     references = find_payment_references(text)
     named = [row.thread_id for reference in references for row in tx.orders.list_by_payment_reference(reference)]
-    return named + [
-        thread
-        for reference in references
-        for thread in customer_accounts.get_accounts(tx).list_collective_orders(reference)
-    ]
+    for reference in references:
+        named += customer_accounts.get_accounts(tx).list_collective_orders(reference)
+    return named
 
 
 def _record(

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import sqlite3
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from coopnode.storage.module_table import ModuleTable
 
@@ -47,47 +46,33 @@ class BankTransactionTable(ModuleTable):
 
     def add(self, row: BankTransactionRow) -> None:
         """Insert a transaction."""
-        self._execute(
-            "INSERT INTO bank_transactions VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-            (*row[:8], int(row.is_reversal), *row[9:]),
-        )
+        sql = "INSERT INTO bank_transactions VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
+        self._execute(sql, (*row[:8], int(row.is_reversal), *row[9:]))
 
     def get(self, transaction_id: str) -> BankTransactionRow | None:
         """Return a transaction, or None."""
-        row = self._execute("SELECT * FROM bank_transactions WHERE id = ?", (transaction_id,)).fetchone()
-        return None if row is None else _parse_row(row)
+        return self._get(_parse_row, "SELECT * FROM bank_transactions WHERE id = ?", (transaction_id,))
 
     def set_status(self, transaction_id: str, status: str, review_reason: str = "") -> None:
         """Change a transaction's status."""
-        self._execute(
-            "UPDATE bank_transactions SET status = ?, review_reason = ? WHERE id = ?",
-            (status, review_reason, transaction_id),
-        )
+        sql = "UPDATE bank_transactions SET status = ?, review_reason = ? WHERE id = ?"
+        self._execute(sql, (status, review_reason, transaction_id))
 
     def list_between(self, first_day: str, last_day: str) -> list[BankTransactionRow]:
         """Return the transactions booked between two ISO 8601 dates, inclusive."""
-        rows = self._execute(
-            "SELECT * FROM bank_transactions WHERE booked_on BETWEEN ? AND ? ORDER BY booked_on, id",
-            (first_day, last_day),
-        )
-        return [_parse_row(row) for row in rows]
+        return self._select("booked_on BETWEEN ? AND ? ORDER BY booked_on, id", first_day, last_day)
 
     def list_by_status(self, status: str, limit: int, offset: int) -> list[BankTransactionRow]:
         """Return the transactions with a status, newest first."""
-        rows = self._execute(
-            "SELECT * FROM bank_transactions WHERE status = ? ORDER BY booked_on DESC, id LIMIT ? OFFSET ?",
-            (status, limit, offset),
-        )
-        return [_parse_row(row) for row in rows]
+        return self._select("status = ? ORDER BY booked_on DESC, id LIMIT ? OFFSET ?", status, limit, offset)
 
     def list_by_review_reason(self, status: str, review_reason: str, limit: int) -> list[BankTransactionRow]:
         """Return transactions oldest first, with a day's credits before its debits, which may reverse them."""
-        rows = self._execute(
-            "SELECT * FROM bank_transactions WHERE status = ? AND review_reason = ?"
-            " ORDER BY booked_on, amount_minor < 0, id LIMIT ?",
-            (status, review_reason, limit),
-        )
-        return [_parse_row(row) for row in rows]
+        condition = "status = ? AND review_reason = ? ORDER BY booked_on, amount_minor < 0, id LIMIT ?"
+        return self._select(condition, status, review_reason, limit)
+
+    def _select(self, condition: str, *values: object) -> list[BankTransactionRow]:
+        return self._list(_parse_row, f"SELECT * FROM bank_transactions WHERE {condition}", values)
 
     def count_by_status(self) -> dict[str, int]:
         """Return the number of transactions for each status that occurs."""
@@ -104,13 +89,10 @@ class BankTransactionTable(ModuleTable):
 
     def list_allocations(self, transaction_id: str) -> list[BankAllocationRow]:
         """Return a transaction's allocations, oldest first."""
-        return self._list(
-            BankAllocationRow,
-            "SELECT * FROM bank_allocations WHERE transaction_id = ? ORDER BY number",
-            (transaction_id,),
-        )
+        sql = "SELECT * FROM bank_allocations WHERE transaction_id = ? ORDER BY number"
+        return self._list(BankAllocationRow, sql, (transaction_id,))
 
 
-def _parse_row(values: sqlite3.Row) -> BankTransactionRow:
+def _parse_row(*values: Any) -> BankTransactionRow:
     row = BankTransactionRow(*values)
     return row._replace(is_reversal=bool(row.is_reversal))

@@ -94,7 +94,7 @@ class TransactionViewBuilder:
         """Return a transaction's view."""
         allocations = service.list_current_allocations(self._mailbox.tx, row.id)
         unallocated_minor = row.amount_minor - sum(allocation.amount_minor for allocation in allocations)
-        shortfall_minor = 0
+        shortfall_minor, needs_review = 0, row.status == TransactionStatus.REVIEW
         if not allocations or any(item.outcome == PaymentOutcome.PARTIAL for item in allocations):
             with suppress(NodeError):  # an order is still being recovered
                 shortfall_minor = sum(short_payments.plan_discounts(self._mailbox, row, self.invoices).values())
@@ -110,11 +110,9 @@ class TransactionViewBuilder:
             review_reason=row.review_reason,
             explanation=_EXPLANATIONS.get(row.review_reason),
             allocations=[build_allocation_view(self._mailbox.tx, item, row.currency) for item in allocations],
-            suggestions=self._suggest_orders(row, unallocated_minor) if row.status == TransactionStatus.REVIEW else [],
+            suggestions=self._suggest_orders(row, unallocated_minor) if needs_review else [],
             shortfall=PriceSchema.from_minor(shortfall_minor, row.currency) if shortfall_minor else None,
-            restore_warning=recovery.get_restore_warning(self._mailbox.tx, row)
-            if row.status == TransactionStatus.REVIEW
-            else None,
+            restore_warning=recovery.get_restore_warning(self._mailbox.tx, row) if needs_review else None,
         )
 
     def _suggest_orders(self, row: BankTransactionRow, amount_minor: int) -> list[OrderSuggestion]:

@@ -5,14 +5,11 @@ from __future__ import annotations
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, define_command
 from coopnode.modules.companies.rpc_schemas import CloseCompany, ListCompanies
 
 
-@click.command("companies")
-@json_option
-@with_examples("coopnode guest companies")
-@pass_state
+@define_command("companies", "coopnode guest companies")
 def list_companies(state: CliContext) -> None:
     """List the company accounts on your site."""
     hosted = state.execute(ListCompanies())
@@ -23,11 +20,8 @@ def list_companies(state: CliContext) -> None:
     )
 
 
-@click.command("close-company")
+@define_command("close-company", "coopnode guest close-company COMPANY_ID")
 @click.argument("company_id")
-@json_option
-@with_examples("coopnode guest close-company COMPANY_ID")
-@pass_state
 def close_company(state: CliContext, company_id: str) -> None:
     """Delete a company account from your site, with its key and history.
 

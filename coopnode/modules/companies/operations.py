@@ -13,17 +13,12 @@ from coopnode.storage import Transaction
 
 def list_companies(tx: Transaction, _context: NodeContext, _request: ListCompanies) -> HostedCompanies:
     """Return the companies whose home this node is, by name."""
-    return HostedCompanies(
-        [
-            HostedCompany(
-                company.customer_id.hex(),
-                company.name,
-                [user.email for user in users.list_active_users(tx, company.account_id, CompanyRole.ADMINISTRATOR)],
-                tx.table(CompanyTable).get_last_purchase_number(company.account_id),
-            )
-            for company in tx.table(CompanyTable).list_all()
-        ]
-    )
+    table, hosted = tx.table(CompanyTable), []
+    for company in table.list_all():
+        emails = [user.email for user in users.list_active_users(tx, company.account_id, CompanyRole.ADMINISTRATOR)]
+        purchase_count = table.get_last_purchase_number(company.account_id)
+        hosted.append(HostedCompany(company.customer_id.hex(), company.name, emails, purchase_count))
+    return HostedCompanies(hosted)
 
 
 def list_names(tx: Transaction) -> dict[bytes, str]:

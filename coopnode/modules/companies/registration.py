@@ -16,9 +16,9 @@ from coopnode.modules.companies import company_keys, users
 from coopnode.modules.companies.tables import CompanyRow, CompanyTable, CompanyUserRow
 from coopnode.protocol.catalog import records
 from coopnode.protocol.crypto import keys
-from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import events
 from coopnode.sales.invoices import tax_ids
+from coopnode.sales.orders.sending import checking_input
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
 
@@ -78,12 +78,10 @@ def save_details(tx: Transaction, company: CompanyRow, details: CompanyDetails) 
         "vat_id": details.vat_id and tax_ids.parse_vat_id(details.vat_id),
         "peppol": details.peppol and tax_ids.parse_peppol_id(details.peppol),
     }
-    try:
+    with checking_input():
         records.validate_currency(details.currency, "currency")
         sent = {name: value for name, value in contact.items() if value}
         events.validate_private_fields({**sent, "billing_address": msgspec.to_builtins(address)})
-    except ProtocolError as error:
-        raise InvalidInputError("Invalid input: {detail}.", detail=error.detail) from error
     company = replace(company, **msgspec.structs.asdict(address), **contact, currency=details.currency)  # type: ignore[arg-type]
     tx.table(CompanyTable).save(company)
     return company

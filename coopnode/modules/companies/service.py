@@ -187,15 +187,11 @@ def list_approval_reasons(
         (user.monthly_limit_minor, own_minor, Message("Over the monthly limit")),
         (budget_minor, center_minor, Message("Over the cost center's monthly budget")),
     )
+    is_foreign, total_minor = bool(totals.keys() - {company.currency}), totals.get(company.currency, 0)
     return [
         reason
         for limit_minor, used_minor, reason in limits
-        if limit_minor is not None
-        and (
-            limit_minor == 0
-            or totals.keys() - {company.currency}
-            or used_minor + totals.get(company.currency, 0) > limit_minor
-        )
+        if limit_minor is not None and (limit_minor == 0 or is_foreign or used_minor + total_minor > limit_minor)
     ]
 
 
@@ -273,10 +269,8 @@ def check_request(
     tx: Transaction, context: NodeContext, access: CompanyAccess, request: PurchaseRequest, *, needs_cost_center: bool
 ) -> None:
     """Raise InvalidInputError for what would otherwise fail only after an approver has spent time on it."""
-    centers, order_number = (
-        tx.table(CompanyTable).list_cost_centers(access.company.account_id),
-        request.purchase_order_number,
-    )
+    centers = tx.table(CompanyTable).list_cost_centers(access.company.account_id)
+    order_number = request.purchase_order_number
     if needs_cost_center and (centers or request.cost_center) and request.cost_center not in centers:
         raise InvalidInputError("Choose one of your company's cost centers.")
     if not order_number.isprintable() or len(order_number.encode()) > MAX_ORDER_NUMBER_BYTES:

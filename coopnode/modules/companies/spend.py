@@ -149,15 +149,12 @@ def load_documents(mailbox: MessageBox, account_id: int, order: CompanyOrder) ->
         stored = mailbox.tx.table(CompanyTable).get_past_documents(account_id, order.thread_id)
         return {} if stored is None else msgspec.msgpack.decode(stored, type=dict[str, bytes])
     state, documents = load_order(mailbox, order.thread_id), {}
-    for kind, issued_documents in (
-        (DocumentKind.INVOICE, state.invoices),
-        (DocumentKind.CREDIT_NOTE, state.credit_notes),
-    ):
-        for issued in issued_documents:
-            for file_format in DocumentFormat:
-                with suppress(NotFoundError):  # another implementation may not send every format
-                    content = archive.load_file(mailbox, issued, file_format.value)
-                    documents[files.get_filename(kind, "", issued.number, file_format)] = zlib.compress(content, 1)
+    for issued in (*state.invoices, *state.credit_notes):
+        kind = DocumentKind.CREDIT_NOTE if issued.credited_invoice else DocumentKind.INVOICE
+        for file_format in DocumentFormat:
+            with suppress(NotFoundError):  # another implementation may not send every format
+                content = archive.load_file(mailbox, issued, file_format.value)
+                documents[files.get_filename(kind, "", issued.number, file_format)] = zlib.compress(content, 1)
     return documents
 
 
@@ -172,16 +169,10 @@ def summarize_spend(orders: Iterable[PurchasedOrder]) -> list[SpendSummary]:
         months = _sum_by(rows, lambda purchase, _order: get_month(purchase.decided_at_ms))
         first, last = (int(month[:4]) * 12 + int(month[5:]) - 1 for month in (min(months), max(months)))
         labels = [f"{index // 12}-{index % 12 + 1:02}" for index in range(first, last + 1)]
-        summaries.append(
-            SpendSummary(
-                currency,
-                len(rows),
-                months.total(),
-                _sum_by(rows, lambda _purchase, order: order.seller_name).most_common(),
-                _sum_by(rows, lambda purchase, _order: purchase.cost_center).most_common(),
-                [(label, months[label]) for label in labels],
-            )
-        )
+        by_seller = _sum_by(rows, lambda _purchase, order: order.seller_name).most_common()
+        by_cost_center = _sum_by(rows, lambda purchase, _order: purchase.cost_center).most_common()
+        by_month = [(label, months[label]) for label in labels]
+        summaries.append(SpendSummary(currency, len(rows), months.total(), by_seller, by_cost_center, by_month))
     return summaries
 
 

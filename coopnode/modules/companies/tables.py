@@ -202,7 +202,7 @@ class CompanyTable(ModuleTable):
     def get_last_purchase_number(self, account_id: int) -> int:
         """Return the number of a company's latest purchase, or 0."""
         sql = "SELECT coalesce(max(number), 0) FROM company_purchases WHERE account_id = ?"
-        return int(self._execute(sql, (account_id,)).fetchone()[0])
+        return self._get_int(sql, (account_id,))
 
     # Orders that were placed through an earlier home node
 
@@ -218,8 +218,7 @@ class CompanyTable(ModuleTable):
     def get_past_documents(self, account_id: int, thread_id: bytes) -> bytes | None:
         """Return the documents of an imported order, or None."""
         sql = "SELECT documents FROM company_past_orders WHERE account_id = ? AND thread = ?"
-        row = self._execute(sql, (account_id, thread_id)).fetchone()
-        return None if row is None else row[0]
+        return self._get(bytes, sql, (account_id, thread_id))
 
     def measure_imports(self) -> int:
         """Return the size in bytes of all companies' imported orders, and of the purchases that they belong to."""
@@ -228,4 +227,4 @@ class CompanyTable(ModuleTable):
             "SELECT coalesce(sum(length(content) + length(requester || purchase_order_number || cost_center"
             " || decided_by || comment) + 100), 0) FROM company_purchases WHERE length(encrypted_token) = 0",
         )
-        return sum(int(self._execute(sql).fetchone()[0]) for sql in queries)
+        return sum(map(self._get_int, queries))

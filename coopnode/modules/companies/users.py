@@ -84,11 +84,8 @@ def require_free_user(tx: Transaction, user_id: int) -> BuyerUserRow:
 
 def list_active_users(tx: Transaction, account_id: int, roles: CompanyRole = ALL_ROLES) -> list[CompanyUserRow]:
     """Return the users who have joined a company and have any of *roles*."""
-    return [
-        user
-        for user in tx.table(CompanyTable).list_users(account_id)
-        if user.user_id is not None and user.roles & roles
-    ]
+    users = tx.table(CompanyTable).list_users(account_id)
+    return [user for user in users if user.user_id is not None and user.roles & roles]
 
 
 def save_user(
@@ -149,10 +146,7 @@ def accept_invitation(tx: Transaction, user_id: int, account_id: int) -> None:
 
 def require_other_administrator(tx: Transaction, account_id: int, email: str) -> None:
     """Raise InvalidInputError if the user with this address is the company's only administrator."""
-    users = tx.table(CompanyTable).list_users(account_id)
-    if [user.email for user in users if user.user_id is not None and CompanyRole.ADMINISTRATOR in user.roles] == [
-        email
-    ]:
+    if [user.email for user in list_active_users(tx, account_id, CompanyRole.ADMINISTRATOR)] == [email]:
         raise InvalidInputError(
             "A company needs an administrator. Give that role to another user first, or close the company account."
         )

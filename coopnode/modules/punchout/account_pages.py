@@ -37,21 +37,17 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         if connection is not None:
             form = {} if connection.secret else form
             form |= {name: getattr(connection, name) for name in ("identity", "return_urls", "outbound_url")}
-        documents = tx.table(PunchOutTable).list_documents(account_id, MAX_SHOWN_DOCUMENTS)
+        documents = [
+            (row, tx.table(CompanyTable).get_purchase(row.cart_id), tx.jobs.get(PUNCHOUT_JOB, row.payload_id))
+            for row in tx.table(PunchOutTable).list_documents(account_id, MAX_SHOWN_DOCUMENTS)
+        ]
         return {
             "is_connected": connection is not None,
             "has_secret": connection is not None and bool(connection.secret),
             "form": form,
             "cxml_url": site + shop.CXML_PATH,
             "oci_url": site + shop.OCI_PATH,
-            "documents": [
-                (
-                    document,
-                    tx.table(CompanyTable).get_purchase(document.cart_id),
-                    tx.jobs.get(PUNCHOUT_JOB, document.payload_id),
-                )
-                for document in documents
-            ],
+            "documents": documents,
         }
 
     async def save(_request: web.Request, session: BuyerSession, form: Form) -> web.Response:

@@ -225,10 +225,8 @@ def write_ship_notice(
         noticeDate=stamp.timestamp,
         shipmentType="actual",
     )
-    carrier, number = (
-        _tag("CarrierIdentifier", tracking[0], domain="companyName"),
-        _tag("ShipmentIdentifier", tracking[1]),
-    )
+    carrier = _tag("CarrierIdentifier", tracking[0], domain="companyName")
+    number = _tag("ShipmentIdentifier", tracking[1])
     lines = (
         _tag("ShipNoticeItem", _item_id(item), _tag("UnitOfMeasure", item.unit), quantity=count, lineNumber=item.number)
         for item, count in items

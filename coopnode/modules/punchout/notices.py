@@ -59,20 +59,10 @@ def queue_notices(mailbox: MessageBox, thread_id: bytes, order: OrderState, cart
         stamp = create_stamp(mailbox.context)
         number = 1 + sum(document.number for document in tx.table(PunchOutTable).list_documents(row.account_id, 1))
         request = str(write(stamp, "" if previous is None else previous.payload_id))
-        tx.table(PunchOutTable).queue_document(
-            PunchOutDocumentRow(
-                row.account_id,
-                number,
-                cart_id,
-                thread_id,
-                subject,
-                digest,
-                stamp.payload_id,
-                stamp.at_ms,
-                request,
-            ),
-            "" if company is None else company.name,
+        document = PunchOutDocumentRow(
+            row.account_id, number, cart_id, thread_id, subject, digest, stamp.payload_id, stamp.at_ms, request
         )
+        tx.table(PunchOutTable).queue_document(document, "" if company is None else company.name)
 
 
 def _list_notices(
@@ -139,17 +129,13 @@ def _allocate(items: Sequence[PunchOutItem], quantities: Mapping[str, Decimal | 
 def build_request(tx: Transaction, context: NodeContext, job: JobRow) -> SignedRequest:
     """Return the request that sends a job's document. Raises NodeError."""
     document = {row.payload_id: row for row in tx.table(PunchOutTable).list_order_documents(job.subject_id)}[job.key]
-    row, connection = (
-        tx.table(PunchOutTable).get_order(document.cart_id),
-        tx.table(PunchOutTable).get_connection(document.account_id),
-    )
+    row = tx.table(PunchOutTable).get_order(document.cart_id)
+    connection = tx.table(PunchOutTable).get_connection(document.account_id)
     if row is None or connection is None or not connection.outbound_url:
         raise NodeError("No URL is set for confirmations and ship notices.")
     secrets = (service.decrypt_secret(context, secret) for secret in (connection.outbound_secret, connection.secret))
-    stamp, envelope = (
-        DocumentStamp(document.payload_id, document.created_at_ms),
-        purchase_orders.load_order(row).envelope,
-    )
+    stamp = DocumentStamp(document.payload_id, document.created_at_ms)
+    envelope = purchase_orders.load_order(row).envelope
     body = cxml_writer.write_request(stamp, envelope, next(filter(None, secrets), ""), document.request)
     return SignedRequest(connection.outbound_url, {"Content-Type": cxml_writer.CONTENT_TYPE}, body.encode())
 

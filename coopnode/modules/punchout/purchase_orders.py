@@ -104,15 +104,11 @@ def receive_order(
         return "The order is valid. Nothing was ordered, because deploymentMode is test."
     tx.table(PunchOutTable).add_order(PunchOutOrderRow(cart_id, company.account_id, msgspec.json.encode(order)))
     purchase = purchases.submit_purchase(tx, context, user_id, access_token, request, is_approved=True)
+    mailbox = MessageBox(tx, context)
     for row in _list_live_orders(tx, cart_id):
         if text := notes[row.member_id]:
             order_operations.send_order_event(
-                MessageBox(tx, context),
-                row.thread_id,
-                OrderSide.BUYER,
-                OrderEventKind.COMMENT,
-                {"text": text},
-                detach_text=True,
+                mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.COMMENT, {"text": text}, detach_text=True
             )
     return f"Sent to {len(estimates)} seller(s) as purchase {purchase.number}."
 

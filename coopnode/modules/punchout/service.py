@@ -152,12 +152,10 @@ def _split_url(url: str) -> SplitResult | None:
 def _is_public_https(url: str) -> bool:
     """Check a URL as far as that is possible now. A host name is checked at each delivery."""
     parts = _split_url(url)
-    address = None if parts is None else parse_ip(parts.hostname or "")
-    return (
-        parts is not None
-        and parts.scheme == "https"
-        and (address is None or classify_ip(address) is AddressKind.PUBLIC)
-    )
+    if parts is None or parts.scheme != "https":
+        return False
+    address = parse_ip(parts.hostname or "")
+    return address is None or classify_ip(address) is AddressKind.PUBLIC
 
 
 def is_registered_url(connection: PunchOutConnectionRow, url: str) -> bool:

@@ -10,12 +10,13 @@ import binascii
 import dataclasses
 from collections.abc import Iterator
 from decimal import Decimal
+from functools import partial
 from urllib.parse import urlsplit
 
 from aiohttp import hdrs, web
 
 from coopnode.accounts.buyers import saved_details
-from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import format_currency
 from coopnode.common.schemas import Json
@@ -53,11 +54,10 @@ def get_site_url(node: NodeRuntime, request: web.Request) -> str:
 
 
 class _PunchOutPages:
-    def __init__(self, node: NodeRuntime, cache: CatalogCache) -> None:
-        self._node, self._cache, self._auth = node, cache, BuyerAuth(node)
-        self._parser_slot = asyncio.Semaphore(
-            1
-        )  # the credentials are inside the document, so anyone can have one parsed
+    def __init__(self, node: NodeRuntime) -> None:
+        self._node, self._auth = node, BuyerAuth(node)
+        # The credentials are inside the document, so anyone can have one parsed.
+        self._parser_slot = asyncio.Semaphore(1)
 
     async def handle_cxml(self, request: web.Request) -> web.Response:
         """Answer a cXML request. As cXML specifies, the result is in the document and the HTTP status is 200."""
@@ -170,14 +170,9 @@ class _PunchOutPages:
             if session.envelope is None:
                 cart_fields, cancel_fields = oci.write_cart(session, lines), session.oci_fields
             else:
-                cart_fields, cancel_fields = (
-                    {
-                        "cxml-urlencoded": cxml_writer.write_cart(
-                            notices.create_stamp(context), session, rows, currencies[0]
-                        )
-                    }
-                    for rows in (lines, None)
-                )
+                stamp = partial(notices.create_stamp, context)
+                cart_fields = {"cxml-urlencoded": cxml_writer.write_cart(stamp(), session, lines, currencies[0])}
+                cancel_fields = {"cxml-urlencoded": cxml_writer.write_cart(stamp(), session, None, currencies[0])}
             return {
                 "session": session,
                 "format_currency": lambda amount, currency: format_currency(Decimal(amount), currency),
@@ -207,7 +202,7 @@ class _PunchOutPages:
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the PunchOut routes."""
-    pages = _PunchOutPages(services.node, services.cache)
+    pages = _PunchOutPages(services.node)
     yield web.post(CXML_PATH, pages.handle_cxml)
     yield web.get(OCI_PATH, pages.handle_oci, allow_head=False)
     yield web.post(OCI_PATH, pages.handle_oci)

@@ -69,9 +69,8 @@ class PunchOutTable(ModuleTable):
 
     def get_connection(self, account_id: int) -> PunchOutConnectionRow | None:
         """Return a company's connection, or None."""
-        return self._get(
-            PunchOutConnectionRow, "SELECT * FROM punchout_connections WHERE account_id = ?", (account_id,)
-        )
+        sql = "SELECT * FROM punchout_connections WHERE account_id = ?"
+        return self._get(PunchOutConnectionRow, sql, (account_id,))
 
     def count_connections(self) -> int:
         """Return how many procurement systems can log in."""
@@ -79,11 +78,8 @@ class PunchOutTable(ModuleTable):
 
     def list_connections(self, identity: str) -> list[PunchOutConnectionRow]:
         """Return the connections with this identity. Their secrets differ."""
-        return self._list(
-            PunchOutConnectionRow,
-            "SELECT * FROM punchout_connections WHERE identity = ? ORDER BY account_id",
-            (identity,),
-        )
+        sql = "SELECT * FROM punchout_connections WHERE identity = ? ORDER BY account_id"
+        return self._list(PunchOutConnectionRow, sql, (identity,))
 
     def delete_connection(self, account_id: int) -> None:
         """Delete a company's connection, sessions and documents. Its orders stay, so that none is accepted twice."""
@@ -106,13 +102,12 @@ class PunchOutTable(ModuleTable):
     def get_session(self, token_hash: bytes, now_ms: int) -> bytes | None:
         """Return a session that has not expired, or None."""
         sql = "SELECT content FROM punchout_sessions WHERE token_hash = ? AND expires_at_ms > ?"
-        row = self._execute(sql, (token_hash, now_ms)).fetchone()
-        return None if row is None else row[0]
+        return self._get(bytes, sql, (token_hash, now_ms))
 
     def count_sessions(self, account_id: int) -> int:
         """Return the number of a company's sessions."""
         sql = "SELECT count(*) FROM punchout_sessions WHERE account_id = ?"
-        return int(self._execute(sql, (account_id,)).fetchone()[0])
+        return self._get_int(sql, (account_id,))
 
     def delete_sessions(self, now_ms: int, token_hash: bytes = b"", account_id: int = -1) -> None:
         """Delete the expired sessions, the one with *token_hash* and all of *account_id*."""
@@ -135,7 +130,7 @@ class PunchOutTable(ModuleTable):
             "SELECT count(*) FROM punchout_orders JOIN orders USING (cart_id)"
             " WHERE status IN ('requested', 'quoted', 'ordered', 'accepted')"
         )
-        return int(self._execute(sql).fetchone()[0])
+        return self._get_int(sql)
 
     # Documents
 

@@ -6,7 +6,7 @@ import click
 
 from coopnode.cli import output
 from coopnode.cli.commands.order_actions import parse_sku_quantity
-from coopnode.cli.context import CliContext, add_command, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.modules.standing_orders.rpc_schemas import (
@@ -51,8 +51,7 @@ def _add_action(name: str, summary: str) -> None:
         _print(state.execute(ChangeStandingOrder(prefix, name.replace("-", "_"), seen)))
 
     change.__doc__ = summary
-    command = json_option(with_examples(f"coopnode standing-order {name} 7c1f")(pass_state(change)))
-    standing_order.command(name)(click.argument("prefix", metavar="ID")(command))
+    add_command(standing_order, name, "7c1f")(click.argument("prefix", metavar="ID")(change))
 
 
 _add_action("skip", "Skip the next order.")

@@ -12,12 +12,8 @@ from coopnode.sales.cart.models import ShoppingCart
 
 def parse_creation(form: Mapping[str, str]) -> CreateStandingOrder:
     """Parse the form that repeats an order. Raises InvalidInputError."""
-    return CreateStandingOrder(
-        form.get("order", ""),
-        parse_number(form.get("interval", "1")),
-        form.get("next_date", ""),
-        form.get("prices", ""),
-    )
+    weeks = parse_number(form.get("interval", "1"))
+    return CreateStandingOrder(form.get("order", ""), weeks, form.get("next_date", ""), form.get("prices", ""))
 
 
 def parse_change(form: Mapping[str, str]) -> ChangeStandingOrder:

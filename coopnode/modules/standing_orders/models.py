@@ -142,16 +142,9 @@ def decode_standing_order(row: StandingOrderRow) -> StandingOrder:
 def save_standing_order(tx: Transaction, context: NodeContext, standing: StandingOrder) -> None:
     """Store a standing order with the time at which it next needs attention."""
     wake_at_ms = None if standing.is_paused else standing.order_at_ms or standing.scheduled_ms - NOTICE_LEAD_MS
-    tx.table(StandingOrderTable).save(
-        StandingOrderRow(
-            standing.standing_id,
-            standing.owner.account_id,
-            wake_at_ms,
-            context.env.now_ms(),
-            tx.meta.get_int(RESTORED_AT_KEY),
-            msgspec.json.encode(standing),
-        )
-    )
+    now_ms, restored_ms, content = context.env.now_ms(), tx.meta.get_int(RESTORED_AT_KEY), msgspec.json.encode(standing)
+    row = StandingOrderRow(standing.standing_id, standing.owner.account_id, wake_at_ms, now_ms, restored_ms, content)
+    tx.table(StandingOrderTable).save(row)
 
 
 def queue_notice(tx: Transaction, context: NodeContext, standing: StandingOrder, kind: NoticeKind) -> None:

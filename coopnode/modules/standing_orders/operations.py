@@ -254,10 +254,8 @@ def _build(
     cost_center = order_number = ""
     if (purchase := tx.table(CompanyTable).get_purchase(checkout_id)) is not None:
         requested, cost_center = purchases.load_request(purchase), purchase.cost_center
-        order_number, customer = (
-            requested.purchase_order_number,
-            CustomerDetails(shipping_address=requested.shipping_address),
-        )
+        order_number = requested.purchase_order_number
+        customer = CustomerDetails(shipping_address=requested.shipping_address)
         if not drafts:  # it awaits approval
             fields = requested.request_fields
             drafts = [
@@ -313,10 +311,8 @@ def _read_checkout(
     customer: dict[str, Any] = {}
     fields: dict[str, Any] = {}
     for row in mailbox.tx.orders.list_by_cart(checkout_id):
-        order, pending = (
-            order_operations.load_order(mailbox, row.thread_id),
-            mailbox.tx.orders.get_price_limit(row.thread_id),
-        )
+        order = order_operations.load_order(mailbox, row.thread_id)
+        pending = mailbox.tx.orders.get_price_limit(row.thread_id)
         is_group_buy = {GROUP_BUY, FOR_GROUP_BUY} & (order.request or {}).keys()
         if not is_group_buy and (draft := _build_draft(row.member_id, order, pending)) is not None:
             drafts.append(draft)

@@ -8,7 +8,6 @@ the buyer is asked.
 
 from __future__ import annotations
 
-import dataclasses
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -198,10 +197,15 @@ def _may_be_forgotten(tx: Transaction, context: NodeContext, standing: StandingO
     return draft.seller == context.member_id and standing.scheduled_ms <= tx.meta.get_int(RESTORED_AT_KEY)
 
 
-def _require_confirmation(draft: SellerOrderDraft) -> SellerOrderDraft:
-    """Return a draft whose limit no quote meets, so that it waits for the buyer."""
-    limit = draft.price_limit and dataclasses.replace(draft.price_limit, max_total_minor=-1)
-    return dataclasses.replace(draft, price_limit=limit)
+def _prepare_draft(
+    tx: Transaction, context: NodeContext, standing: StandingOrder, draft: SellerOrderDraft
+) -> SellerOrderDraft:
+    """Return a draft for the next date. One that may be forgotten gets a limit that no quote meets, and waits."""
+    limit, subject = draft.price_limit, _get_thread_subject(context, standing, draft)
+    if limit and _may_be_forgotten(tx, context, standing, draft):
+        limit = replace(limit, max_total_minor=-1)
+    day = standing.get_delivery_date(draft, standing.next_date, views.find_schedule(tx, context, draft))
+    return replace(draft, price_limit=limit, delivery_date=day, thread_subject=subject)
 
 
 def _order(tx: Transaction, context: NodeContext, standing: StandingOrder, *, was_sent: bool) -> None:
@@ -209,16 +213,7 @@ def _order(tx: Transaction, context: NodeContext, standing: StandingOrder, *, wa
     token, owner = _derive(context, standing, "token")[:_ACCESS_TOKEN_CHARS], standing.owner
     if any(_may_be_forgotten(tx, context, standing, draft) for draft in standing.drafts):
         models.queue_notice(tx, context, standing, NoticeKind.UNCONFIRMED)
-    drafts = tuple(
-        dataclasses.replace(
-            _require_confirmation(draft) if _may_be_forgotten(tx, context, standing, draft) else draft,
-            delivery_date=standing.get_delivery_date(
-                draft, standing.next_date, views.find_schedule(tx, context, draft)
-            ),
-            thread_subject=_get_thread_subject(context, standing, draft),
-        )
-        for draft in standing.drafts
-    )
+    drafts = tuple(_prepare_draft(tx, context, standing, draft) for draft in standing.drafts)
     customer, fields = msgspec.to_builtins(standing.customer), standing.request_fields
     if owner == MEMBER:
         checkout.check_out(tx, context, token, drafts, customer, fields, seat=MEMBER_SEAT)

@@ -36,9 +36,8 @@ class StandingOrderTable(ModuleTable):
 
     def list_by_account(self, account_id: int) -> list[StandingOrderRow]:
         """Return an account's standing orders."""
-        return self._list(
-            StandingOrderRow, "SELECT * FROM standing_orders WHERE account_id = ? ORDER BY id", (account_id,)
-        )
+        sql = "SELECT * FROM standing_orders WHERE account_id = ? ORDER BY id"
+        return self._list(StandingOrderRow, sql, (account_id,))
 
     def list_active_owners(self) -> list[int]:
         """Return the account ID of each standing order that is not paused."""

@@ -21,10 +21,8 @@ from coopnode.storage import Transaction
 
 def build_view(tx: Transaction, context: NodeContext, standing: StandingOrder) -> StandingOrderView:
     """Return a standing order with what its next order would cost."""
-    day, company = (
-        standing.get_latest_due_date(context.env.now_ms()),
-        tx.table(CompanyTable).get(standing.owner.account_id),
-    )
+    day = standing.get_latest_due_date(context.env.now_ms())
+    company = tx.table(CompanyTable).get(standing.owner.account_id)
     company_id = None if company is None else company.customer_id
     customer_id = context.member_id if standing.owner == MEMBER else company_id
     parts = [_build_part(tx, context, standing, draft, day, customer_id) for draft in standing.drafts]
@@ -102,16 +100,10 @@ def _estimate(
         {"postcode": address.postcode, "region": address.region} if address else {}
     )
     first, *others = estimate.estimate_cart(tx, context, cart, destination, customer_id=customer_id)
-    items = [
-        StandingItemView(
-            line.item.sku,
-            (line.listing or {}).get("title", line.item.sku),
-            line.item.quantity,
-            not line.unavailable_reason,
-        )
-        for part in (first, *others)
-        for line in part.lines
-    ]
+    items = []
+    for line in (line for part in (first, *others) for line in part.lines):
+        title = (line.listing or {}).get("title", line.item.sku)
+        items.append(StandingItemView(line.item.sku, title, line.item.quantity, not line.unavailable_reason))
     is_complete = not others and all(item.is_available for item in items) and first.can_be_ordered
     if not is_complete or method not in ("", first.shipping_methods[first.method_index]["name"]):
         return items, None

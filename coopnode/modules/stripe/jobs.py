@@ -108,9 +108,8 @@ class StripeReconciler:
         await self._send_link(gateway, task, sessions)
         is_pending = any(_is_pending(refund) for listed in refunds.values() for refund in listed)
         is_pending |= any(dispute.is_open for dispute in disputes)
-        return sessions, is_pending or any(
-            session.state in (SessionState.OPEN, SessionState.PROCESSING) for session in sessions
-        )
+        is_pending |= any(session.state in (SessionState.OPEN, SessionState.PROCESSING) for session in sessions)
+        return sessions, is_pending
 
     async def _send_link(self, gateway: StripeGateway, task: PaymentTask, sessions: Sequence[CheckoutSession]) -> None:
         """Answer the buyer's request for a payment link. At most one page of an order is open at a time."""
@@ -122,14 +121,8 @@ class StripeReconciler:
         session = next((session for session in sessions if session.state is SessionState.OPEN), None)
         if session is None:
             title = f"{self._host.context.config.name} {order.number or (order.quote or {})['payment_reference']}"
-            session = await asyncio.to_thread(
-                gateway.create_session,
-                task.thread_id.hex(),
-                title,
-                order.balance_due_minor,
-                order.currency,
-                self._get_return_url(order),
-            )
+            page = task.thread_id.hex(), title, order.balance_due_minor, order.currency, self._get_return_url(order)
+            session = await asyncio.to_thread(gateway.create_session, *page)
         body: EventBody = {
             "event": OrderEventKind.PAYMENT_LINK.value,
             "amount_minor": session.amount_minor,
@@ -156,18 +149,12 @@ class StripeReconciler:
             remaining_minor = task.refund_minor - sum(refund.amount_minor for refund in list_own())
             available_minor = session.amount_minor - sum(refund.amount_minor for refund in listed if not refund.failure)
             amount_minor = min(remaining_minor, available_minor)
-            if (
-                amount_minor <= 0
-                or session.currency != currency
-                or any(refund.key == task.refund_key for refund in listed)
-            ):
+            is_requested = any(refund.key == task.refund_key for refund in listed)
+            if amount_minor <= 0 or session.currency != currency or is_requested:
                 continue
             try:
-                listed.append(
-                    await asyncio.to_thread(
-                        gateway.create_refund, task.thread_id.hex(), session, amount_minor, task.refund_key
-                    )
-                )
+                arguments = task.thread_id.hex(), session, amount_minor, task.refund_key
+                listed.append(await asyncio.to_thread(gateway.create_refund, *arguments))
             except StripeCallError as failure:
                 if not failure.is_final:
                     raise
@@ -247,12 +234,8 @@ def _record_disputes(mailbox: MessageBox, thread_id: bytes, disputes: Sequence[S
         recorded = next((payment for payment in order.payments if payment.payment_id == dispute.dispute_id), None)
         if dispute.is_charged_back:
             # A bank may also take back what was already refunded, but an order cannot hold less than nothing.
-            is_foreign = dispute.currency != order.currency
-            held_minor = (
-                order.foreign_balances.get(dispute.currency, 0)
-                if is_foreign
-                else order.paid_minor - order.refunded_minor
-            )
+            held = {**order.foreign_balances, order.currency: order.paid_minor - order.refunded_minor}
+            held_minor = held.get(dispute.currency, 0)
             payment_id, amount_minor = dispute.dispute_id, -min(dispute.amount_minor, max(held_minor, 0))
         else:
             payment_id, amount_minor = f"{dispute.dispute_id}/won", 0 if recorded is None else -recorded.amount_minor

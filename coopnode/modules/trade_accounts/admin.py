@@ -39,11 +39,6 @@ _MONTHLY_INVOICE_ISSUED = flash("monthly_invoice_issued", "The monthly invoice h
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the routes for customers and suppliers."""
-    yield from _create_customer_routes(admin)
-    yield from _create_supplier_routes(admin)
-
-
-def _create_customer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     node = admin.node
 
     async def list_customers(request: web.Request) -> web.StreamResponse:
@@ -83,6 +78,7 @@ def _create_customer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.action("/move", DecideCustomerMove, SAVED, _parse_move, refill=False)
     yield page.action("/credit", AddPrepaidCredit, flash("credit_recorded", "Prepaid credit updated."), _parse_credit)
     yield page.form("/invoice", issue_invoice, IssueMonthlyInvoice)
+    yield from _create_supplier_routes(admin)
 
 
 def _create_supplier_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, F, add_command, json_option, pass_state, with_examples
+from coopnode.cli.context import CliContext, F, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.modules.trade_accounts.rpc_schemas import (
     AddPrepaidCredit,
@@ -53,26 +54,21 @@ def _terms_options(function: F) -> F:
         ),
         click.option("--price-list", metavar="NAME", help='The price list that applies; "" for none.'),
         _note_option,
-        json_option,
     )
     for option in reversed(options):
         function = option(function)
     return function
 
 
-@customer.command("approve")
+@add_command(customer, "approve", '"Corner Cafe" --credit-limit 2000 --days 14 --monthly')
 @_terms_options
-@with_examples('coopnode customer approve "Corner Cafe" --credit-limit 2000 --days 14 --monthly')
-@pass_state
 def approve_customer(state: CliContext, /, name: str, **terms: Any) -> None:
     """Approve an application, lift a suspension, or open an account for a member."""
     _print_customer(state.execute(SetCustomerTerms(name, "approved", **terms)))
 
 
-@customer.command("set")
+@add_command(customer, "set", '"Corner Cafe" --price-list Restaurants')
 @_terms_options
-@with_examples('coopnode customer set "Corner Cafe" --price-list Restaurants')
-@pass_state
 def set_terms(state: CliContext, /, name: str, **terms: Any) -> None:
     """Change a customer's terms. Orders that are already placed keep theirs."""
     _print_customer(state.execute(SetCustomerTerms(name, **terms)))
@@ -131,26 +127,13 @@ def supplier() -> None:
     """Apply for trade accounts and see what you owe."""
 
 
-def _print_customers(result: TradeAccountList) -> None:
-    _print_accounts(result, is_seller=True)
-
-
 def _print_issued(result: InvoiceRunResult) -> None:
     output.print_line(f"Issued invoice {', '.join(result.numbers)}.")
     for problem in result.problems:
         output.print_note(str(problem))
 
 
-def _print_trade_account_list(result: TradeAccountList) -> None:
-    _print_accounts(result, is_seller=False)
-
-
-def _print_suppliers(result: TradeAccountList) -> None:
-    _print_accounts(result, is_seller=False)
-
-
-def _print_accounts(result: TradeAccountList, *, is_seller: bool) -> None:
-    output.exit_if_json(result)
+def _print_accounts(result: TradeAccountList, *, is_seller: bool = False) -> None:
     amounts = ("balance", "overdue", "prepaid", "available")
     rows = [
         (
@@ -197,8 +180,8 @@ def _print_customer(view: CustomerView) -> None:
         output.print_table(("invoice", "due", ">open", "status"), rows)
 
 
-add_operation(customer, ListCustomers, _print_customers, "", "--status overdue")
+add_operation(customer, ListCustomers, partial(_print_accounts, is_seller=True), "", "--status overdue")
 add_operation(customer, GetCustomer, _print_customer, '"Corner Cafe"')
 add_operation(customer, IssueMonthlyInvoice, _print_issued, '"Corner Cafe"')
-add_operation(supplier, ApplyToSuppliers, _print_trade_account_list, 'bakery mill --text "About 400 EUR a month."')
-add_operation(supplier, ListSuppliers, _print_suppliers)
+add_operation(supplier, ApplyToSuppliers, _print_accounts, 'bakery mill --text "About 400 EUR a month."')
+add_operation(supplier, ListSuppliers, _print_accounts)

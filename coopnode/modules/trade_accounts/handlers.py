@@ -28,11 +28,9 @@ MAX_PENDING_PER_NODE = 200
 
 def _admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
     trade_accounts.verify_company_signature(message, mailbox.context.require_membership().origin_id)
-    table, (seller, home), body = (
-        mailbox.tx.table(TradeAccountTable),
-        trade_accounts.get_seller_and_home(message),
-        message.body,
-    )
+    table = mailbox.tx.table(TradeAccountTable)
+    seller, home = trade_accounts.get_seller_and_home(message)
+    body = message.body
     is_unknown_move = body["type"] == TradeMessageType.MOVE and table.get(seller, body["customer"]) is None
     is_new = is_unknown_move or body["type"] == TradeMessageType.APPLICATION
     if is_new and table.count_pending(seller, home) >= MAX_PENDING_PER_NODE:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import logging
 from collections import defaultdict, deque
 from collections.abc import Hashable, Iterator, Sequence
-from dataclasses import dataclass, field
 from datetime import datetime
 
 from msgspec import Struct
@@ -18,6 +17,7 @@ from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_seller
+from coopnode.modules.trade_accounts.rpc_schemas import InvoiceRunResult
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
@@ -37,14 +37,6 @@ log = logging.getLogger(__name__)
 
 _FAILED_KEY = "monthly_invoice_failed"
 """Prefix of the `meta` keys that hold the day on which a customer's invoice could last not be issued."""
-
-
-@dataclass(slots=True)
-class InvoiceRun:
-    """The numbers of the invoices that were issued, and why orders were left out."""
-
-    numbers: list[str] = field(default_factory=list)
-    problems: list[Message] = field(default_factory=list)
 
 
 class _Part(Struct, frozen=True):
@@ -78,9 +70,9 @@ def issue_due_invoices(mailbox: MessageBox) -> None:
             return
 
 
-def issue_invoices(mailbox: MessageBox, customer_id: bytes, shipped_before_ms: int = MAX_INT64) -> InvoiceRun:
+def issue_invoices(mailbox: MessageBox, customer_id: bytes, shipped_before_ms: int = MAX_INT64) -> InvoiceRunResult:
     """Invoice a customer's shipped goods. Orders that cannot share a document get separate invoices."""
-    run, groups = InvoiceRun(), defaultdict[Hashable, list[_Part]](list)
+    run, groups = InvoiceRunResult([], []), defaultdict[Hashable, list[_Part]](list)
     for row in mailbox.tx.table(TradeAccountTable).list_uninvoiced_orders(shipped_before_ms):
         if row.customer_id != customer_id:
             continue

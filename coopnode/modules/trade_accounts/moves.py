@@ -103,11 +103,8 @@ def _save_home(mailbox: MessageBox, account: TradeAccountRow, previous: TradeAcc
     known = tx.table(TradeAccountTable).list_by_customer(account.customer_id)
     tx.table(TradeAccountTable).save(account)
     if account.home == previous.home and account.candidate not in (b"", previous.candidate):
-        event, node, is_reported = (
-            TradeEvent.MOVE_REQUESTED,
-            account.candidate,
-            any(row.candidate == account.candidate for row in known),
-        )
+        event, node = TradeEvent.MOVE_REQUESTED, account.candidate
+        is_reported = any(row.candidate == node for row in known)
     elif account.home and account.home == previous.candidate:
         event, node, is_reported = TradeEvent.MOVED, account.home, any(row.home == account.home for row in known)
     else:
@@ -119,9 +116,7 @@ def _save_home(mailbox: MessageBox, account: TradeAccountRow, previous: TradeAcc
             company.announce_key(account.seller)
     if company is not None and previous.home == context.member_id and not is_reported:  # once for all suppliers
         name = CatalogReader(tx, context).get_member_name(node)
-        subject = (
-            Message("Your trade account has moved to the site of {name}.", name=name)
-            if event is TradeEvent.MOVED
-            else Message("Someone asks to move this trade account to the site of {name}.", name=name)
-        )
-        company.report_move(subject)
+        if event is TradeEvent.MOVED:
+            company.report_move(Message("Your trade account has moved to the site of {name}.", name=name))
+        else:
+            company.report_move(Message("Someone asks to move this trade account to the site of {name}.", name=name))

@@ -33,10 +33,10 @@ from coopnode.modules.trade_accounts.rpc_schemas import (
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
-from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders.trade_accounts import PRIVATE_FIELDS, AccountStatus, TradeMessageType
 from coopnode.sales.orders import customers as order_customers
 from coopnode.sales.orders.seller_automation import require_synced
+from coopnode.sales.orders.sending import checking_input
 from coopnode.storage import Transaction
 
 DEFAULT_PAYMENT_DAYS = 30
@@ -56,18 +56,10 @@ def list_customers(tx: Transaction, context: NodeContext, request: ListCustomers
     # A company that announced a move without having an account is declined automatically, and has no name.
     named = (row for row in rows if row.application_revision or row.status != AccountStatus.DECLINED)
     listed = views.build_account_list(tx, context, named)
-    return TradeAccountList(
-        [
-            view
-            for view in listed.accounts
-            if request.query.strip().casefold() in view.name.casefold()
-            and (
-                view.terms and view.terms.overdue.minor
-                if request.status == OVERDUE
-                else request.status in ("", view.status)
-            )
-        ]
-    )
+    matches = [view for view in listed.accounts if request.query.strip().casefold() in view.name.casefold()]
+    if request.status == OVERDUE:
+        return TradeAccountList([view for view in matches if view.terms and view.terms.overdue.minor])
+    return TradeAccountList([view for view in matches if request.status in ("", view.status)])
 
 
 def get_customer(tx: Transaction, context: NodeContext, request: GetCustomer) -> CustomerView:
@@ -132,10 +124,8 @@ def decide_move(tx: Transaction, context: NodeContext, request: DecideCustomerMo
     """Let a company's terms follow it to the named site, or refuse that. Raises NotFoundError or InvalidInputError."""
     require_synced(context)
     account, mailbox = find_customer(tx, context, request.customer), MessageBox(tx, context)
-    if (
-        member_names.resolve_member(request.site, _list_members(tx, context), "coopnode coop roster")
-        != account.candidate
-    ):
+    site = member_names.resolve_member(request.site, _list_members(tx, context), "coopnode coop roster")
+    if site != account.candidate:
         raise InvalidInputError("There is no open request to move to this site. Nothing was changed.")
     moves.decide_move(mailbox, account, is_confirmed=request.is_confirmed)
     return get_customer(tx, context, GetCustomer(account.customer_id.hex()))
@@ -173,7 +163,7 @@ def issue_invoice(tx: Transaction, context: NodeContext, request: IssueMonthlyIn
         raise InvalidInputError("{reason}", reason=run.problems[0])
     if not run.numbers:
         raise InvalidInputError("No shipped order of this customer is waiting for a monthly invoice.")
-    return InvoiceRunResult(run.numbers, run.problems)
+    return run
 
 
 def list_suppliers(tx: Transaction, context: NodeContext, _: ListSuppliers) -> TradeAccountList:
@@ -257,10 +247,8 @@ def _list_members(tx: Transaction, context: NodeContext) -> list[tuple[bytes, st
 
 def _check_text(text: str) -> str:
     text = text.replace("\r\n", "\n").strip()
-    try:
+    with checking_input():
         validation.check_fields({"text": text} if text else {}, {}, PRIVATE_FIELDS)
-    except ProtocolError as error:
-        raise InvalidInputError("Invalid input: {detail}.", detail=error.detail) from error
     return text
 
 

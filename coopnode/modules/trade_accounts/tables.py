@@ -128,7 +128,7 @@ class TradeAccountTable(ModuleTable):
             "SELECT count(*) FROM trade_accounts WHERE seller = ? AND home = ?"
             " AND (status = 'pending' OR (status = 'declined' AND application_revision = 0))"
         )
-        return int(self._execute(sql, (seller, home)).fetchone()[0])
+        return self._get_int(sql, (seller, home))
 
     def count_open(self, own_id: bytes) -> int:
         """Return how many accounts are not declined or, among the customers of *own_id*, not settled."""
@@ -199,8 +199,6 @@ class TradeAccountTable(ModuleTable):
 
     def get_prepaid_minor(self, customer_id: bytes) -> int:
         """Return a customer's prepaid credit that no order has used."""
-        paid_minor, used_minor = (
-            int(self._execute(f"SELECT coalesce(sum({source} WHERE customer_id = ?", (customer_id,)).fetchone()[0])
-            for source in ("amount_minor), 0) FROM trade_credits", "prepaid_minor), 0) FROM trade_orders")
-        )
-        return paid_minor - used_minor
+        paid = "SELECT coalesce(sum(amount_minor), 0) FROM trade_credits WHERE customer_id = ?"
+        used = "SELECT coalesce(sum(prepaid_minor), 0) FROM trade_orders WHERE customer_id = ?"
+        return self._get_int(paid, (customer_id,)) - self._get_int(used, (customer_id,))

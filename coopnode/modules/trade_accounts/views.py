@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable
 
-import msgspec
 from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogReader
@@ -24,6 +23,7 @@ from coopnode.modules.trade_accounts.rpc_schemas import (
     TradeTerms,
 )
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
+from coopnode.protocol.orders.bodies import select_fields
 from coopnode.protocol.orders.trade_accounts import AccountStatus
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.schemas import PostalAddress
@@ -92,11 +92,7 @@ def get_customer_name(catalog: CatalogReader, account: TradeAccountRow) -> str:
 def build_customer_view(tx: Transaction, context: NodeContext, account: TradeAccountRow) -> CustomerView:
     """Return one of this member's customers in full."""
     details, orders = accounts.load_details(account), []
-    address = {
-        name: value
-        for name, value in details.get("billing_address", {}).items()
-        if name in PostalAddress.__struct_fields__
-    }
+    address = select_fields(details.get("billing_address", {}), *PostalAddress.__struct_fields__)
     for row in tx.table(TradeAccountTable).list_unfinished_orders(account.customer_id):
         if (order := tx.orders.get(row.thread_id, OrderSide.SELLER.value)) is not None:
             balance = PriceSchema.from_minor(row.balance_minor, order.currency)
@@ -106,7 +102,7 @@ def build_customer_view(tx: Transaction, context: NodeContext, account: TradeAcc
         **asdict(build_account_view(CatalogReader(tx, context), account, context.env.now_ms())),
         email=normalize_email(str(details.get("email", ""))),
         **{name: details.get(name, "") for name in ("phone", "vat_id")},
-        address=msgspec.structs.replace(PostalAddress(), **address) if address else None,
+        address=PostalAddress(**address) if address else None,
         application_text=details.get("text", ""),
         orders=orders,
         credits=[

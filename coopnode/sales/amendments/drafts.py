@@ -81,10 +81,14 @@ def add_discount(order: OrderState, amount_minor: int, reason: str = "", sku: st
     return set_prices(order, prices)
 
 
-def remove_discounts(order: OrderState) -> OrderState:
-    """Return the order without any allowances."""
-    kept = (omit_fields(get_price(line.quoted), "allowance_minor", "allowance_reason") for line in order.lines)
-    return set_prices(order, {n: price for n, price in enumerate(kept) if not is_deposit(order.lines[n].quoted)})
+def remove_discounts(order: OrderState, reason: str = "") -> OrderState:
+    """Return the order without any allowances, or without those that have a *reason*."""
+    prices = {
+        number: omit_fields(get_price(line.quoted), "allowance_minor", "allowance_reason")
+        for number, line in enumerate(order.lines)
+        if not is_deposit(line.quoted) and reason in ("", line.quoted.get("allowance_reason"))
+    }
+    return set_prices(order, prices)
 
 
 def price_with_allowance(line: PricedLine, amount_minor: int) -> LinePrice:

@@ -27,7 +27,6 @@ from coopnode.protocol.orders.bodies import (
     QuotedShipping,
     QuoteLine,
     RequestBody,
-    omit_fields,
     select_fields,
 )
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
@@ -132,14 +131,7 @@ def reprice_after_cancellation(mailbox: MessageBox, order: OrderState) -> EventB
             canceled += [(sku, quantity - rest[sku]) for sku, quantity in get_quantities(previous).items()]
     draft = _reprice(mailbox, order, sum_by_sku([*before.items(), *canceled]), can_raise=True)
     if code := _find_unearned_code(mailbox, draft):
-        prices = {
-            n: get_price(line.quoted)
-            for n, line in enumerate(draft.lines)
-            if line.quoted.get("allowance_reason") == code
-        }
-        draft = drafts.set_prices(
-            draft, {n: omit_fields(price, "allowance_minor", "allowance_reason") for n, price in prices.items()}
-        )
+        draft = drafts.remove_discounts(draft, code)
     with suppress(ProtocolError):  # the seller can still change the order by hand
         if (body := drafts.build_event(order, draft, automatic_texts.REPRICED)) is not None:
             reducer.validate_event(order, OrderSide.SELLER, body)

@@ -281,22 +281,17 @@ def _estimate_seller(
         quoted = replace(by_method[number] if by_method else quoted, shipping_methods=methods)
         lines, unavailable = {(line["sku"], is_deposit(line)): line for line in quoted.lines}, dict(quoted.unavailable)
         unavailable |= {item.sku: quotes.UNKNOWN_SKU for item in currency_items if listings[item.sku] is None}
-        rows = [
-            EstimateLine(
-                item,
-                listings[item.sku],
-                lines.get((item.sku, False)),
-                unavailable.get(item.sku, ""),
-                lines.get((item.sku, True)),
-            )
-            for item in currency_items
-        ]
+        rows = []
+        for item in currency_items:
+            goods, deposit = lines.get((item.sku, False)), lines.get((item.sku, True))
+            rows.append(EstimateLine(item, listings[item.sku], goods, unavailable.get(item.sku, ""), deposit))
         is_unshipped = any(method["kind"] == ShippingKind.NONE for method in quoted.shipping_methods)
         tax_fields = seller_terms.tax_table.list_required_fields(destination.get("country", ""))
         if is_unshipped:
             has_digital = any(line.get("fulfillment") == DIGITAL for line in quoted.lines)
             tax_fields = ["country", *tax_fields] if has_digital and seller_terms.tax_table.rates else []
         offers_shipping = not is_unshipped and any(shipping.currency == currency for shipping in shipping_terms)
+        can_collect = not is_unshipped and seller_terms.offers_pickup
         yield SellerEstimate(
             seller,
             currency,
@@ -304,14 +299,7 @@ def _estimate_seller(
             quoted.shipping_methods,
             number,
             offers_shipping,
-            payment_methods=_list_payment_options(
-                context,
-                seller_terms,
-                currency,
-                account,
-                is_guest=customer_id != context.member_id,
-                can_collect=not is_unshipped and seller_terms.offers_pickup,
-            ),
+            payment_methods=_list_payment_options(context, seller_terms, currency, account, customer_id, can_collect),
             taxed_lines=tuple(draft.lines for draft in taxed),
             fixed_days=delivery_days.list_offered_days(seller_terms),
             tax_depends_on=() if exemption_reason else tuple(tax_fields),
@@ -324,10 +312,10 @@ def _list_payment_options(
     terms: SellerTerms,
     currency: str,
     account: CustomerTerms | None,
-    *,
-    is_guest: bool,
+    customer_id: bytes | None,
     can_collect: bool,
 ) -> tuple[PaymentOptionSchema, ...]:
+    is_guest = customer_id != context.member_id
     if not currency or (
         not is_guest and statements.is_central_billing_enabled(context.require_membership().roster.policy)
     ):

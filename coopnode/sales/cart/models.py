@@ -142,27 +142,12 @@ def encode_cart(cart: ShoppingCart) -> str:
     items_by_seller: dict[str, list[list[object]]] = {}
     for item in cart.items:
         items_by_seller.setdefault(item.seller.hex(), []).append([item.sku, encode_decimal(item.quantity)])
-    shipping_methods = {
-        seller.hex(): method for seller, method in cart.shipping_methods.items() if seller.hex() in items_by_seller
-    }
-    referrals = {
-        seller.hex(): str(referral) for seller, referral in cart.referrals.items() if seller.hex() in items_by_seller
-    }
-    payload = json.dumps(
-        [
-            items_by_seller,
-            shipping_methods,
-            cart.country,
-            cart.near,
-            cart.consolidate,
-            referrals,
-            cart.region,
-            cart.postcode,
-            {seller.hex(): key.hex() for seller, key in cart.discount_keys.items() if seller.hex() in items_by_seller},
-        ],
-        ensure_ascii=False,
-        separators=(",", ":"),
-    )
+    sellers = {item.seller for item in cart.items}
+    methods = {seller.hex(): method for seller, method in cart.shipping_methods.items() if seller in sellers}
+    referrals = {seller.hex(): str(referral) for seller, referral in cart.referrals.items() if seller in sellers}
+    keys = {seller.hex(): key.hex() for seller, key in cart.discount_keys.items() if seller in sellers}
+    options = [methods, cart.country, cart.near, cart.consolidate, referrals, cart.region, cart.postcode, keys]
+    payload = json.dumps([items_by_seller, *options], ensure_ascii=False, separators=(",", ":"))
     return urlsafe_b64encode(zlib.compress(payload.encode())).rstrip(b"=").decode()
 
 

@@ -84,14 +84,10 @@ class SellerTerms:
     def get_stock(self, sku: str) -> dict[str, Any]:
         """Return the stock record for the default location, or {}."""
         if sku not in self._stock:
-            self._stock[sku] = self._read_stock(sku)
+            key, remote = records.make_stock_key(sku), remote_catalogs.read_listing(self._tx, self.member_id, sku)
+            record = self.read_record(STOCK, key) if remote is None else _parse_record(STOCK, key, remote.stock.value)
+            self._stock[sku] = record or {}
         return self._stock[sku]
-
-    def _read_stock(self, sku: str) -> dict[str, Any]:
-        key = records.make_stock_key(sku)
-        if (remote := remote_catalogs.read_listing(self._tx, self.member_id, sku)) is None:
-            return self.read_record(STOCK, key) or {}
-        return (_parse_record(STOCK, key, remote.stock.value)) or {}
 
     def get_profile(self) -> dict[str, Any]:
         """Return the seller's profile, or {}."""

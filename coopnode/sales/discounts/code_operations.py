@@ -47,7 +47,7 @@ def set_discount_code(tx: Transaction, context: NodeContext, request: SetDiscoun
     terms = codes.CodeTerms(code, discount_bp, amount_minor, minimum_minor, currency, *period_ms)
     own = codes.OwnCode(derive_code_key(code, context.member_id), terms, request.max_uses)
     codes.save_code(tx, context, own)
-    return _build_view(tx, context, own)
+    return _build_code_view(tx, context, own)
 
 
 def remove_discount_code(tx: Transaction, context: NodeContext, request: RemoveDiscountCode) -> DiscountCodeView:
@@ -55,15 +55,15 @@ def remove_discount_code(tx: Transaction, context: NodeContext, request: RemoveD
     if (own := codes.load_code(tx, normalize_code(request.code))) is None:
         raise NotFoundError("There is no discount named '{name}'.", name=truncate_input(request.code))
     codes.delete_code(tx, context, own)
-    return _build_view(tx, context, own)
+    return _build_code_view(tx, context, own)
 
 
 def list_discount_codes(tx: Transaction, context: NodeContext, _: ListDiscountCodes) -> DiscountCodeList:
     """Return this member's discount codes."""
-    return DiscountCodeList([_build_view(tx, context, own) for own in codes.list_codes(tx)])
+    return DiscountCodeList([_build_code_view(tx, context, own) for own in codes.list_codes(tx)])
 
 
-def _build_view(tx: Transaction, context: NodeContext, own: codes.OwnCode) -> DiscountCodeView:
+def _build_code_view(tx: Transaction, context: NodeContext, own: codes.OwnCode) -> DiscountCodeView:
     terms = own.terms
     amount, minimum = (
         PriceSchema.from_minor(minor, terms.currency) if minor else None

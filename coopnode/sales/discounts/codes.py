@@ -163,10 +163,8 @@ def update_use(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool
     tx, status = mailbox.tx, get_shown_status(order)
     is_placed = status is OrderStatus.ORDERED or (order.number and status is not OrderStatus.CANCELED)
     # The quote decides, since a buyer can change their request while it is on its way.
-    code, previous = (
-        (order.quote or {}).get("discount_code", "") if is_placed else "",
-        tx.orders.get_discount_use(thread_id),
-    )
+    code = (order.quote or {}).get("discount_code", "") if is_placed else ""
+    previous = tx.orders.get_discount_use(thread_id)
     if code == previous:
         return True
     own = load_code(tx, code)

@@ -39,15 +39,10 @@ _QUANTITY_PATTERN = re.compile(r"[1-9][0-9]{0,8}", re.ASCII)
 def set_discount(tx: Transaction, context: NodeContext, request: SetDiscount) -> PublishResult:
     """Create or replace a named discount from user input. Raises InvalidInputError."""
     audience = request.audience
-    record = omit_empty(
-        {
-            "name": " ".join(request.name.split()),
-            "audience": audience,
-            **_parse_amount(request, context.config.currency),
-            "criterion": request.criterion if audience == CRITERION else None,
-            **_parse_conditions(request),
-        }
-    )
+    record = {"name": " ".join(request.name.split()), "audience": audience}
+    record |= _parse_amount(request, context.config.currency)
+    criterion = request.criterion if audience == CRITERION else None
+    record = omit_empty({**record, "criterion": criterion, **_parse_conditions(request)})
     _validate_discount(context, record)
     key, existing = _make_key(request.name), _load_own_discounts(tx, context)
     if key not in existing and len(existing) >= MAX_DISCOUNT_RULES:

@@ -68,8 +68,6 @@ class CustomerPrices:
 
     def __init__(self, tx: Transaction, context: NodeContext, customer_id: bytes) -> None:
         self.customer_id = customer_id
-        self._tx = tx
-        self._context = context
         self._now_ms = context.env.now_ms()
         self._cache: dict[str, _SellerRules | None] = {}
         self._get_terms = cache(lambda member: SellerTerms(tx, context, bytes.fromhex(member)))
@@ -94,11 +92,8 @@ class CustomerPrices:
         if not (rules := [*rules, *listing_rules]):
             return listing
         record = to_priced_record(listing)
-        tier_starts = {
-            1,
-            *(quantity for quantity, _ in listing.get("price_tiers", ())),
-            *(rule.get("min_quantity", 1) for rule in rules),
-        }
+        tier_starts = {1, *(quantity for quantity, _ in listing.get("price_tiers", ()))}
+        tier_starts.update(rule.get("min_quantity", 1) for rule in rules)
         prices = [
             (quantity, discounts.calculate_price(rules, buyer, listing["sku"], record, quantity, self._now_ms))
             for quantity in sorted(tier_starts)
@@ -120,7 +115,7 @@ class CustomerPrices:
 
     def _get_rules(self, member: str) -> _SellerRules | None:
         if member not in self._cache:
-            terms = SellerTerms(self._tx, self._context, bytes.fromhex(member))
+            terms = self._get_terms(member)
             rules, contract = terms.list_discounts(self.customer_id), terms.get_contract(self.customer_id)
             buyer = terms.get_discount_buyer(self.customer_id) if rules or contract.names else None
             self._cache[member] = None if buyer is None else (rules, buyer, contract)

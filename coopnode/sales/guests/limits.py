@@ -93,9 +93,6 @@ def is_within_limit(tx: Transaction, terms: SellerTerms, thread_id: bytes, quant
                 return False
             exceeding.add(sku)
     if exceeding:
-        exceeding |= {
-            sku
-            for sku, hold in tx.orders.get_unsecured_milli(thread_id, terms.now_ms).items()
-            if is_over_limit(sku, *hold)
-        }
+        holds = tx.orders.get_unsecured_milli(thread_id, terms.now_ms)
+        exceeding |= {sku for sku, hold in holds.items() if is_over_limit(sku, *hold)}
     return len(exceeding) <= MAX_LAST_UNITS

@@ -98,11 +98,8 @@ def _load_private_part(mailbox: MessageBox, issued: OrderInvoice) -> dict[str, A
     if own is None or stored is None:
         return {}
     event, message = messages.decode_direct_message(own.data), messages.decode_direct_message(stored.data)
-    if (message.author, message.recipients, message.body.get("number")) != (
-        event.author,
-        event.recipients,
-        issued.number,
-    ):
+    has_same_parties = (message.author, message.recipients) == (event.author, event.recipients)
+    if not has_same_parties or message.body.get("number") != issued.number:
         return {}
     return messages.decode_private_part(message, stored.private)
 

@@ -95,7 +95,9 @@ def build_invoice(order: OrderState, thread_id: bytes, issued: OrderInvoice, par
     count = len(issued.lines)
     reductions = (_describe_reduction(order, line) for line in base.lines[count:])
     base = replace(base, lines=(*base.lines[:count], *reductions))
-    account = body.get("account")
+    account = None
+    if payee := body.get("account"):
+        account = BankAccount(payee["name"], payee["iban"], payee.get("bic", ""), payee.get("reference", base.number))
     original = next((candidate for candidate in order.invoices if candidate.number == issued.credited_invoice), None)
     shipments = [_find_shipment_event(order, shipment) for shipment in order.shipments]
     invoice = replace(
@@ -105,11 +107,7 @@ def build_invoice(order: OrderState, thread_id: bytes, issued: OrderInvoice, par
         due_ms=body.get("due_ms", 0),
         shipped_ms=shipments[-1].message.sent_at_ms if shipments else 0,
         taxes=tuple(_add_exemption(breakdown, order, issued) for breakdown in base.taxes),
-        account=None
-        if not account
-        else BankAccount(
-            account["name"], account["iban"], account.get("bic", ""), account.get("reference", base.number)
-        ),
+        account=account,
         credited_invoice=issued.credited_invoice,
         credited_invoice_ms=0 if original is None else original.issued_ms,
     )
@@ -125,9 +123,7 @@ def _start_document(
         order_id=thread_id.hex(),
         order_number=order.number,
         purchase_order_number=order.purchase_order_number,
-        seller=parties.seller,
-        buyer=parties.buyer,
-        deliver_to=parties.deliver_to,
+        **parties._asdict(),
         currency=order.currency,
         shipping_method=""
         if order.shipping_method is None or order.shipping_method["kind"] == ShippingKind.NONE
@@ -138,11 +134,8 @@ def _start_document(
 
 def _build_order_document(order: OrderState, base: OrderDocument) -> OrderDocument:
     is_confirmation = base.kind is DocumentKind.CONFIRMATION
-    event_kind = (
-        (OrderEventKind.ACCEPT if order.number else OrderEventKind.REJECT)
-        if is_confirmation
-        else OrderEventKind.PLACE_ORDER
-    )
+    answer = OrderEventKind.ACCEPT if order.number else OrderEventKind.REJECT
+    event_kind = answer if is_confirmation else OrderEventKind.PLACE_ORDER
     *_earlier, entry = iter_events(order, event_kind)
     messages = [event.message for event in order.history[: order.history.index(entry) + 1]]
     order = reduce_order(messages)  # without later amendments

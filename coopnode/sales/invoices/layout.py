@@ -116,11 +116,8 @@ def build_layout(document: OrderDocument) -> DocumentLayout:
 
 def _format_party(party: DocumentParty, other: DocumentParty) -> list[str]:
     country = i18n.get_country_name(party.country) if party.country not in ("", other.country) else ""
-    return list(
-        filter(
-            None, (party.name, *party.address_lines, f"{party.postcode} {party.city} {party.region}".strip(), country)
-        )
-    )
+    town = f"{party.postcode} {party.city} {party.region}".strip()
+    return list(filter(None, (party.name, *party.address_lines, town, country)))
 
 
 def _iter_facts(document: OrderDocument) -> Iterator[LabeledText]:
@@ -131,10 +128,8 @@ def _iter_facts(document: OrderDocument) -> Iterator[LabeledText]:
     if document.kind is DocumentKind.INVOICE:
         yield _("Shipping date"), _format_date(document, document.shipped_ms)
     if isinstance(document, Invoice) and any(document.period_ms):
-        yield (
-            _("Delivery period"),
-            " – ".join(dict.fromkeys(_format_date(document, time_ms) for time_ms in document.period_ms)),
-        )
+        days = dict.fromkeys(_format_date(document, time_ms) for time_ms in document.period_ms)
+        yield _("Delivery period"), " – ".join(days)
     if isinstance(document, Invoice) and document.credited_invoice:
         number = document.credited_invoice
         original = _("Receipt {number}", number=number) if document.is_receipt else _("Invoice {number}", number=number)
@@ -173,11 +168,8 @@ def _format_priced_line(line: DocumentLine, document: OrderDocument, is_net: boo
         quantity += " " + _("of {number}", number=format_number(line.ordered))
     note = ""
     if amounts.discount_minor and is_net:
-        note = _(
-            "{amount} off: {reason}",
-            amount=format_money(amounts.discount_minor, currency),
-            reason=amounts.discount_reason,
-        )
+        discount = format_money(amounts.discount_minor, currency)
+        note = _("{amount} off: {reason}", amount=discount, reason=amounts.discount_reason)
     elif amounts.discount_minor:
         regular = format_base_price(amounts.quoted_list_price_minor, currency, amounts.base_quantity)
         note = _("regular price {price}: {reason}", price=regular, reason=amounts.discount_reason)

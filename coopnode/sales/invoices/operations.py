@@ -107,11 +107,8 @@ def _resolve_taxes(order: OrderState, request: IssueInvoice) -> list[Json]:
             raise InvalidInputError(
                 "Enter either a tax rate or an exemption reason for '{sku}'.", sku=truncate_input(stated.sku)
             )
-        tax: Json = (
-            {"tax_category": "E", "exemption_reason": stated.exemption_reason}
-            if stated.tax_bp is None
-            else {"tax_bp": stated.tax_bp}
-        )
+        exemption: Json = {"tax_category": "E", "exemption_reason": stated.exemption_reason}
+        tax = exemption if stated.tax_bp is None else {"tax_bp": stated.tax_bp}
         taxes += [{"line": number, **tax} for number in numbers]
     return taxes
 
@@ -195,11 +192,8 @@ def _find_document(
             choices=", ".join(DocumentKind),
         )
     order, kind = order_operations.load_order(mailbox, thread_id), DocumentKind(kind_name)
-    numbers = [
-        listed
-        for listed_kind, listed in builder.list_documents(order)
-        if listed_kind is kind and number in ("", listed)
-    ]
+    documents = builder.list_documents(order)
+    numbers = [listed for listed_kind, listed in documents if listed_kind is kind and number in ("", listed)]
     if not numbers:
         label = f"{kind} {truncate_input(number)}".rstrip()
         raise NotFoundError("This order has no document '{name}'.", name=label)

@@ -48,11 +48,9 @@ _LOCK = threading.Lock()
 def render_pdf(document: OrderDocument) -> bytes:
     """Render a document as PDF/A-3 in the current locale; an invoice or credit note as Factur-X."""
     qr = bank_details.make_payment_qr(document) if isinstance(document, Invoice) else None
-    cii = (
-        cii_invoice.render_invoice(document).encode()
-        if isinstance(document, Invoice) and not document.is_receipt
-        else None
-    )
+    cii = None
+    if isinstance(document, Invoice) and not document.is_receipt:
+        cii = cii_invoice.render_invoice(document).encode()
     return render_layout(build_layout(document), document.seller.name, document.issued_ms, qr, cii)
 
 
@@ -136,12 +134,8 @@ def _payment_box(payment: PaymentBlock, qr: Any) -> Flowable:
         details += [Spacer(0, 1.5 * mm), _text(payment.terms)]
     caption = _text(_("Scan with your banking app"), size=6.5, color=MUTED, align=TA_CENTER)
     code = "" if qr is None else [_QrCode([list(row) for row in qr.matrix_iter(border=2)]), caption]
-    return _table(
-        [[details, code]],
-        (WIDTH - _QrCode.SIZE - 16, _QrCode.SIZE + 16),
-        [("BOX", (0, 0), (-1, -1), 0.6, RULE)],
-        padding=8,
-    )
+    widths = (WIDTH - _QrCode.SIZE - 16, _QrCode.SIZE + 16)
+    return _table([[details, code]], widths, [("BOX", (0, 0), (-1, -1), 0.6, RULE)], padding=8)
 
 
 def _fact_table(facts: Sequence[LabeledText], width: float) -> Table:

@@ -34,17 +34,12 @@ _MODULE_FACTS = Providers[Callable[[NodeConfig], PrivacyFact]]("privacy_fact")
 
 def list_privacy_facts(tx: Transaction, config: NodeConfig) -> list[PrivacyFact]:
     """Return what this site does with visitors' data. Features that are turned off are left out."""
-    return [
-        PrivacyFact(
-            Message("Browsing"),
-            Message(
-                "Your IP address is held in memory to limit abuse and is not stored. There is no tracking, and your "
-                "browser loads nothing from other sites."
-            ),
-        ),
-        *(_describe_orders(tx, config) if config.guest_checkouts_per_hour else ()),
-        *_describe_recipients(config),
-    ]
+    browsing = Message(
+        "Your IP address is held in memory to limit abuse and is not stored. There is no tracking, and your "
+        "browser loads nothing from other sites."
+    )
+    orders = _describe_orders(tx, config) if config.guest_checkouts_per_hour else []
+    return [PrivacyFact(Message("Browsing"), browsing), *orders, *_describe_recipients(config)]
 
 
 def _describe_orders(tx: Transaction, config: NodeConfig) -> list[PrivacyFact]:

@@ -96,13 +96,11 @@ def submit_withdrawal(
     email = parse_email(email)
     body: dict[str, Any] = {"event": OrderEventKind.WITHDRAW.value} | ({"lines": lines} if lines is not None else {})
     private = {"name": name} | ({"email": email} if email else {})
-    try:
+    with sending.checking_input():
         events.validate_private_fields(private)
         reducer.validate_event(order, OrderSide.BUYER, body)
         body["acknowledged"] = _reserve_receipt(mailbox, row, email)
         sent = sending.send_event(mailbox, order, OrderSide.BUYER, body, private)
-    except ProtocolError as error:
-        raise InvalidInputError("Invalid input: {detail}.", detail=error.detail) from error
     if body["acknowledged"]:
         kind = RECEIPT_EVENT_PREFIX + sent.message_id.hex()
         mailbox.tx.notifications.add(

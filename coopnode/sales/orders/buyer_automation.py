@@ -251,13 +251,10 @@ def place_order(
 
     Raises InvalidInputError for an unusable method, or ProtocolError if *extra_fields* is malformed.
     """
-    if (
-        order.quote is None
-        or type(method_index) is not int
-        or not 0 <= method_index < len(order.quote["shipping_methods"])
-    ):
+    methods = [] if order.quote is None else order.quote["shipping_methods"]
+    if order.quote is None or type(method_index) is not int or not 0 <= method_index < len(methods):
         raise InvalidInputError("This shipping method is not part of the quote.")
-    authorization, method = mailbox.tx.orders.get_price_limit(thread_id), order.quote["shipping_methods"][method_index]
+    authorization, method = mailbox.tx.orders.get_price_limit(thread_id), methods[method_index]
     if method["kind"] not in events.KINDS_WITHOUT_ADDRESS and not _has_shipping_address(authorization):
         raise InvalidInputError(
             "The shop has no shipping address for you. Choose pickup, or place a new order with an address."

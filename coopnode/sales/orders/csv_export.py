@@ -72,13 +72,8 @@ def _iter_csv_rows(
 ) -> Iterator[tuple[str, ...]]:
     date = datetime.fromtimestamp(order_row.created_at_ms / 1_000, zone).strftime("%Y-%m-%d")
     member = catalog.get_member_name(order_row.member_id)
-    order_cells = (
-        order_row.number,
-        date,
-        order_row.display_status,
-        escape_csv_formula(order_row.customer or member),
-        escape_csv_formula(member),
-    )
+    names = map(escape_csv_formula, (order_row.customer or member, member))
+    order_cells = (order_row.number, date, order_row.display_status, *names)
 
     is_sold, total = order.status not in _UNSOLD_STATUSES, order.total
     for line, priced in zip(order.lines, total.lines, strict=True):

@@ -161,10 +161,8 @@ def is_within_radius(mailbox: MessageBox, order: OrderState, address: PostalAddr
     """
     if not ("place" in (order.request or {}) or is_entered_by_seller(order)):
         return True
-    terms, name = (
-        SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id),
-        (order.shipping_method or {}).get("name"),
-    )
+    terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
+    name = (order.shipping_method or {}).get("name")
     method = next((method for method in terms.list_shipping_methods() if method.name == name), None)
     address, profile = address or loading.load_customer_details(mailbox, order).shipping_address, terms.get_profile()
     if method is None or not method.within_m or address is None or "place" not in profile:

@@ -44,6 +44,18 @@ _DELIVERY_ERRORS: dict[str, Message] = {
     DeliveryFailure.NO_ENCRYPTION_KEY: Message("their server has not published an encryption key yet"),
 }
 """Buyer-facing texts for undelivered messages, by the failure reason stored in the outbox."""
+_EVENT_LABELS = {
+    OrderEventKind.REJECT: Message("Rejected"),
+    OrderEventKind.ACCEPT_AMENDMENT: Message("Change accepted"),
+    OrderEventKind.REQUEST_PAYMENT_LINK: Message("New payment link requested"),
+    OrderEventKind.UPDATE_PICKUPS: Message("Stops updated"),
+    OrderEventKind.PAYMENT_REMINDER: Message("Payment reminder"),
+    OrderEventKind.CORRECT_CUSTOMER: Message("Customer details corrected"),
+    OrderEventKind.DISPUTE: Message("Problem reported"),
+    OrderEventKind.CLOSE_DISPUTE: Message("Problem resolved"),
+    OrderEventKind.COMPLETE: Message("Completed"),
+    OrderEventKind.COMMENT: Message("Message"),
+}
 
 
 def get_status_label(status: str) -> str:
@@ -128,11 +140,9 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
             return _("Order placed for {amount}", amount=_format_amount(order, body["total_minor"]))
         case OrderEventKind.ACCEPT:
             return _("Accepted as order {number}", number=body["number"]) + _format_partial_suffix(order, body)
-        case OrderEventKind.REJECT:
-            return _("Rejected")
         case OrderEventKind.CANCEL:
             return _("Canceled") + _format_partial_suffix(order, body)
-        case OrderEventKind.AMEND | OrderEventKind.ACCEPT_AMENDMENT | OrderEventKind.REJECT_AMENDMENT:
+        case OrderEventKind.AMEND | OrderEventKind.REJECT_AMENDMENT:
             return _describe_amendment(order, event)
         case OrderEventKind.SHIPMENT:
             return _describe_shipment(order, body)
@@ -158,25 +168,9 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
             return _("Payment of {amount} received", amount=_format_payment(order, body))
         case OrderEventKind.REFUND:
             return _("Refunded {amount}", amount=_format_payment(order, body))
-        case OrderEventKind.REQUEST_PAYMENT_LINK:
-            return _("New payment link requested")
-        case OrderEventKind.UPDATE_PICKUPS:
-            return _("Stops updated")
         case OrderEventKind.PAYMENT_LINK:
             return _("Payment link for {amount}", amount=_format_amount(order, body["amount_minor"]))
-        case OrderEventKind.PAYMENT_REMINDER:
-            return _("Payment reminder")
-        case OrderEventKind.CORRECT_CUSTOMER:
-            return _("Customer details corrected")
-        case OrderEventKind.DISPUTE:
-            return _("Problem reported")
-        case OrderEventKind.CLOSE_DISPUTE:
-            return _("Problem resolved")
-        case OrderEventKind.COMPLETE:
-            return _("Completed")
-        case OrderEventKind.COMMENT:
-            return _("Message")
-    return _("Unknown event")
+    return _(_EVENT_LABELS[event.kind].id) if event.kind in _EVENT_LABELS else _("Unknown event")
 
 
 def get_event_text(event: OrderEvent) -> str:
@@ -299,8 +293,6 @@ def _format_items(rows: Iterable[tuple[str, Quantity]]) -> str:
 
 def _describe_amendment(order: OrderState, event: OrderEvent) -> str:
     body = event.body
-    if event.kind is OrderEventKind.ACCEPT_AMENDMENT:
-        return _("Change accepted")
     if event.kind is OrderEventKind.REJECT_AMENDMENT:
         return _("Change declined") if event.side is OrderSide.BUYER else _("Change withdrawn")
     total = _format_amount(order, body["total_minor"])

@@ -19,6 +19,7 @@ from coopnode.protocol.governance import versions
 from coopnode.protocol.messaging import messages as messages_module
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders import events, invoices
+from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, ShippingKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import sales
@@ -78,14 +79,9 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     if order is None:
         tx.orders.defer(thread_id, now_ms, recovered_seq=mailbox.recovered_threads.get(thread_id))
         return
-    sides = [
-        (side, get_party_member_id(counterparty))
-        for side, party, counterparty in (
-            (OrderSide.SELLER, order.seller, order.buyer),
-            (OrderSide.BUYER, order.buyer, order.seller),
-        )
-        if get_party_member_id(party) == context.member_id
-    ]
+    seller, buyer = get_party_member_id(order.seller), get_party_member_id(order.buyer)
+    roles = (OrderSide.SELLER, seller, buyer), (OrderSide.BUYER, buyer, seller)
+    sides = [(side, counterparty) for side, member_id, counterparty in roles if member_id == context.member_id]
     for side, member_id in sides:
         _enable_modules(tx, order, side)
         _index_order(mailbox, thread_id, order, side, member_id)
@@ -93,13 +89,9 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     treasury_reporting.record_order_sales(mailbox, thread_id, order)
     _set_timer(mailbox, thread_id, order)
     # Defer selling until a peer has confirmed that this node's stock is not stale.
-    is_seller = any(side is OrderSide.SELLER for side, _ in sides)
-    if (
-        thread.has_gaps
-        or thread_id in mailbox.recovered_threads
-        or not mailbox.can_auto_reply
-        or (is_seller and not context.publisher.is_up_to_date)
-    ):
+    is_seller = seller == context.member_id
+    is_stale = is_seller and not context.publisher.is_up_to_date
+    if thread.has_gaps or thread_id in mailbox.recovered_threads or not mailbox.can_auto_reply or is_stale:
         tx.orders.defer(thread_id, now_ms, recovered_seq=mailbox.recovered_threads.get(thread_id))
         return
     recovered = tx.orders.pop_deferred(thread_id)
@@ -156,12 +148,9 @@ def get_display_status(order: OrderState) -> str:
         return "awaiting_payment"
     if order.status is OrderStatus.SHIPPED:
         statuses = {shipment.status for shipment in order.shipments if not shipment.received}
-        if (
-            statuses == {events.ShipmentStatus.DELIVERED}
-            or (order.shipping_method or {})["kind"] == events.ShippingKind.NONE
-        ):
+        if statuses == {ShipmentStatus.DELIVERED} or (order.shipping_method or {})["kind"] == ShippingKind.NONE:
             return "delivered"
-        return "ready" if events.ShipmentStatus.READY in statuses else "shipped"
+        return "ready" if ShipmentStatus.READY in statuses else "shipped"
     return order.status.value
 
 
@@ -170,43 +159,38 @@ def get_next_action(order: OrderState, side: OrderSide) -> str:
     if side is OrderSide.SELLER:
         return _get_next_seller_action(order)
     if order.pending_amendment is not None:
-        return events.OrderEventKind.ACCEPT_AMENDMENT
+        return OrderEventKind.ACCEPT_AMENDMENT
     if order.status is OrderStatus.QUOTED:
-        return events.OrderEventKind.PLACE_ORDER
-    return events.OrderEventKind.RECEIVE if order.status is OrderStatus.SHIPPED else ""
+        return OrderEventKind.PLACE_ORDER
+    return OrderEventKind.RECEIVE if order.status is OrderStatus.SHIPPED else ""
 
 
 def _get_next_seller_action(order: OrderState) -> str:
     if order.status is OrderStatus.REQUESTED and "rfq" in (order.request or {}):
-        return events.OrderEventKind.QUOTE
+        return OrderEventKind.QUOTE
     if any(line.returning for line in order.lines):
-        return events.OrderEventKind.RECEIVE_RETURN
+        return OrderEventKind.RECEIVE_RETURN
     if order.dispute and not _has_replied_to_dispute(order):
-        return events.OrderEventKind.COMMENT
+        return OrderEventKind.COMMENT
     if order.reported_paid_minor > order.paid_minor:
-        return events.OrderEventKind.CONFIRM_PAYMENT
+        return OrderEventKind.CONFIRM_PAYMENT
     is_negotiating = order.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED)  # the buyer may still order again
     if order.foreign_balances or (order.balance_due_minor < 0 and not is_negotiating):
-        return events.OrderEventKind.REFUND
-    if (
-        order.status is OrderStatus.ACCEPTED
-        and not order.pending_amendment
-        and payment_status.is_awaiting_payment(order)
-    ):
-        return events.OrderEventKind.CONFIRM_PAYMENT
-    fulfillment = {
-        OrderStatus.ORDERED: events.OrderEventKind.ACCEPT.value,
-        OrderStatus.ACCEPTED: "" if order.pending_amendment else events.OrderEventKind.SHIPMENT.value,
-    }.get(order.status)
-    return fulfillment or (events.OrderEventKind.CREDIT_NOTE if invoices.list_invoices_to_credit(order) else "")
+        return OrderEventKind.REFUND
+    if order.status is OrderStatus.ORDERED:
+        return OrderEventKind.ACCEPT.value
+    if order.status is OrderStatus.ACCEPTED and not order.pending_amendment:
+        is_unpaid = payment_status.is_awaiting_payment(order)
+        return OrderEventKind.CONFIRM_PAYMENT if is_unpaid else OrderEventKind.SHIPMENT.value
+    return OrderEventKind.CREDIT_NOTE if invoices.list_invoices_to_credit(order) else ""
 
 
 def _has_replied_to_dispute(order: OrderState) -> bool:
     """Return whether the seller has commented since the latest dispute."""
     for event in reversed(order.history):
-        if event.reason is None and event.kind is events.OrderEventKind.DISPUTE:
+        if event.reason is None and event.kind is OrderEventKind.DISPUTE:
             return False
-        if event.reason is None and event.side is OrderSide.SELLER and event.kind is events.OrderEventKind.COMMENT:
+        if event.reason is None and event.side is OrderSide.SELLER and event.kind is OrderEventKind.COMMENT:
             return True
     return False
 
@@ -226,12 +210,7 @@ def _index_order(
             [order.request["rfq"]["title"]] if "rfq" in order.request else [sku for sku, _ in order.request["items"]]
         )
     notified_count = notifications.queue_order_notifications(
-        mailbox,
-        thread_id,
-        order,
-        side_name,
-        0 if previous is None else previous.notified_count,
-        checkout_id=checkout_id,
+        mailbox, thread_id, order, side_name, previous.notified_count if previous else 0, checkout_id=checkout_id
     )
     if side is OrderSide.SELLER:
         integration_events.publish_sale_events(mailbox, thread_id, order, previous)
@@ -295,8 +274,8 @@ def should_resend(message: DirectMessage) -> bool:
     """
     body = message.body
     return (
-        (body.get("event") != events.OrderEventKind.QUOTE or "rfq_lines" in body)
-        and body.get("event") != events.OrderEventKind.UPDATE_PICKUPS
+        (body.get("event") != OrderEventKind.QUOTE or "rfq_lines" in body)
+        and body.get("event") != OrderEventKind.UPDATE_PICKUPS
         and body.get("reason", body.get("text")) not in automatic_texts.AUTOMATIC_MESSAGES
     )
 
@@ -325,13 +304,8 @@ def _get_contact(order: OrderState, side: OrderSide, customer: CustomerDetails) 
 
 def _iter_search_terms(order: OrderState, customer: CustomerDetails) -> Iterator[str]:
     """Yield what a buyer, a bank or a carrier may quote, besides the columns of the order list."""
-    yield from (
-        customer.email,
-        customer.phone,
-        "".join(filter(str.isdigit, customer.phone)),
-        order.purchase_order_number,
-        (order.quote or {}).get("discount_code", ""),
-    )
+    yield from (customer.email, customer.phone, "".join(filter(str.isdigit, customer.phone)))
+    yield from (order.purchase_order_number, (order.quote or {}).get("discount_code", ""))
     if not (name := customer.name.casefold()).isascii():  # as banks write it: "mueller" or "muller"
         decomposed = normalize_unicode("NFD", name)
         yield f"{decomposed} {decomposed.replace(_DIAERESIS, 'e')}".encode("ascii", "ignore").decode()

@@ -112,13 +112,8 @@ def queue_order_notifications(
                 invoice_emails.queue_billing_email(
                     mailbox, order, event, address, f"/admin/orders/{thread_id.hex()}?side=buyer"
                 )
-            notices.add(
-                thread_id,
-                recipient,
-                PROPOSAL_EVENT if event.is_proposal and not is_entered_by_seller(order) else kind,
-                now_ms,
-                channels,
-            )
+            is_proposal = event.is_proposal and not is_entered_by_seller(order)
+            notices.add(thread_id, recipient, PROPOSAL_EVENT if is_proposal else kind, now_ms, channels)
     if side is OrderSide.BUYER and order.status is OrderStatus.ORDERED:  # the node may have ordered automatically
         notices.withdraw(thread_id, recipient, OrderEventKind.QUOTE.value)
     return max(processed_count, len(counterparty_events))

@@ -30,6 +30,7 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders import quotes
 from coopnode.sales.orders.offer_schemas import OfferItem, SellerOffer
+from coopnode.sales.orders.sending import checking_input
 from coopnode.storage import Transaction
 from coopnode.storage.tables.offers import OfferRow
 
@@ -110,10 +111,8 @@ def _build_listing(terms: SellerTerms, item: OfferItem) -> ListingRecord:
         return listing | {"price_minor": item.unit_price_minor, "price_tiers": []}
     if not item.title.strip():
         raise InvalidInputError("You have no product with the SKU '{sku}'.", sku=truncate_input(item.sku))
-    try:
+    with checking_input():
         records.check_sku(item.sku)
-    except ProtocolError as error:
-        raise InvalidInputError("Invalid input: {detail}.", detail=error.detail) from error
     fields: ListingRecord = {
         "title": item.title.strip(),
         "price_minor": item.unit_price_minor,

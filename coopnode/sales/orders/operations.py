@@ -181,11 +181,8 @@ def get_order(tx: Transaction, context: NodeContext, request: GetOrder) -> Order
 def buy_items(tx: Transaction, context: NodeContext, request: BuyItems) -> OrderView:
     """Request a quote from a member, and store the price limit for ordering automatically."""
     roster, catalog = context.require_membership().roster, CatalogReader(tx, context)
-    seller_id = member_names.resolve_member(
-        request.member,
-        [(member_id, catalog.get_member_name(member_id)) for member_id in roster.current],
-        "coopnode coop roster",
-    )
+    members = [(member_id, catalog.get_member_name(member_id)) for member_id in roster.current]
+    seller_id = member_names.resolve_member(request.member, members, "coopnode coop roster")
     require_orderable(tx, context, seller_id, (sku for sku, _quantity in request.items))
     context.require_member()
     mailbox, limit = MessageBox(tx, context), request.price_limit

@@ -135,13 +135,8 @@ def compute_quote(
                     line["commission_bp"] = rate_bp
                 lines += [line, *deposit]
     commission = referral if any("commission_bp" in quoted for quoted in lines) else None
-    return QuoteDraft(
-        currency,
-        tuple(lines),
-        tuple(unavailable),
-        tuple(list_shipping_methods(terms, request, lines, currency)),
-        commission,
-    )
+    methods = list_shipping_methods(terms, request, lines, currency)
+    return QuoteDraft(currency, tuple(lines), tuple(unavailable), tuple(methods), commission)
 
 
 def _fit_quantity(

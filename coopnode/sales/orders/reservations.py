@@ -76,11 +76,8 @@ def reserve_for_quote(
         quoted_milli = tx.orders.get_reserved_milli(
             sku, DEFAULT_LOCATION, now_ms, exclude_thread_id=thread_id, before_ms=MAX_TIME_MS
         )
-        stock_milli = (
-            stock["quantity_milli"]
-            - tx.orders.get_reserved_milli(sku, DEFAULT_LOCATION, now_ms, exclude_thread_id=thread_id)
-            + quoted_milli
-        )
+        reserved_milli = tx.orders.get_reserved_milli(sku, DEFAULT_LOCATION, now_ms, exclude_thread_id=thread_id)
+        stock_milli = stock["quantity_milli"] - reserved_milli + quoted_milli
         if quoted_milli + quantity_milli > max(stock_milli // 2, 1_000):
             return None
         if (previous_ms := tx.orders.get_quote_reservation_expiry_ms(requester, sku)) is None:

@@ -15,9 +15,9 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
-from coopnode.protocol.orders import events
 from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.bodies import EventBody, QuoteBody
+from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.group_buys import is_group_buy_share
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
@@ -100,7 +100,7 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
         elif context.config.auto_accept_orders and not _needs_vat_id_check(mailbox, order):
             number = allocate_number(mailbox.tx, ORDER_SERIES, context.env.now_ms(), context.config.zone)
             sending.send_event(
-                mailbox, order, OrderSide.SELLER, {"event": events.OrderEventKind.ACCEPT.value, "number": number}
+                mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.ACCEPT.value, "number": number}
             )
             return
     if body := repricing.reprice_after_cancellation(mailbox, order):
@@ -117,9 +117,7 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
 def _end_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
     """End an order that has expired, was quoted too often or comes from a blocked buyer, and return whether it did."""
     is_refused = blocklist.is_refused(mailbox, order)
-    quote_count = sum(
-        event.kind is events.OrderEventKind.QUOTE and event.side is OrderSide.SELLER for event in order.history
-    )
+    quote_count = sum(event.kind is OrderEventKind.QUOTE and event.side is OrderSide.SELLER for event in order.history)
     if is_refused or (
         quote_count >= MAX_QUOTES_PER_ORDER and order.status in (OrderStatus.REQUESTED, OrderStatus.ORDERED)
     ):
@@ -147,7 +145,7 @@ def _needs_vat_id_check(mailbox: MessageBox, order: OrderState) -> bool:
 
 def _explain_review(mailbox: MessageBox, order: OrderState, text: str) -> None:
     """Tell the buyer, once, why their order is not accepted yet."""
-    body: EventBody = {"event": events.OrderEventKind.COMMENT.value, "text": text}
+    body: EventBody = {"event": OrderEventKind.COMMENT.value, "text": text}
     if not any(event.side is OrderSide.SELLER and event.body == body for event in order.history):
         sending.send_event(mailbox, order, OrderSide.SELLER, body)
 
@@ -275,14 +273,10 @@ def _can_honor_quote(mailbox: MessageBox, terms: SellerTerms, thread_id: bytes, 
     if context.env.now_ms() <= int(order.quote["until_ms"]):
         return True
     current = pricing.price_request(mailbox, terms, order, lambda _: None)
-    return (list(current.lines), list(current.shipping_methods)) == (
-        order.quote["lines"],
-        order.quote["shipping_methods"],
-    )
+    has_same_lines = list(current.lines) == order.quote["lines"]
+    return has_same_lines and list(current.shipping_methods) == order.quote["shipping_methods"]
 
 
 def reject_order(mailbox: MessageBox, order: OrderState, reason: str) -> None:
     """Reject an order. *reason* is in English; see `automatic_texts`."""
-    sending.send_event(
-        mailbox, order, OrderSide.SELLER, {"event": events.OrderEventKind.REJECT.value, "reason": reason}
-    )
+    sending.send_event(mailbox, order, OrderSide.SELLER, {"event": OrderEventKind.REJECT.value, "reason": reason})

@@ -26,6 +26,15 @@ def send_event(
 
 
 @contextmanager
+def checking_input() -> Iterator[None]:
+    """Turn the ProtocolError for a value that no message could carry into an InvalidInputError."""
+    try:
+        yield
+    except ProtocolError as error:
+        raise InvalidInputError("Invalid input: {detail}.", detail=error.detail) from error
+
+
+@contextmanager
 def checking_event() -> Iterator[None]:
     """Turn the ProtocolError for an event that an order would reject into an InvalidInputError."""
     try:

@@ -61,10 +61,8 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
     mailbox, key = MessageBox(tx, context), request.idempotency_key or context.env.random_bytes(16).hex()
     access_token = keystore.derive_secret(context.keys, f"staff order {key}")[:32]
     seller_automation.require_current_stock(mailbox)
-    customer, fields = (
-        msgspec.to_builtins(request.customer),
-        {"entered_by_seller": True, "language": context.config.language},
-    )
+    customer = msgspec.to_builtins(request.customer)
+    fields = {"entered_by_seller": True, "language": context.config.language}
     for name in customer.keys() & {"shipping_address", "billing_address"}:
         customer[name].setdefault(
             "country", SellerTerms(tx, context, context.member_id).get_profile().get("country", "")
@@ -149,10 +147,8 @@ def correct_customer(tx: Transaction, context: NodeContext, request: CorrectCust
     kept = msgspec.structs.replace(before, **{name: getattr(CustomerDetails(), name) for name in request.remove})
     after = customers.correct_details(kept, request.customer)
     _check_destination(SellerTerms(tx, context, context.member_id), order, before, after)
-    if (
-        after.shipping_address != before.shipping_address
-        and customers.is_within_radius(mailbox, order, after.shipping_address) is False
-    ):
+    has_moved = after.shipping_address != before.shipping_address
+    if has_moved and customers.is_within_radius(mailbox, order, after.shipping_address) is False:
         raise InvalidInputError("This address is outside the delivery radius.")
     if changed := [name for name in loading.CORRECTABLE_FIELDS if getattr(before, name) != getattr(after, name)]:
         private = select_fields(msgspec.to_builtins(after), *changed)
@@ -206,11 +202,8 @@ def list_customers(tx: Transaction, context: NodeContext, request: ListCustomers
     rows, total = tx.orders.list_customers(request.q.strip(), request.limit, request.offset)
     catalog, summaries = CatalogReader(tx, context), []
     for row in rows:
-        name = (
-            catalog.get_member_name(bytes.fromhex(row.contact))
-            if (is_member := bool(re.fullmatch("[0-9a-f]{40}", row.contact)))
-            else row.name
-        )
+        is_member = bool(re.fullmatch("[0-9a-f]{40}", row.contact))
+        name = catalog.get_member_name(bytes.fromhex(row.contact)) if is_member else row.name
         amount = PriceSchema.from_minor(row.total_minor, row.currency)
         summaries.append(CustomerSummary(row.contact, name, is_member, row.order_count, amount, row.last_order_ms))
     return CustomerPage(total, summaries)

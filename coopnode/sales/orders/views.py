@@ -100,6 +100,7 @@ def build_order_view(
     method, pending = order.shipping_method, order.pending_amendment
     delivery_date, delivery_hours = delivery_days.get_delivery_day(order)
     provider = providers.find_order_provider(order) if side is OrderSide.SELLER else None
+    deadline = expiry.get_expiry(mailbox.tx, order) if side is OrderSide.SELLER else None
     return OrderView(
         id=thread_id.hex(),
         side=side.value,
@@ -147,7 +148,7 @@ def build_order_view(
         stripe=None if provider is None else provider.build_status(mailbox.tx, thread_id, order),
         on_statement=order.is_centrally_billed,
         is_expired=any(map(expiry.is_expiry_event, order.history)),
-        expires_at_ms=_get_expiry_ms(mailbox, order) if side is OrderSide.SELLER else None,
+        expires_at_ms=None if deadline is None else deadline.at_ms,
         statement_month=_get_statement_month(thread_id, order, mailbox.context.env.now_ms()),
         shipments=[_build_shipment(shipment) for shipment in order.shipments],
         invoices=[_build_invoice(invoice, currency) for invoice in order.invoices],
@@ -325,12 +326,9 @@ def _build_commission(order: OrderState, catalog: CatalogReader) -> OrderCommiss
     recipient = (order.quote or {}).get("commission")
     if recipient is None:
         return None
-    return OrderCommission(
-        recipient["member"].hex(),
-        catalog.get_member_name(recipient["member"]),
-        recipient["storefront"],
-        PriceSchema.from_minor(commissions.calculate_commission_minor(order), order.currency),
-    )
+    member_id = recipient["member"]
+    amount = PriceSchema.from_minor(commissions.calculate_commission_minor(order), order.currency)
+    return OrderCommission(member_id.hex(), catalog.get_member_name(member_id), recipient["storefront"], amount)
 
 
 def _build_coop_fee(order: OrderState, catalog: CatalogReader) -> OrderCoopFee | None:
@@ -348,11 +346,6 @@ def _build_coop_fee(order: OrderState, catalog: CatalogReader) -> OrderCoopFee |
         fee_bp=fee_bp,
         payer_name=catalog.get_member_name(quote["fee_payer"]) if has_other_payer else "",
     )
-
-
-def _get_expiry_ms(mailbox: MessageBox, order: OrderState) -> int | None:
-    deadline = expiry.get_expiry(mailbox.tx, order)
-    return None if deadline is None else deadline.at_ms
 
 
 def _get_statement_month(thread_id: bytes, order: OrderState, now_ms: int) -> int:
@@ -399,14 +392,9 @@ def _list_documents(order: OrderState) -> list[DocumentRef]:
 
 
 def _build_invoice(invoice: OrderInvoice, currency: str) -> InvoiceSummary:
-    account = invoice.body.get("account")
-    return InvoiceSummary(
-        invoice.number,
-        invoice.issued_ms,
-        invoice.body.get("due_ms"),
-        PriceSchema.from_minor(invoice.total.total_minor, currency),
-        convert(account, PaymentAccount | None),
-    )
+    total = PriceSchema.from_minor(invoice.total.total_minor, currency)
+    account = convert(invoice.body.get("account"), PaymentAccount | None)
+    return InvoiceSummary(invoice.number, invoice.issued_ms, invoice.body.get("due_ms"), total, account)
 
 
 def _list_requested_items(catalog: CatalogReader, seller_id: bytes, order: OrderState) -> list[RequestedItem]:

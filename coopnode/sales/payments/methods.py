@@ -20,7 +20,6 @@ from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.records import POLICY
-from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_PAYMENT_METHODS
 from coopnode.protocol.orders import events, payments
 from coopnode.protocol.orders.bodies import EventBody, PayeeAccount, QuoteBody, QuotedPayment
@@ -30,6 +29,7 @@ from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.customer_accounts import CustomerTerms, find_order_terms
 from coopnode.sales.invoices import bank_details
 from coopnode.sales.invoices.settings import load_invoice_settings
+from coopnode.sales.orders.sending import checking_input
 from coopnode.sales.payments import references
 from coopnode.sales.payments.providers import list_payment_kinds
 from coopnode.sales.payments.rpc_schemas import PaymentMethodSettings
@@ -103,10 +103,8 @@ def validate_payment_method(
     offer = build_offer(tx, context, method)
     if method.kind == PaymentKind.TRANSFER and "account" not in offer:
         raise InvalidInputError("Enter the IBAN of the account that buyers should pay into.").for_field("iban")
-    try:
+    with checking_input():
         events.PAYMENT_METHOD(offer, method.kind)
-    except ProtocolError as error:
-        raise InvalidInputError("Invalid input: {detail}.", detail=error.detail) from error
     return method
 
 

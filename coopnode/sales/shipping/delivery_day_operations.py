@@ -93,12 +93,8 @@ def list_delivery_days(tx: Transaction, context: NodeContext, request: ListDeliv
                 days=[BookedDay(str(day), counts.get(str(day), 0), schedule.is_closed(day)) for day in days],
             )
         )
-    return DeliveryDaysList(
-        get_publication_status(tx, context),
-        views,
-        _list_methods(terms),
-        context.config.time_zone or get_default_zone(terms),
-    )
+    zone = context.config.time_zone or get_default_zone(terms)
+    return DeliveryDaysList(get_publication_status(tx, context), views, _list_methods(terms), zone)
 
 
 def get_default_zone(terms: SellerTerms) -> str:

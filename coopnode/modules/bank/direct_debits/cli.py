@@ -127,13 +127,7 @@ def _print_mandates(result: OwnMandates) -> None:
         output.print_line("The treasurer has not asked you for a mandate.")
     if result.debits:
         rows = [
-            (
-                format_month(debit.month),
-                debit.amount.text,
-                _format_day(debit.due_ms),
-                debit.mandate_id,
-            )
-            for debit in result.debits
+            (format_month(row.month), row.amount.text, _format_day(row.due_ms), row.mandate_id) for row in result.debits
         ]
         output.print_table(("statement", ">amount", "due", "mandate"), rows)
 

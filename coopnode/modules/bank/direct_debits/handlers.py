@@ -21,12 +21,8 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         return
     index_thread(mailbox, first)
     thread = load_mandate(mailbox, first.member_id, get_party_member_id(first.recipients[0]))
-    if (
-        thread
-        and first.member_id == mailbox.context.member_id
-        and thread.state.is_revoked
-        and not thread.state.is_released
-    ):
+    is_treasurer = first.member_id == mailbox.context.member_id
+    if thread and is_treasurer and thread.state.is_revoked and not thread.state.is_released:
         if mailbox.can_auto_reply and not thread.has_gaps:
             with suppress(InvalidInputError):  # the thread is full, so no debit can follow either
                 thread.send(mailbox, MandateEventKind.RELEASE, {})

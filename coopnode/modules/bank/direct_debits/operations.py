@@ -99,11 +99,8 @@ def get_collection_plan(tx: Transaction, context: NodeContext, request: GetColle
         if currency == CURRENCY and statement.outstanding_minor < 0 and not run.is_reopened(member_id, currency):
             status = _get_status(load_mandate(mailbox, context.member_id, member_id), period.last)
             amount = PriceSchema.from_minor(-statement.outstanding_minor, CURRENCY)
-            lines.append(
-                CollectionLine(
-                    member_id.hex(), catalog.get_member_name(member_id), amount, status, _STATUS_TEXTS[status]
-                )
-            )
+            name = catalog.get_member_name(member_id)
+            lines.append(CollectionLine(member_id.hex(), name, amount, status, _STATUS_TEXTS[status]))
     files = [
         DebitFileSummary(file_id, debits[0][1].body["due_ms"], len(debits), _sum_debits([debit for _, debit in debits]))
         for file_id, debits in _load_files(mailbox).items()
@@ -202,10 +199,8 @@ def _load_creditor(tx: Transaction) -> CreditorSettings | None:
 
 
 def _validate_creditor(creditor: CreditorSettings) -> CreditorSettings:
-    account, creditor_id = (
-        parse_sepa_account(creditor.name, creditor.iban, creditor.bic),
-        "".join(creditor.creditor_id.split()).upper(),
-    )
+    account = parse_sepa_account(creditor.name, creditor.iban, creditor.bic)
+    creditor_id = "".join(creditor.creditor_id.split()).upper()
     is_well_formed = creditor_id.isascii() and creditor_id.isalnum() and 7 < len(creditor_id) <= 35
     if not is_well_formed or not at_02.is_valid(creditor_id):
         raise InvalidInputError(

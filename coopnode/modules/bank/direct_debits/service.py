@@ -22,11 +22,11 @@ from coopnode.modules.bank.direct_debits.rpc_schemas import (
     RevokeMandate,
 )
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import THREAD_ID_BYTES, DirectMessage, get_party_member_id
 from coopnode.protocol.treasury import mandates
 from coopnode.protocol.treasury.mandates import MANDATE, MandateEventKind, MandateState
 from coopnode.sales.invoices.bank_details import is_sepa
+from coopnode.sales.orders.sending import checking_input
 from coopnode.sales.payments import pain
 from coopnode.sales.payments.transfers import parse_party
 from coopnode.storage import Transaction
@@ -55,12 +55,10 @@ class MandateThread:
         author, recipient = self.state.request.author, self.state.request.recipients[0]
         if kind in (MandateEventKind.GRANT, MandateEventKind.REVOKE):
             author, recipient = recipient, author
-        try:
+        with checking_input():
             mailbox.send(
                 MANDATE, {"event": kind.value} | fields, thread_id=self.thread_id, to=[recipient], seat=author[-1]
             )
-        except ProtocolError as error:
-            raise InvalidInputError("Invalid input: {detail}.", detail=error.detail) from error
 
 
 def load_mandate(mailbox: MessageBox, treasurer_id: bytes, member_id: bytes) -> MandateThread | None:
@@ -99,21 +97,12 @@ def get_own_mandates(tx: Transaction, context: NodeContext, _: GetMandate) -> Ow
     """Return the current treasurers' requests, this member's mandate, and the debits announced to them."""
     threads, catalog = list_own_threads(MessageBox(tx, context)), CatalogReader(tx, context)
     requests = _filter_current(tx, context, threads)
-    debits = sorted(
-        (debit for thread in threads for debit in thread.state.debits), key=lambda debit: -debit.body["due_ms"]
-    )
-    return OwnMandates(
-        [_build_view(thread, catalog) for thread in threads if thread in requests or thread.state.grant],
-        [
-            DebitNoticeView(
-                debit.body["month"],
-                PriceSchema.from_minor(debit.body["amount_minor"], CURRENCY),
-                debit.body["due_ms"],
-                debit.body["mandate_id"],
-            )
-            for debit in debits
-        ],
-    )
+    debits = []
+    for body in (debit.body for thread in threads for debit in thread.state.debits):
+        amount = PriceSchema.from_minor(body["amount_minor"], CURRENCY)
+        debits.append(DebitNoticeView(body["month"], amount, body["due_ms"], body["mandate_id"]))
+    views = [_build_view(thread, catalog) for thread in threads if thread in requests or thread.state.grant]
+    return OwnMandates(views, sorted(debits, key=lambda debit: -debit.due_ms))
 
 
 def grant_mandate(tx: Transaction, context: NodeContext, request: GrantMandate) -> OwnMandates:

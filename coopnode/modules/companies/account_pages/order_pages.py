@@ -41,11 +41,8 @@ def create_list_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
     def build(tx: Transaction, catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
         page = parse_int_param(request, "page", 1, 1, MAX_PAGE)
-        rows = [
-            row
-            for row in tx.table(CompanyTable).list_purchases(access.company.account_id)
-            if service.can_view(access, row)
-        ]
+        purchases = tx.table(CompanyTable).list_purchases(access.company.account_id)
+        rows = [row for row in purchases if service.can_view(access, row)]
         rows.sort(key=lambda row: row.status is not PurchaseStatus.PENDING)
         shown = rows[(page - 1) * PAGE_SIZE : page * PAGE_SIZE]
         orders = spend.list_orders(MessageBox(tx, auth.node.context), catalog, shown)
@@ -139,11 +136,9 @@ def create_purchase_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         return download_response(await node.read(build_zip), "invoices.zip", "application/zip")
 
     page = CompanyPage(auth, ORDERS_PATH + "/{number:[0-9]{1,9}}", "order", build)
-    yield from (
-        page.route,
-        page.form_route("", decide),
-        auth.page_route(f"{page.path}/invoices.zip", download_invoices),
-    )
+    yield page.route
+    yield page.form_route("", decide)
+    yield auth.page_route(f"{page.path}/invoices.zip", download_invoices)
 
 
 def create_spend_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:

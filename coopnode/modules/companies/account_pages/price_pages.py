@@ -18,10 +18,10 @@ from coopnode.storage import Transaction
 from coopnode.web.rendering.headers import download_response
 from coopnode.web.shop.account.session import BuyerAuth
 
-PATH = f"{COMPANY_PATH}/prices"
+PRICES_PATH = f"{COMPANY_PATH}/prices"
 
 
-def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
+def create_price_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     """Return the routes of the contract prices page."""
     context = auth.node.context
 
@@ -38,5 +38,5 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
 
         return download_response((await auth.node.read(export)).encode(), "price-list.csv", "text/csv")
 
-    yield CompanyPage(auth, PATH, "prices", build).route
-    yield auth.page_route(f"{PATH}.csv", download)
+    yield CompanyPage(auth, PRICES_PATH, "prices", build).route
+    yield auth.page_route(f"{PRICES_PATH}.csv", download)

@@ -24,7 +24,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     yield from order_pages.create_purchase_routes(auth)
     yield from order_pages.create_spend_routes(auth)
     yield from supplier_pages.create_routes(auth)
-    yield from price_pages.create_routes(auth)
+    yield from price_pages.create_price_routes(auth)
     yield from settings_pages.create_registration_routes(auth)
     yield from settings_pages.create_user_routes(auth)
     yield from settings_pages.create_cost_center_routes(auth)

@@ -135,10 +135,8 @@ def create_cost_center_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     """Return the routes of the list of cost centers."""
 
     def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
-        centers, name = (
-            tx.table(CompanyTable).list_cost_centers(access.company.account_id),
-            request.query.get("edit", ""),
-        )
+        centers = tx.table(CompanyTable).list_cost_centers(access.company.account_id)
+        name = request.query.get("edit", "")
         budget = "" if (minor := centers.get(name)) is None else format_amount(minor, access.company.currency)
         return {"cost_centers": centers, "form": {"name": name, "budget": budget}}
 

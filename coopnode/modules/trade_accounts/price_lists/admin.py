@@ -67,15 +67,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         values = {
             "shown": await admin.execute(request, GetPriceList(name, (page - 1) * PAGE_SIZE, code)),
             "candidates": (await admin.execute(request, ListPriceLists())).candidates,
-            "check": None,
+            "check": await admin.execute(request, CheckPriceList(name)) if check else None,
             "page": page,
             "page_size": PAGE_SIZE,
             "code": code,
             "imported": None,
         } | values
-        if check:
-            report = await admin.execute(request, CheckPriceList(name))
-            values["check"] = report
         return await render(request, "admin/price_list.html", values, form, error)
 
     async def render(

@@ -28,10 +28,8 @@ def list_customer_lists(tx: Transaction, own_id: bytes, customer_id: bytes, site
     A company needs an approved trade account whose home is the member *site*, by default this node's. A member needs
     an account only for the list of its group.
     """
-    lists, account = (
-        tx.table(PriceListTable).list_by_customer(customer_id),
-        tx.table(TradeAccountTable).get(own_id, customer_id),
-    )
+    lists = tx.table(PriceListTable).list_by_customer(customer_id)
+    account = tx.table(TradeAccountTable).get(own_id, customer_id)
     if account is None or account.status != AccountStatus.APPROVED or account.home not in (customer_id, site or own_id):
         return [row for row in lists if row.seller != own_id or len(customer_id) == MEMBER_ID_BYTES]
     group = tx.table(PriceListTable).get(own_id, account.price_list)
@@ -55,7 +53,7 @@ class PriceListContract(CustomerContract):
     """The price lists between one seller and one customer, at one time."""
 
     def __init__(self, tx: Transaction, lists: Iterable[PriceListRow], customer_id: bytes, now_ms: int) -> None:
-        self._tx, self._customer_id, self._now_ms = tx, customer_id, now_ms
+        self._table, self._customer_id, self._now_ms = tx.table(PriceListTable), customer_id, now_ms
         self.lists = tuple(lists)
         self.names = tuple(row.name for row in self.lists)
 
@@ -65,7 +63,7 @@ class PriceListContract(CustomerContract):
 
     def find_skus(self, part_number: str) -> list[str]:
         """Return the SKUs that the customer knows by a part number."""
-        return [sku for row in self.lists for sku in self._tx.table(PriceListTable).find_skus(row.list_id, part_number)]
+        return [sku for row in self.lists for sku in self._table.find_skus(row.list_id, part_number)]
 
     def list_general_rules(self) -> list[DiscountRule]:
         """Return the current percentage discounts that are not limited to one SKU."""
@@ -83,11 +81,7 @@ class PriceListContract(CustomerContract):
         return rules, next((line.part_number for _, line in lines if line.part_number), "")
 
     def _find_lines(self, sku: str) -> list[tuple[PriceListRow, PriceLine]]:
-        return [
-            (row, line)
-            for row in self.lists
-            for line in self._tx.table(PriceListTable).find_lines(row.list_id, sku).values()
-        ]
+        return [(row, line) for row in self.lists for line in self._table.find_lines(row.list_id, sku).values()]
 
     def _is_current(self, line: PriceLine) -> bool:
         return line.from_ms <= self._now_ms <= (line.until_ms or self._now_ms)

@@ -140,12 +140,9 @@ def check_list(tx: Transaction, context: NodeContext, request: CheckPriceList) -
         listing = None if value is None else records.decode_listing(sku.encode(), value)
         if reason := _find_problem(row, lines_by_sku[sku], listing):
             skus_by_reason[reason].append(sku)
-    return PriceListCheck(
-        [
-            PriceListProblem(reason, len(skus), sorted(skus)[:_MAX_EXAMPLES])
-            for reason, skus in sorted(skus_by_reason.items())
-        ]
-    )
+    groups = sorted(skus_by_reason.items())
+    problems = [PriceListProblem(reason, len(skus), sorted(skus)[:_MAX_EXAMPLES]) for reason, skus in groups]
+    return PriceListCheck(problems)
 
 
 def _find_problem(row: PriceListRow, lines: Iterable[PriceLine], listing: ListingRecord | None) -> str:

@@ -108,10 +108,8 @@ class PriceListTable(ModuleTable):
 
     def find_skus(self, list_id: int, part_number: str) -> list[str]:
         """Return the SKUs that have a customer's part number, ignoring case."""
-        rows = self._execute(
-            "SELECT sku FROM price_list_lines WHERE list_id = ? AND part_key = ? AND part_key <> '' LIMIT ?",
-            (list_id, part_number.casefold(), MAX_LINES_PER_SKU),
-        )
+        sql = "SELECT sku FROM price_list_lines WHERE list_id = ? AND part_key = ? AND part_key <> '' LIMIT ?"
+        rows = self._execute(sql, (list_id, part_number.casefold(), MAX_LINES_PER_SKU))
         return sorted({sku for (sku,) in rows} - {""})
 
     # Customers
@@ -124,10 +122,8 @@ class PriceListTable(ModuleTable):
     def set_customers(self, list_id: int, customer_ids: Iterable[bytes]) -> None:
         """Replace the customers that a list names."""
         self._execute("DELETE FROM price_list_customers WHERE list_id = ?", (list_id,))
-        self._execute_many(
-            "INSERT INTO price_list_customers VALUES (?, ?)",
-            ((customer_id, list_id) for customer_id in sorted(set(customer_ids))),
-        )
+        sql = "INSERT INTO price_list_customers VALUES (?, ?)"
+        self._execute_many(sql, ((customer_id, list_id) for customer_id in sorted(set(customer_ids))))
 
     # Messages
 
@@ -159,7 +155,7 @@ class PriceListTable(ModuleTable):
     def get_message_bytes(self, seller: bytes) -> int:
         """Return the total size of a seller's stored messages."""
         sql = "SELECT coalesce(sum(size), 0) FROM price_list_messages WHERE seller = ?"
-        return int(self._execute(sql, (seller,)).fetchone()[0])
+        return self._get_int(sql, (seller,))
 
 
 def _to_row(line: PriceLine) -> tuple[object, ...]:
