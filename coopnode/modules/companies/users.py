@@ -173,16 +173,15 @@ def end_roles(tx: Transaction, context: NodeContext, user: CompanyUserRow, lost:
     Sessions, order links and standing orders need nothing, since they check the user's roles whenever they are used.
     """
     account_id, now_ms = user.account_id, context.env.now_ms()
-    for purchase in tx.table(CompanyTable).list_purchases(account_id, PurchaseStatus.PENDING):
+    table = tx.table(CompanyTable)
+    for purchase in table.list_purchases(account_id, PurchaseStatus.PENDING):
         if CompanyRole.REQUESTER in lost and purchase.requester == user.email:
-            tx.table(CompanyTable).save_purchase(
-                replace(purchase, status=PurchaseStatus.WITHDRAWN, decided_at_ms=now_ms)
-            )
+            table.save_purchase(replace(purchase, status=PurchaseStatus.WITHDRAWN, decided_at_ms=now_ms))
     if CompanyRole.ADMINISTRATOR not in lost or user.user_id is None:
         return
-    for invitee in tx.table(CompanyTable).list_users(account_id):
+    for invitee in table.list_users(account_id):
         if invitee.user_id is None and invitee.invited_by == user.user_id:
-            tx.table(CompanyTable).delete_user(account_id, invitee.email)
+            table.delete_user(account_id, invitee.email)
     subject = Message("{email} is no longer an administrator", email=user.email)
     text = Message("Their open invitations were withdrawn. If they may have an export, replace the company's key:")
     notify_administrators(tx, context, account_id, subject, text)

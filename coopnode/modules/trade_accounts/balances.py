@@ -82,17 +82,16 @@ def grant_credit(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bo
 
 def build_prepaid_event(tx: Transaction, thread_id: bytes, order: OrderState) -> EventBody | None:
     """Return the event that pays an accepted order from prepaid credit, or returns credit that it no longer needs."""
-    row = tx.table(TradeAccountTable).get_order(thread_id)
-    account = (
-        None if row is None else tx.table(TradeAccountTable).get(get_party_member_id(order.seller), row.customer_id)
-    )
+    table = tx.table(TradeAccountTable)
+    row = table.get_order(thread_id)
+    account = None if row is None else table.get(get_party_member_id(order.seller), row.customer_id)
     if row is None or account is None or not order.number:
         return None
     if account.currency != order.currency or account.status not in (AccountStatus.APPROVED, AccountStatus.SUSPENDED):
         return None  # what is due back is then refunded like any payment
     if row.balance_minor > 0:
         kind = OrderEventKind.CONFIRM_PAYMENT
-        amount_minor = min(row.balance_minor, tx.table(TradeAccountTable).get_prepaid_minor(row.customer_id))
+        amount_minor = min(row.balance_minor, table.get_prepaid_minor(row.customer_id))
     else:
         kind, amount_minor = OrderEventKind.REFUND, min(-row.balance_minor, row.prepaid_minor)
     if amount_minor <= 0:

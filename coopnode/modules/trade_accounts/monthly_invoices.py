@@ -55,9 +55,8 @@ def issue_due_invoices(mailbox: MessageBox) -> None:
     month_ms = int(datetime(now.year, now.month, 1, tzinfo=now.tzinfo).timestamp()) * 1_000
     if not mailbox.can_auto_reply or not context.publisher.is_up_to_date:
         return
-    for customer_id in dict.fromkeys(
-        row.customer_id for row in tx.table(TradeAccountTable).list_uninvoiced_orders(month_ms)
-    ):
+    table = tx.table(TradeAccountTable)
+    for customer_id in dict.fromkeys(row.customer_id for row in table.list_uninvoiced_orders(month_ms)):
         key = f"{_FAILED_KEY} {customer_id.hex()}"
         if tx.meta.get_int(key) == now_ms // DAY_MS:
             continue
@@ -65,7 +64,7 @@ def issue_due_invoices(mailbox: MessageBox) -> None:
             if problems := issue_invoices(mailbox, customer_id, month_ms).problems:
                 log.warning("A monthly invoice is incomplete: %s", problems[0])
                 tx.meta.set_int(key, now_ms // DAY_MS)
-                if (account := tx.table(TradeAccountTable).get(context.member_id, customer_id)) is not None:
+                if (account := table.get(context.member_id, customer_id)) is not None:
                     notify_seller(mailbox, account, TradeEvent.INVOICE_FAILED)
             return
 

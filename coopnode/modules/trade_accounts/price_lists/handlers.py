@@ -157,14 +157,13 @@ def _validate_message(message: DirectMessage, first: DirectMessage | None) -> No
 
 
 def _admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
+    table = mailbox.tx.table(PriceListTable)
     # A head without parts can only free storage, unless its name is new.
-    is_withdrawal = message.body.get("parts") == 0 and mailbox.tx.table(PriceListTable).get(
-        message.member_id, message.body["name"]
-    )
+    is_withdrawal = message.body.get("parts") == 0 and table.get(message.member_id, message.body["name"])
     if (
         message.member_id != mailbox.context.member_id
         and not is_withdrawal
-        and mailbox.tx.table(PriceListTable).get_message_bytes(message.member_id) > MAX_BYTES_PER_SELLER
+        and table.get_message_bytes(message.member_id) > MAX_BYTES_PER_SELLER
     ):
         raise ProtocolError(RejectionReason.QUOTA, "the storage limit for this seller's price lists has been reached")
 
