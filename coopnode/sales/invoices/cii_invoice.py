@@ -13,10 +13,10 @@ from coopnode.common.xml import escape_attribute, escape_text
 from coopnode.protocol.orders.totals import TaxCategory
 from coopnode.sales.invoices import tax_ids
 from coopnode.sales.invoices.models import DocumentLine, DocumentParty, DocumentTax, Invoice, TaxBreakdown
-from coopnode.sales.invoices.ubl_invoice import EN16931
-from coopnode.sales.invoices.ubl_parts import (
+from coopnode.sales.invoices.ubl import (
     DELIVERY_CODE,
     DISCOUNT_CODE,
+    EN16931,
     GTIN_SCHEME,
     OBJECT_CODE,
     PURCHASE_ORDER_SCHEME,
@@ -33,12 +33,12 @@ _OPENING = (
 
 def render_invoice(invoice: Invoice) -> str:
     """Render an invoice or credit note as XML."""
-    context = _group("GuidelineSpecifiedDocumentContextParameter", _value("ID", EN16931))
+    context = _value("GuidelineSpecifiedDocumentContextParameter/ID", EN16931)
     header = (
         _value("ID", invoice.number)
         + _value("TypeCode", invoice.type_code)
         + _date("IssueDateTime", invoice.issued_ms)
-        + _group("IncludedNote", _value("Content", invoice.text.strip()))
+        + _value("IncludedNote/Content", invoice.text.strip())
     )
     lines = "".join(_render_line(line, invoice.currency) + "\n" for line in invoice.lines)
     agreement = _group(
@@ -46,11 +46,11 @@ def render_invoice(invoice: Invoice) -> str:
         _value("BuyerReference", invoice.buyer_reference),
         _render_party("SellerTradeParty", invoice.seller),
         _render_party("BuyerTradeParty", invoice.buyer),
-        _group("SellerOrderReferencedDocument", _value("IssuerAssignedID", invoice.order_number)),
-        _group("BuyerOrderReferencedDocument", _value("IssuerAssignedID", invoice.order_reference)),
+        _value("SellerOrderReferencedDocument/IssuerAssignedID", invoice.order_number),
+        _value("BuyerOrderReferencedDocument/IssuerAssignedID", invoice.order_reference),
     )
-    delivery = ("" if invoice.deliver_to is None else _render_party("ShipToTradeParty", invoice.deliver_to)) + _group(
-        "ActualDeliverySupplyChainEvent", _date("OccurrenceDateTime", invoice.shipped_ms)
+    delivery = ("" if invoice.deliver_to is None else _render_party("ShipToTradeParty", invoice.deliver_to)) + _date(
+        "ActualDeliverySupplyChainEvent/OccurrenceDateTime", invoice.shipped_ms
     )
     return (
         f"{_OPENING}<rsm:ExchangedDocumentContext>{context}</rsm:ExchangedDocumentContext>\n"
@@ -70,7 +70,7 @@ def _render_line(line: DocumentLine, currency: str) -> str:
         _group(
             "AssociatedDocumentLineDocument",
             _value("LineID", str(line.number)),
-            _group("IncludedNote", _value("Content", line.note)),
+            _value("IncludedNote/Content", line.note),
         ),
         _group(
             "SpecifiedTradeProduct",
@@ -80,24 +80,19 @@ def _render_line(line: DocumentLine, currency: str) -> str:
         ),
         _group(
             "SpecifiedLineTradeAgreement",
-            _group(
-                "BuyerOrderReferencedDocument",
-                _value("LineID", str(line.order_line or line.number) if line.sku else ""),
-            ),
+            _value("BuyerOrderReferencedDocument/LineID", str(line.order_line or line.number) if line.sku else ""),
             _group(
                 "NetPriceProductTradePrice",
                 _amount("ChargeAmount", amounts.net_price_minor, currency),
                 _value("BasisQuantity", str(amounts.base_quantity), unitCode=line.unit),
             ),
         ),
-        _group("SpecifiedLineTradeDelivery", _value("BilledQuantity", f"{line.quantity:f}", unitCode=line.unit)),
+        _value("SpecifiedLineTradeDelivery/BilledQuantity", f"{line.quantity:f}", unitCode=line.unit),
         _group(
             "SpecifiedLineTradeSettlement",
             _render_tax("ApplicableTradeTax", amounts.tax),
             discount if amounts.discount_minor else "",
-            _group(
-                "SpecifiedTradeSettlementLineMonetarySummation", _amount("LineTotalAmount", amounts.net_minor, currency)
-            ),
+            _amount("SpecifiedTradeSettlementLineMonetarySummation/LineTotalAmount", amounts.net_minor, currency),
             _render_purchase_order(line.purchase_order_number) if line.purchase_order_number else "",
         ),
     )
@@ -114,14 +109,14 @@ def _render_purchase_order(number: str) -> str:
 
 def _render_party(name: str, party: DocumentParty) -> str:
     (scheme, endpoint), (first, second, third) = party.electronic_address, party.address_lines
-    contact = _group("TelephoneUniversalCommunication", _value("CompleteNumber", party.phone)) + _group(
-        "EmailURIUniversalCommunication", _value("URIID", party.email)
+    contact = _value("TelephoneUniversalCommunication/CompleteNumber", party.phone) + _value(
+        "EmailURIUniversalCommunication/URIID", party.email
     )
     return _group(
         name,
         _value("ID", party.member),
         _value("Name", party.name),
-        _group("SpecifiedLegalOrganization", _value("ID", party.registration)),
+        _value("SpecifiedLegalOrganization/ID", party.registration),
         _group("DefinedTradeContact", _value("PersonName", party.name), contact) if contact else "",
         _group(
             "PostalTradeAddress",
@@ -133,9 +128,9 @@ def _render_party(name: str, party: DocumentParty) -> str:
             _value("CountryID", party.country),
             _value("CountrySubDivisionName", party.region),
         ),
-        _group("URIUniversalCommunication", _value("URIID", endpoint, schemeID=scheme)),
-        _group("SpecifiedTaxRegistration", _value("ID", party.vat_id, schemeID="VA")),
-        _group("SpecifiedTaxRegistration", _value("ID", party.tax_number, schemeID="FC")),
+        _value("URIUniversalCommunication/URIID", endpoint, schemeID=scheme),
+        _value("SpecifiedTaxRegistration/ID", party.vat_id, schemeID="VA"),
+        _value("SpecifiedTaxRegistration/ID", party.tax_number, schemeID="FC"),
     )
 
 
@@ -147,7 +142,7 @@ def _render_settlement(invoice: Invoice) -> str:
         else _group(
             "PayeePartyCreditorFinancialAccount", _value("IBANID", account.iban), _value("AccountName", account.name)
         )
-        + _group("PayeeSpecifiedCreditorFinancialInstitution", _value("BICID", account.bic))
+        + _value("PayeeSpecifiedCreditorFinancialInstitution/BICID", account.bic)
     )
     return _group(
         "ApplicableHeaderTradeSettlement",
@@ -223,13 +218,18 @@ def _render_rate(tax: DocumentTax) -> str:
     return "" if tax.category is TaxCategory.OUT_OF_SCOPE else _value("RateApplicablePercent", f"{tax.percent:f}")
 
 
-def _value(name: str, text: str, **attributes: str) -> str:
+def _value(path: str, text: str, **attributes: str) -> str:
+    """Return a text inside the elements of a path such as "IncludedNote/Content", or "" if it is empty."""
+    parents, _, name = path.rpartition("/")
     attribute_text = "".join(f' {key}="{escape_attribute(value)}"' for key, value in attributes.items())
-    return f"<ram:{name}{attribute_text}>{escape_text(text)}</ram:{name}>" if text else ""
+    return _group(parents, f"<ram:{name}{attribute_text}>{escape_text(text)}</ram:{name}>") if text else ""
 
 
-def _group(name: str, *children: str) -> str:
-    return f"<ram:{name}>{''.join(children)}</ram:{name}>" if any(children) else ""
+def _group(path: str, *children: str) -> str:
+    xml = "".join(children)
+    for name in reversed(path.split("/")) if path and xml else ():
+        xml = f"<ram:{name}>{xml}</ram:{name}>"
+    return xml
 
 
 def _amount(name: str, minor: int | Decimal, currency: str, **attributes: str) -> str:

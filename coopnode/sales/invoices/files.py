@@ -6,13 +6,13 @@ from collections.abc import Callable
 
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
-from coopnode.sales.invoices import cii_invoice, ubl_invoice, ubl_order
+from coopnode.sales.invoices import cii_invoice, ubl
 from coopnode.sales.invoices.models import DocumentFormat, DocumentKind, Invoice, OrderDocument
 
 _UBL_RENDERERS: dict[DocumentKind, Callable[[OrderDocument], str]] = {
-    DocumentKind.ORDER: ubl_order.render_order,
-    DocumentKind.CONFIRMATION: ubl_order.render_order_response,
-    DocumentKind.PACKING_SLIP: ubl_order.render_despatch_advice,
+    DocumentKind.ORDER: ubl.render_order,
+    DocumentKind.CONFIRMATION: ubl.render_order_response,
+    DocumentKind.PACKING_SLIP: ubl.render_despatch_advice,
 }
 _SUFFIXES = {DocumentFormat.UBL: ".xml", DocumentFormat.CII: ".cii.xml", DocumentFormat.PDF: ".pdf"}
 
@@ -29,7 +29,7 @@ def _render(document: OrderDocument, file_format: DocumentFormat) -> bytes:
 
         return pdf.render_pdf(document)
     if isinstance(document, Invoice):
-        syntax = cii_invoice if file_format is DocumentFormat.CII else ubl_invoice
+        syntax = cii_invoice if file_format is DocumentFormat.CII else ubl
         return str(syntax.render_invoice(document)).encode()
     if file_format is DocumentFormat.CII:
         raise InvalidInputError("Only invoices and credit notes are available as CII. Choose UBL or PDF.")
