@@ -27,7 +27,7 @@ from coopnode.protocol.orders.totals import is_deposit
 from coopnode.protocol.orders.transitions import OrderStatus
 from coopnode.sales.invoices import archive, files
 from coopnode.sales.invoices.models import DocumentFormat, DocumentKind
-from coopnode.sales.orders.csv_export import UTF8_BOM
+from coopnode.sales.orders.exports import UTF8_BOM
 from coopnode.sales.orders.operations import load_order
 
 CSV_COLUMNS = (

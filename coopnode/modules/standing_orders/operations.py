@@ -44,7 +44,7 @@ from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import CustomerDetails
 from coopnode.sales.schemas import PostalAddress
-from coopnode.sales.shipping.delivery_day_operations import get_default_zone
+from coopnode.sales.shipping.operations import get_default_zone
 from coopnode.sales.shipping.schedules import BOOKING_HORIZON_DAYS, MAX_CUTOFF_DAYS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import GUEST_SIDE, PriceLimitRow

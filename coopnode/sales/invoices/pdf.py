@@ -1,6 +1,9 @@
 """Draw an order document on A4 pages. Import this module only when it is needed: it loads ReportLab.
 
 The buyer's address sits where the window of an envelope is (DIN 5008, form B).
+
+FiraGO covers Latin, Greek, Cyrillic, Georgian, Thai, Hebrew, Arabic and Devanagari letters. Chinese, Japanese and
+Korean need a font that is installed on the system.
 """
 
 from __future__ import annotations
@@ -11,13 +14,18 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from functools import cache
 from itertools import groupby
+from pathlib import Path
 from typing import Any
+from xml.sax.saxutils import escape
 
+import pymupdf_fonts
 from reportlab.lib import colors
 from reportlab.lib.enums import TA_CENTER, TA_LEFT, TA_RIGHT
 from reportlab.lib.pagesizes import A4
 from reportlab.lib.styles import ParagraphStyle
 from reportlab.lib.units import mm
+from reportlab.pdfbase import pdfmetrics
+from reportlab.pdfbase.ttfonts import TTFont
 from reportlab.pdfgen.canvas import Canvas
 from reportlab.platypus import (
     BaseDocTemplate,
@@ -32,10 +40,9 @@ from reportlab.platypus import (
 
 from coopnode.common import i18n
 from coopnode.common.i18n import _
-from coopnode.sales.invoices import bank_details, cii_invoice, pdf_archive_format, pdf_fonts
+from coopnode.sales.invoices import bank_details, cii_invoice, pdf_archive_format
 from coopnode.sales.invoices.layout import DocumentLayout, LabeledText, PaymentBlock, build_layout
 from coopnode.sales.invoices.models import Invoice, OrderDocument
-from coopnode.sales.invoices.pdf_fonts import BOLD, REGULAR
 
 LEFT, TOP, BOTTOM, WIDTH = 25 * mm, 18 * mm, 28 * mm, 165 * mm
 INK, MUTED, RULE, TINT = map(colors.HexColor, ("#1b2430", "#5b6673", "#d5dae0", "#f2f5f7"))
@@ -43,6 +50,12 @@ _COLUMN_WIDTHS = {3: (32 * mm, 36 * mm), 5: (21 * mm, 31 * mm, 17 * mm, 27 * mm)
 """Of the columns after the first, by the number of columns."""
 _LOCK = threading.Lock()
 """ReportLab's fonts keep state while a document is written."""
+REGULAR, BOLD = "figo", "figbo"
+"""FiraGO's names in pymupdf-fonts, a package that holds nothing but fonts."""
+SYSTEM_FONT_DIRS = [Path("/usr/share/fonts"), Path("/usr/local/share/fonts")]
+FALLBACK_FONT_FILES = ("DroidSansFallback*.ttf", "wqy-microhei.ttc", "wqy-zenhei.ttc", "NanumGothic.ttf")
+PLACEHOLDER = "?"
+"""Stands for a character that no font has, since PDF/A forbids the missing-glyph symbol."""
 
 
 def render_pdf(document: OrderDocument) -> bytes:
@@ -64,7 +77,7 @@ def render_layout(layout: DocumentLayout, author: str, issued_ms: int, qr: Any, 
         _draw_footer(canvas, layout)
 
     with _LOCK:
-        pdf_fonts.load_font(REGULAR)
+        load_font(REGULAR)
         frame = Frame(LEFT, BOTTOM, WIDTH, A4[1] - TOP - BOTTOM, 0, 0, 0, 0)
         BaseDocTemplate(
             output,
@@ -173,7 +186,7 @@ def _table(
 def _text(
     text: str, *, font: str = REGULAR, size: float = 9, color: colors.Color = INK, align: Any = TA_LEFT
 ) -> Paragraph:
-    return Paragraph(pdf_fonts.mark_up(text, font), _get_style(font, size, color, align))
+    return Paragraph(mark_up(text, font), _get_style(font, size, color, align))
 
 
 @cache
@@ -204,3 +217,50 @@ class _QrCode(Flowable):
         self.canv.scale(scale, scale)
         self.canv.setFillGray(0)
         self.canv.drawPath(path, stroke=0, fill=1)
+
+
+# The fonts of PDF documents, and markup that picks a font for each character.
+
+
+@cache
+def load_font(name: str) -> TTFont:
+    """Register REGULAR or BOLD for use in documents."""
+    font = TTFont(name, io.BytesIO(pymupdf_fonts.myfont(name)))
+    pdfmetrics.registerFont(font)
+    return font
+
+
+def mark_up(text: str, font_name: str) -> str:
+    """Return plain text as paragraph markup, with fallback fonts for the characters that *font_name* lacks."""
+    primary, runs = load_font(font_name), []
+
+    def choose_font(char: str) -> TTFont | None:
+        if char.isspace() or _has_glyph(primary, char):
+            return primary
+        return next((font for font in _load_fallback_fonts() if _has_glyph(font, char)), None)
+
+    for font, group in groupby(text, choose_font):
+        chars = "".join(group)
+        if font is None:
+            runs.append(PLACEHOLDER * len(chars))
+        elif font is primary:
+            spaced = (char if char == "\n" or _has_glyph(font, char) else " " for char in chars)
+            runs.append(escape("".join(spaced)).replace("\n", "<br/>"))
+        else:
+            runs.append(f'<font name="{font.fontName}">{escape(chars)}</font>')
+    return "".join(runs)
+
+
+def _has_glyph(font: TTFont, char: str) -> bool:
+    return bool(font.face.charToGlyph.get(ord(char)))
+
+
+@cache
+def _load_fallback_fonts() -> list[TTFont]:
+    paths = (
+        path for pattern in FALLBACK_FONT_FILES for root in SYSTEM_FONT_DIRS for path in sorted(root.rglob(pattern))
+    )
+    fonts = [TTFont(path.stem, str(path)) for path in paths]
+    for font in fonts:
+        pdfmetrics.registerFont(font)
+    return fonts

@@ -1,15 +1,17 @@
-"""Operations on the member's shipping methods."""
+"""Operations on the member's shipping methods, and their delivery and pickup days."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from datetime import date
 
 from msgspec import convert
 from msgspec.structs import asdict
 
 from coopnode.catalog import shipping_terms
+from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.shipping_terms import SHIPPING_KIND
@@ -19,18 +21,30 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.core.rpc import mutation, query
+from coopnode.governance.procedure.schedule import require_zone
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.sales.addresses import parse_postcode
 from coopnode.sales.cart.pricing_inputs import SellerTerms
+from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.sales.shipping import delivery_days, schedules
 from coopnode.sales.shipping.rpc_schemas import (
+    BookedDay,
+    DeliveryDaysList,
+    DeliveryDaysView,
+    ListDeliveryDays,
     ListShippingMethods,
+    RemoveDeliveryDays,
     RemoveShippingMethod,
+    SetDeliveryDays,
     SetPickup,
     SetShippingMethod,
     ShippingMethodList,
     ShippingTermsView,
 )
+from coopnode.sales.shipping.schedules import DeliverySchedule
 from coopnode.storage import Transaction
+
+MAX_CAPACITY = 1_000_000
 
 
 def set_shipping_method(tx: Transaction, context: NodeContext, request: SetShippingMethod) -> PublishResult:
@@ -99,9 +113,116 @@ def list_shipping_methods(tx: Transaction, context: NodeContext, request: ListSh
     return ShippingMethodList(get_publication_status(tx, context), methods, terms.offers_pickup)
 
 
+# Delivery and pickup days
+
+
+def set_delivery_days(tx: Transaction, context: NodeContext, request: SetDeliveryDays) -> PublishResult:
+    """Create or replace a shipping method's schedule. Existing orders keep their days."""
+    terms = SellerTerms(tx, context, context.member_id)
+    if request.method not in (methods := _list_methods(terms)):
+        raise InvalidInputError(
+            "'{name}' is not an available shipping method: {choices}.",
+            name=truncate_input(request.method),
+            choices=", ".join(methods),
+        )
+    if not request.weekdays or not set(request.weekdays) <= set(range(1, 8)):
+        raise InvalidInputError("Choose at least one weekday.")
+    if not 0 <= request.cutoff_days <= schedules.MAX_CUTOFF_DAYS:
+        raise InvalidInputError("Orders can close 0 to {limit} days before.", limit=schedules.MAX_CUTOFF_DAYS)
+    if (cutoff := re.fullmatch("([01]?[0-9]|2[0-3]):([0-5][0-9])", request.cutoff_time)) is None:
+        raise InvalidInputError("Enter the cut-off time in the format 18:00.")
+    if request.capacity is not None and not 0 < request.capacity <= MAX_CAPACITY:
+        raise InvalidInputError("Enter at least 1 order per day, or nothing for no limit.")
+    if not request.hours.isprintable() or len(request.hours.encode()) > schedules.MAX_HOURS_BYTES:
+        raise InvalidInputError("Keep the hours short, such as 14:00-18:00.")
+    zone = request.time_zone or context.config.time_zone or get_default_zone(terms)
+    if not zone:
+        raise InvalidInputError("Choose a time zone, such as Europe/Berlin.")
+    require_zone(zone[:64])
+    schedule = DeliverySchedule(
+        zone,
+        tuple(sorted(set(request.weekdays))),
+        request.cutoff_days,
+        int(cutoff[1]) * 60 + int(cutoff[2]),
+        request.hours,
+        request.capacity,
+        _parse_periods(request.closed),
+    )
+    delivery_days.publish_schedule(tx, context, request.method, schedule)
+    return PublishResult(get_publication_status(tx, context))
+
+
+def remove_delivery_days(tx: Transaction, context: NodeContext, request: RemoveDeliveryDays) -> PublishResult:
+    """Offer a shipping method without fixed days again."""
+    if request.method not in delivery_days.load_schedules(SellerTerms(tx, context, context.member_id)):
+        raise NotFoundError("'{name}' has no fixed days.", name=truncate_input(request.method))
+    delivery_days.publish_schedule(tx, context, request.method, None)
+    return PublishResult(get_publication_status(tx, context))
+
+
+def list_delivery_days(tx: Transaction, context: NodeContext, request: ListDeliveryDays) -> DeliveryDaysList:
+    """Return the schedules with the orders booked on each coming day."""
+    terms, views = SellerTerms(tx, context, context.member_id), []
+    for method, schedule in sorted(delivery_days.load_schedules(terms).items()):
+        counts = tx.delivery_bookings.count_by_day(method, str(schedule.get_today(terms.now_ms)))
+        days = sorted({*schedule.list_open_days(terms.now_ms)[:4], *map(date.fromisoformat, counts)})
+        views.append(
+            DeliveryDaysView(
+                method=method,
+                weekdays=schedule.weekdays,
+                cutoff_days=schedule.cutoff_days,
+                cutoff_time="{:02}:{:02}".format(*divmod(schedule.cutoff_minute, 60)),
+                time_zone=schedule.time_zone,
+                hours=schedule.hours,
+                capacity=schedule.capacity,
+                closed=tuple("..".join(map(str, dict.fromkeys(period))) for period in schedule.closed),
+                days=[BookedDay(str(day), counts.get(str(day), 0), schedule.is_closed(day)) for day in days],
+            )
+        )
+    zone = context.config.time_zone or get_default_zone(terms)
+    return DeliveryDaysList(get_publication_status(tx, context), views, _list_methods(terms), zone)
+
+
+def get_default_zone(terms: SellerTerms) -> str:
+    """Return the time zone of a seller's schedules or else of its location; "" if it has neither."""
+    for schedule in delivery_days.load_schedules(terms).values():
+        return schedule.time_zone
+    if (place := terms.get_profile().get("place")) is None:
+        return ""
+    from coopnode.catalog.opening_hours import get_time_zone  # loads a large library
+
+    return str(get_time_zone(SearchLocation(place["lat_e7"], place["lon_e7"])) or "")
+
+
+def _list_methods(terms: SellerTerms) -> list[str]:
+    return [*sorted({method.name or "delivery" for method in terms.list_shipping_methods()}), PICKUP_METHOD_NAME]
+
+
+def _parse_periods(texts: Iterable[str]) -> tuple[tuple[date, date], ...]:
+    periods = set()
+    for text in texts:
+        first, _, last = text.partition("..")
+        try:
+            period = date.fromisoformat(first.strip()), date.fromisoformat((last or first).strip())
+        except ValueError:
+            period = date.max, date.min
+        if period[0] > period[1]:
+            raise InvalidInputError(
+                "'{text}' is not a valid date or period. Use 2027-12-24 or 2027-08-02..2027-08-15.",
+                text=truncate_input(text),
+            )
+        periods.add(period)
+    if len(periods) > schedules.MAX_CLOSED_PERIODS:
+        raise InvalidInputError("Enter at most {limit} closed dates or periods.", limit=schedules.MAX_CLOSED_PERIODS)
+    return tuple(sorted(periods))
+
+
 OPERATIONS = (
     mutation(SetShippingMethod, set_shipping_method),
     mutation(RemoveShippingMethod, remove_shipping_method),
     mutation(SetPickup, set_pickup),
     query(ListShippingMethods, list_shipping_methods),
+    mutation(SetDeliveryDays, set_delivery_days),
+    mutation(RemoveDeliveryDays, remove_delivery_days),
+    query(ListDeliveryDays, list_delivery_days),
 )

@@ -22,9 +22,9 @@ from coopnode.sales.amendments import operations as amendment_operations
 from coopnode.sales.discounts import operations as discount_operations
 from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.legal import operations as legal_operations
-from coopnode.sales.orders import pick_list
+from coopnode.sales.orders import exports
 from coopnode.sales.payments import operations as payment_operations
-from coopnode.sales.shipping import delivery_day_operations
+from coopnode.sales.shipping import operations
 from coopnode.sales.taxes import operations as tax_operations
 from tests.support.operations import load_operations
 from tests.support.rpc import rpc
@@ -41,11 +41,11 @@ MALFORMED_VALUES: tuple[Any, ...] = (
 PACKAGES = tuple(
     module.__name__.rpartition(".")[0]
     for module in (
-        pick_list,
+        exports,
         partner_operations,
         bill_operations,
         book_operations,
-        delivery_day_operations,
+        operations,
         amendment_operations,
         customer_operations,
         discount_operations,

@@ -8,7 +8,7 @@ from aiohttp import web
 
 from coopnode.accounts.buyers.sign_in import BuyerSession
 from coopnode.modules.companies import users
-from coopnode.modules.companies.account_pages import frame, order_pages, price_pages, settings_pages, supplier_pages
+from coopnode.modules.companies.account_pages import frame, order_pages, settings_pages, supplier_pages
 from coopnode.modules.companies.tables import CompanyRole
 from coopnode.modules.companies.users import COMPANY_PATH
 from coopnode.storage import Transaction
@@ -24,7 +24,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     yield from order_pages.create_purchase_routes(auth)
     yield from order_pages.create_spend_routes(auth)
     yield from supplier_pages.create_routes(auth)
-    yield from price_pages.create_price_routes(auth)
+    yield from supplier_pages.create_price_routes(auth)
     yield from settings_pages.create_registration_routes(auth)
     yield from settings_pages.create_user_routes(auth)
     yield from settings_pages.create_cost_center_routes(auth)

@@ -1,4 +1,4 @@
-"""A company's trade accounts with its suppliers."""
+"""A company's trade accounts with its suppliers, and its contract prices."""
 
 from __future__ import annotations
 
@@ -9,21 +9,25 @@ from aiohttp import web
 from coopnode.accounts.buyers.sign_in import BuyerSession
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
-from coopnode.modules.companies import suppliers
+from coopnode.core.rpc import parse_member_id
+from coopnode.modules.companies import suppliers, users
 from coopnode.modules.companies.account_pages.frame import CompanyPage
 from coopnode.modules.companies.suppliers import SUPPLIERS_PATH
 from coopnode.modules.companies.tables import CompanyRole
-from coopnode.modules.companies.users import CompanyAccess
+from coopnode.modules.companies.users import COMPANY_PATH, CompanyAccess
 from coopnode.modules.trade_accounts import views
+from coopnode.modules.trade_accounts.price_lists import contracts, operations
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import Form
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import ACCOUNT_SAVED, flash
+from coopnode.web.rendering.headers import download_response
 from coopnode.web.shop.account.session import BuyerAuth
 
 _ROLES = CompanyRole.APPROVER | CompanyRole.ACCOUNTS_PAYABLE | CompanyRole.ADMINISTRATOR
 _APPLIED = flash("applied", "Application sent.", for_buyers=True)
+PRICES_PATH = f"{COMPANY_PATH}/prices"
 
 
 def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
@@ -62,3 +66,27 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     yield page.route
     yield page.form_route("/move", confirm_move, fresh=True)
     yield page.form_route("", apply)
+
+
+# The page on which a company's users see and download its contract price lists.
+
+
+def create_price_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
+    """Return the routes of the contract prices page."""
+    context = auth.node.context
+
+    def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, _request: web.Request) -> Json:
+        rows = contracts.list_customer_lists(tx, context.member_id, access.company.customer_id)
+        return {"price_lists": operations.build_views(tx, context, rows, as_seller=False)}
+
+    async def download(request: web.Request, session: BuyerSession) -> web.Response:
+        seller, name = parse_member_id(request.query.get("seller", "")), request.query.get("name", "")
+
+        def export(tx: Transaction) -> str:
+            customer_id = users.require_access(tx, session.user.user_id).company.customer_id
+            return operations.export_customer_list(tx, context, customer_id, seller, name).csv
+
+        return download_response((await auth.node.read(export)).encode(), "price-list.csv", "text/csv")
+
+    yield CompanyPage(auth, PRICES_PATH, "prices", build).route
+    yield auth.page_route(f"{PRICES_PATH}.csv", download)

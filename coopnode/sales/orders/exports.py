@@ -1,4 +1,4 @@
-"""Export orders as CSV, with one row for each order line and one for shipping at each tax rate."""
+"""Export orders as a pick list, or as CSV with one row for each order line and one for shipping at each tax rate."""
 
 from __future__ import annotations
 
@@ -16,19 +16,25 @@ from coopnode.common.text import escape_csv_formula
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import query
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.decimals import PRICE_PLACES, round_to_places
+from coopnode.protocol.decimals import PRICE_PLACES, decode_decimal, round_to_places
 from coopnode.protocol.orders.models import OrderState
-from coopnode.protocol.orders.totals import TaxCategory, TaxRate, is_tax_included
-from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.protocol.orders.totals import TaxCategory, TaxRate, is_deposit, is_tax_included
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.orders.operations import MAX_ORDER_ROWS, build_order_filter, load_order
 from coopnode.sales.orders.rpc_schemas import (
     ExportOrders,
+    GetPickList,
     ListOrders,
     OrderCsvBatch,
+    PickList,
+    PickListItem,
+    PickListOrder,
 )
 from coopnode.sales.payments.status import mark_overdue
+from coopnode.sales.shipping.delivery_days import get_delivery_day
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderRow
+from coopnode.storage.tables.orders import OrderFilter, OrderRow
 
 UTF8_BOM = "\ufeff"
 """Without it, Excel decodes the file with the legacy system encoding."""
@@ -108,4 +114,35 @@ def _format_tax(tax: TaxRate, tax_included: bool) -> tuple[str, str]:
     return format_tax_rate(tax.rate_bp), "yes" if tax_included else "no"
 
 
-OPERATIONS = (query(ExportOrders, export_orders),)
+# The pick list: what a seller has to take from the shelves for all accepted orders.
+
+
+def get_pick_list(tx: Transaction, context: NodeContext, request: GetPickList) -> PickList:
+    """Return the quantity of each product still to be shipped, with the orders that need it, oldest first."""
+    mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
+    order_filter = OrderFilter(OrderSide.SELLER, statuses=(OrderStatus.ACCEPTED.value,))
+    rows = tx.orders.search(order_filter, MAX_ORDER_ROWS, sort="date")
+    items: dict[str, PickListItem] = {}
+    order_count, dates = 0, set()
+    for row in rows:
+        order = reduce_thread(mailbox.load_thread(row.thread_id))
+        if order is None or "stops" in (order.request or {}):
+            continue
+        day, _hours = get_delivery_day(order)
+        dates.add(day)
+        if request.date not in ("", day):
+            continue
+        order_count += 1
+        buyer = row.customer or catalog.get_member_name(row.member_id)
+        for line in order.lines:
+            if line.unfulfilled > 0 and not is_deposit(line.quoted):
+                sku = line.quoted["sku"]
+                item = items.setdefault(sku, PickListItem(sku, line.quoted["title"], 0, []))
+                item.quantity = decode_decimal(item.quantity + line.unfulfilled)
+                item.orders.append(PickListOrder(row.thread_id.hex(), row.number, buyer, line.unfulfilled, day))
+    return PickList(
+        order_count, sorted(items.values(), key=lambda item: (item.title.casefold(), item.sku)), sorted(dates - {""})
+    )
+
+
+OPERATIONS = (query(ExportOrders, export_orders), query(GetPickList, get_pick_list))
