@@ -24,7 +24,7 @@ from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.legal import operations as legal_operations
 from coopnode.sales.orders import exports
 from coopnode.sales.payments import operations as payment_operations
-from coopnode.sales.shipping import operations
+from coopnode.sales.shipping import operations as shipping_operations
 from coopnode.sales.taxes import operations as tax_operations
 from tests.support.operations import load_operations
 from tests.support.rpc import rpc
@@ -45,7 +45,7 @@ PACKAGES = tuple(
         partner_operations,
         bill_operations,
         book_operations,
-        operations,
+        shipping_operations,
         amendment_operations,
         customer_operations,
         discount_operations,
