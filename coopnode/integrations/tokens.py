@@ -12,16 +12,8 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, 
 from coopnode.common.permissions import ROLE_PERMISSIONS, Permission, Role
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
+from coopnode.integrations import rpc_schemas as schemas
 from coopnode.integrations.names import parse_name
-from coopnode.integrations.rpc_schemas import (
-    API_SCOPES,
-    AddApiToken,
-    ApiTokenList,
-    ApiTokenView,
-    IssuedSecret,
-    ListApiTokens,
-    RevokeApiToken,
-)
 from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.api_tokens import ApiTokenRow
@@ -57,17 +49,17 @@ def missing_scopes_error(scopes: Iterable[Permission]) -> NodeError:
     )
 
 
-def list_tokens(tx: Transaction, context: NodeContext, _: ListApiTokens) -> ApiTokenList:
+def list_tokens(tx: Transaction, context: NodeContext, _: schemas.ListApiTokens) -> schemas.ApiTokenList:
     """Return all tokens, including expired ones."""
-    return ApiTokenList([_build_view(row, context.env.now_ms()) for row in tx.api_tokens.list_all()])
+    return schemas.ApiTokenList([_build_view(row, context.env.now_ms()) for row in tx.api_tokens.list_all()])
 
 
-def _build_view(row: ApiTokenRow, now_ms: int) -> ApiTokenView:
+def _build_view(row: ApiTokenRow, now_ms: int) -> schemas.ApiTokenView:
     scopes, is_expired = row.scopes.split(), _is_expired(row, now_ms)
-    return ApiTokenView(row.name, scopes, row.created_at_ms, row.expires_at_ms, is_expired, row.last_used_ms)
+    return schemas.ApiTokenView(row.name, scopes, row.created_at_ms, row.expires_at_ms, is_expired, row.last_used_ms)
 
 
-def add_token(tx: Transaction, context: NodeContext, request: AddApiToken) -> IssuedSecret:
+def add_token(tx: Transaction, context: NodeContext, request: schemas.AddApiToken) -> schemas.IssuedSecret:
     """Create a token and return its secret."""
     name, scopes, now_ms = parse_name(request.name), _resolve_scopes(request), context.env.now_ms()
     if request.expires_days is not None and not 1 <= request.expires_days <= MAX_EXPIRY_DAYS:
@@ -76,18 +68,18 @@ def add_token(tx: Transaction, context: NodeContext, request: AddApiToken) -> Is
     secret = TOKEN_PREFIX + context.env.random_bytes(32).hex()
     if not tx.api_tokens.add(ApiTokenRow(_hash_secret(secret), name, " ".join(scopes), now_ms, expires_at_ms, None)):
         raise InvalidInputError("The name '{name}' is in use. Choose another.", name=name).for_field("name")
-    return IssuedSecret(name, secret)
+    return schemas.IssuedSecret(name, secret)
 
 
-def revoke_token(tx: Transaction, context: NodeContext, request: RevokeApiToken) -> ApiTokenList:
+def revoke_token(tx: Transaction, context: NodeContext, request: schemas.RevokeApiToken) -> schemas.ApiTokenList:
     """Delete a token."""
     if not tx.api_tokens.delete(request.name):
         raise NotFoundError("There is no API token named '{name}'.", name=truncate_input(request.name))
-    return list_tokens(tx, context, ListApiTokens())
+    return list_tokens(tx, context, schemas.ListApiTokens())
 
 
-def _resolve_scopes(request: AddApiToken) -> list[Permission]:
-    for names, choices in ((request.scopes, API_SCOPES), ([request.role] if request.role else [], tuple(Role))):
+def _resolve_scopes(request: schemas.AddApiToken) -> list[Permission]:
+    for names, choices in ((request.scopes, schemas.API_SCOPES), ([request.role] if request.role else [], tuple(Role))):
         for name in names:
             if name not in choices:
                 raise InvalidInputError(
@@ -98,7 +90,7 @@ def _resolve_scopes(request: AddApiToken) -> list[Permission]:
     granted = {*request.scopes, *(ROLE_PERMISSIONS[Role(request.role)] if request.role else ())}
     if not granted:
         raise InvalidInputError("Choose at least one scope.").for_field("scopes")
-    return [scope for scope in API_SCOPES if scope in granted]
+    return [scope for scope in schemas.API_SCOPES if scope in granted]
 
 
 def _is_expired(token: ApiTokenRow, now_ms: int) -> bool:
@@ -110,7 +102,7 @@ def _hash_secret(secret: str) -> bytes:
 
 
 OPERATIONS = (
-    query(ListApiTokens, list_tokens),
-    mutation(AddApiToken, add_token),
-    mutation(RevokeApiToken, revoke_token),
+    query(schemas.ListApiTokens, list_tokens),
+    mutation(schemas.AddApiToken, add_token),
+    mutation(schemas.RevokeApiToken, revoke_token),
 )

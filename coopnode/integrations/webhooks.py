@@ -13,23 +13,8 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, 
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
+from coopnode.integrations import rpc_schemas as schemas
 from coopnode.integrations.names import parse_name
-from coopnode.integrations.rpc_schemas import (
-    AddWebhook,
-    IssuedSecret,
-    ListWebhookDeliveries,
-    ListWebhooks,
-    QueuedDeliveries,
-    RedeliverWebhooks,
-    RemoveWebhook,
-    RotateWebhookSecret,
-    SendTestWebhook,
-    SetWebhook,
-    WebhookDeliveryList,
-    WebhookDeliveryView,
-    WebhookEndpointList,
-    WebhookEndpointView,
-)
 from coopnode.p2p.address_policy import AddressKind, AddressPolicy, classify_ip, parse_ip
 from coopnode.protocol.durations import DAY_MS
 from coopnode.sales.orders.integration_events import ORDER_EVENT_TYPES, OTHER_ORDER_EVENT_TYPE
@@ -64,18 +49,18 @@ def get_address_policy(config: NodeConfig, url: str) -> AddressPolicy:
     return AddressPolicy(frozenset(public if config.hosting_url else public | _LOCAL_KINDS), strict=False)
 
 
-def list_webhooks(tx: Transaction, _: NodeContext, __: ListWebhooks) -> WebhookEndpointList:
+def list_webhooks(tx: Transaction, _: NodeContext, __: schemas.ListWebhooks) -> schemas.WebhookEndpointList:
     """Return all endpoints."""
     endpoints = [
-        WebhookEndpointView(
+        schemas.WebhookEndpointView(
             row.name, row.url, row.events.split(), bool(row.is_paused), *tx.webhooks.count_undelivered(row.name)
         )
         for row in tx.webhooks.list_endpoints()
     ]
-    return WebhookEndpointList(endpoints, list(EVENT_TYPES))
+    return schemas.WebhookEndpointList(endpoints, list(EVENT_TYPES))
 
 
-def add_webhook(tx: Transaction, context: NodeContext, request: AddWebhook) -> IssuedSecret:
+def add_webhook(tx: Transaction, context: NodeContext, request: schemas.AddWebhook) -> schemas.IssuedSecret:
     """Add an endpoint and return its signing secret."""
     name = parse_name(request.name)
     if tx.webhooks.get_endpoint(name) is not None:
@@ -85,10 +70,10 @@ def add_webhook(tx: Transaction, context: NodeContext, request: AddWebhook) -> I
     url, events = _parse_url(context.config, request.url), _parse_events(request.events)
     secret, encrypted = _generate_secret(context)
     tx.webhooks.save_endpoint(WebhookEndpointRow(name, url, events, 0, encrypted))
-    return IssuedSecret(name, secret)
+    return schemas.IssuedSecret(name, secret)
 
 
-def set_webhook(tx: Transaction, context: NodeContext, request: SetWebhook) -> WebhookEndpointList:
+def set_webhook(tx: Transaction, context: NodeContext, request: schemas.SetWebhook) -> schemas.WebhookEndpointList:
     """Change an endpoint's URL or filter, or pause or resume it."""
     row = _require_endpoint(tx, request.name)
     url = row.url if request.url is None else _parse_url(context.config, request.url)
@@ -96,51 +81,55 @@ def set_webhook(tx: Transaction, context: NodeContext, request: SetWebhook) -> W
     is_paused = row.is_paused if request.is_paused is None else int(request.is_paused)
     tx.webhooks.save_endpoint(replace(row, url=url, events=events, is_paused=is_paused))
     tx.jobs.end_backoff(kind=WEBHOOK_JOB, destination=row.name)
-    return list_webhooks(tx, context, ListWebhooks())
+    return list_webhooks(tx, context, schemas.ListWebhooks())
 
 
-def remove_webhook(tx: Transaction, context: NodeContext, request: RemoveWebhook) -> WebhookEndpointList:
+def remove_webhook(
+    tx: Transaction, context: NodeContext, request: schemas.RemoveWebhook
+) -> schemas.WebhookEndpointList:
     """Delete an endpoint."""
     tx.webhooks.delete_endpoint(_require_endpoint(tx, request.name).name)
-    return list_webhooks(tx, context, ListWebhooks())
+    return list_webhooks(tx, context, schemas.ListWebhooks())
 
 
-def rotate_secret(tx: Transaction, context: NodeContext, request: RotateWebhookSecret) -> IssuedSecret:
+def rotate_secret(tx: Transaction, context: NodeContext, request: schemas.RotateWebhookSecret) -> schemas.IssuedSecret:
     """Replace an endpoint's signing secret and return the new one."""
     row, (secret, encrypted) = _require_endpoint(tx, request.name), _generate_secret(context)
     until_ms = context.env.now_ms() + ROTATION_OVERLAP_MS
     tx.webhooks.save_endpoint(replace(row, secret=encrypted, previous_secret=row.secret, previous_until_ms=until_ms))
-    return IssuedSecret(row.name, secret)
+    return schemas.IssuedSecret(row.name, secret)
 
 
-def send_test(tx: Transaction, context: NodeContext, request: SendTestWebhook) -> QueuedDeliveries:
+def send_test(tx: Transaction, context: NodeContext, request: schemas.SendTestWebhook) -> schemas.QueuedDeliveries:
     """Queue a test event."""
     event = WebhookEvent(f"msg_{context.env.random_bytes(16).hex()}", TEST_EVENT, context.env.now_ms())
     tx.webhooks.enqueue(_require_active_endpoint(tx, request.name).name, event)
-    return QueuedDeliveries(1)
+    return schemas.QueuedDeliveries(1)
 
 
-def redeliver(tx: Transaction, _: NodeContext, request: RedeliverWebhooks) -> QueuedDeliveries:
+def redeliver(tx: Transaction, _: NodeContext, request: schemas.RedeliverWebhooks) -> schemas.QueuedDeliveries:
     """Queue logged events again."""
     count = tx.webhooks.requeue(_require_active_endpoint(tx, request.name).name, request.event_id)
     if request.event_id and not count:
         raise NotFoundError("The delivery log has no event '{id}'.", id=truncate_input(request.event_id))
-    return QueuedDeliveries(count)
+    return schemas.QueuedDeliveries(count)
 
 
-def list_deliveries(tx: Transaction, _: NodeContext, request: ListWebhookDeliveries) -> WebhookDeliveryList:
+def list_deliveries(
+    tx: Transaction, _: NodeContext, request: schemas.ListWebhookDeliveries
+) -> schemas.WebhookDeliveryList:
     """Return the latest deliveries."""
     if request.name:
         _require_endpoint(tx, request.name)
     limit = max(0, min(request.limit, MAX_LOG_ROWS))
     filters = {"destination": request.name, "status": JobStatus.FAILED if request.only_failed else ""}
     rows = tx.jobs.list_latest(limit, kind=WEBHOOK_JOB, **{name: value for name, value in filters.items() if value})
-    return WebhookDeliveryList([_build_delivery_view(row) for row in rows])
+    return schemas.WebhookDeliveryList([_build_delivery_view(row) for row in rows])
 
 
-def _build_delivery_view(job: JobRow) -> WebhookDeliveryView:
+def _build_delivery_view(job: JobRow) -> schemas.WebhookDeliveryView:
     event, is_pending = decode_event(job), job.status is JobStatus.PENDING
-    return WebhookDeliveryView(
+    return schemas.WebhookDeliveryView(
         endpoint=job.destination,
         id=event.event_id,
         type=event.event_type,
@@ -211,12 +200,12 @@ def _parse_events(patterns: list[str]) -> str:
 
 
 OPERATIONS = (
-    query(ListWebhooks, list_webhooks),
-    mutation(AddWebhook, add_webhook),
-    mutation(SetWebhook, set_webhook),
-    mutation(RemoveWebhook, remove_webhook),
-    mutation(RotateWebhookSecret, rotate_secret),
-    mutation(SendTestWebhook, send_test),
-    mutation(RedeliverWebhooks, redeliver),
-    query(ListWebhookDeliveries, list_deliveries),
+    query(schemas.ListWebhooks, list_webhooks),
+    mutation(schemas.AddWebhook, add_webhook),
+    mutation(schemas.SetWebhook, set_webhook),
+    mutation(schemas.RemoveWebhook, remove_webhook),
+    mutation(schemas.RotateWebhookSecret, rotate_secret),
+    mutation(schemas.SendTestWebhook, send_test),
+    mutation(schemas.RedeliverWebhooks, redeliver),
+    query(schemas.ListWebhookDeliveries, list_deliveries),
 )

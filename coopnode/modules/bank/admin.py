@@ -14,32 +14,17 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import format_calendar_date
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
+from coopnode.modules.bank import rpc_schemas as schemas
 from coopnode.modules.bank.csv_columns import FIELD_LABELS
 from coopnode.modules.bank.csv_reader import CsvLayout, CsvLayoutError
 from coopnode.modules.bank.csv_table import DATE_ORDERS
 from coopnode.modules.bank.reader import MAX_FILE_BYTES, read_statements
-from coopnode.modules.bank.rpc_schemas import (
-    PAGE_SIZE,
-    UNBALANCED_STATEMENT,
-    AssignBankTransaction,
-    CreditBankTransaction,
-    ExportTransfers,
-    IgnoreBankTransaction,
-    ImportBankStatements,
-    ListBankTransactions,
-    RecordBankTransactions,
-    ReopenBankTransaction,
-    SettleBankTransaction,
-    TransactionStatus,
-)
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.rendering.flash import flash
 from coopnode.web.rendering.headers import download_response
-from coopnode.web.request_bodies import (
-    read_posted_form,
-)
+from coopnode.web.request_bodies import read_posted_form
 
 PATH = "/admin/bank"
 _MAX_FORM_BYTES = 2 * MAX_FILE_BYTES
@@ -54,15 +39,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def load(request: web.Request, form: Form) -> PageValues:
         """Show the upload form and a `page` of the transactions with a `status`."""
         status = next(
-            (status for status in TransactionStatus if status == request.query.get("status")), TransactionStatus.REVIEW
+            (status for status in schemas.TransactionStatus if status == request.query.get("status")),
+            schemas.TransactionStatus.REVIEW,
         )
         page = int(text) if re.fullmatch("[1-9][0-9]{0,5}", text := request.query.get("page", "")) else 1
-        listed = await admin.execute(request, ListBankTransactions(status, (page - 1) * PAGE_SIZE))
+        listed = await admin.execute(request, schemas.ListBankTransactions(status, (page - 1) * schemas.PAGE_SIZE))
         return _DEFAULT_CONTEXT | {
             "listed": listed,
             "selected": status.value,
             "page": page,
-            "has_more": listed.counts[status] > page * PAGE_SIZE,
+            "has_more": listed.counts[status] > page * schemas.PAGE_SIZE,
             "fields": FIELD_LABELS,
             "format_day": lambda text: format_calendar_date(date.fromisoformat(text)),
         }
@@ -78,32 +64,38 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             data = await _read_upload(request, form)
             layout = _parse_layout(form).with_defaults(config.currency, str(config.zone))
             statements = await asyncio.to_thread(read_statements, data, layout)
-            report = await admin.execute(request, ImportBankStatements(statements, "ignore_balances" in form))
+            report = await admin.execute(request, schemas.ImportBankStatements(statements, "ignore_balances" in form))
             while report.has_queued:
-                report.add(await admin.execute(request, RecordBankTransactions()))
+                report.add(await admin.execute(request, schemas.RecordBankTransactions()))
             values["report"] = report
         except NodeError as error:
             values["errors"] = FormErrors.of(error)
             values["layout_error"] = error if isinstance(error, CsvLayoutError) else None
-            if values["layout_error"] or error.code == UNBALANCED_STATEMENT:
+            if values["layout_error"] or error.code == schemas.UNBALANCED_STATEMENT:
                 values["content"] = b64encode(data).decode()
         return await page.render(request, form, **values)
 
     async def download_transfers(request: web.Request, _: Form) -> web.StreamResponse:
         """Download a SEPA credit transfer file for all unpaid purchases."""
-        transfers = await admin.execute(request, ExportTransfers([]))
+        transfers = await admin.execute(request, schemas.ExportTransfers([]))
         return download_response(transfers.xml, "transfers.xml", "application/xml")
 
     page = AdminPage(admin, PATH, "admin/bank.html", load)
-    yield page.route(ListBankTransactions)
-    yield page.action("/assign", AssignBankTransaction, flash("bank_assign", "Recorded on the order."), refill=False)
-    yield page.action("/settle", SettleBankTransaction, flash("bank_settle", "The order is paid."), refill=False)
+    yield page.route(schemas.ListBankTransactions)
     yield page.action(
-        "/credit", CreditBankTransaction, flash("bank_credit", "Recorded as prepaid credit."), refill=False
+        "/assign", schemas.AssignBankTransaction, flash("bank_assign", "Recorded on the order."), refill=False
     )
-    yield page.action("/ignore", IgnoreBankTransaction, flash("bank_ignore", "Transaction ignored."), refill=False)
-    yield page.action("/reopen", ReopenBankTransaction, _BANK_REOPEN, refill=False)
-    yield page.form("/transfers", download_transfers, ExportTransfers)
+    yield page.action(
+        "/settle", schemas.SettleBankTransaction, flash("bank_settle", "The order is paid."), refill=False
+    )
+    yield page.action(
+        "/credit", schemas.CreditBankTransaction, flash("bank_credit", "Recorded as prepaid credit."), refill=False
+    )
+    yield page.action(
+        "/ignore", schemas.IgnoreBankTransaction, flash("bank_ignore", "Transaction ignored."), refill=False
+    )
+    yield page.action("/reopen", schemas.ReopenBankTransaction, _BANK_REOPEN, refill=False)
+    yield page.form("/transfers", download_transfers, schemas.ExportTransfers)
     yield admin.form_route(PATH, import_statement, Permission.PAYMENTS_WRITE, max_bytes=_MAX_FORM_BYTES)
 
 

@@ -12,23 +12,7 @@ from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import NodeError
-from coopnode.modules.bank.rpc_schemas import (
-    PAGE_SIZE,
-    UNBALANCED_STATEMENT,
-    AllocationView,
-    AssignBankTransaction,
-    BankImportReport,
-    BankTransactionView,
-    CreditBankTransaction,
-    ExportTransfers,
-    IgnoreBankTransaction,
-    ImportBankStatements,
-    ListBankTransactions,
-    RecordBankTransactions,
-    ReopenBankTransaction,
-    SettleBankTransaction,
-    TransactionStatus,
-)
+from coopnode.modules.bank import rpc_schemas as schemas
 
 
 @click.group("bank")
@@ -85,11 +69,11 @@ def import_statement(
     with file.open("rb") as stream:
         data = stream.read(MAX_FILE_BYTES + 1)
     try:
-        request = ImportBankStatements(read_statements(data, layout), ignore_balances)
+        request = schemas.ImportBankStatements(read_statements(data, layout), ignore_balances)
         with state.open_client() as client:
             report = client.execute(request)
             while report.has_queued:
-                report.add(client.execute(RecordBankTransactions()))
+                report.add(client.execute(schemas.RecordBankTransactions()))
     except CsvLayoutError as error:
         if not output.wants_json():
             for number, example in enumerate(error.examples, 1):
@@ -97,7 +81,7 @@ def import_statement(
                 output.print_note(f"Column {number}: {example}" + (f" (read as {fields})" if fields else ""))
         raise NodeError(f"{error} See --column, --currency, --decimal and --date-format.", code=error.code) from error
     except NodeError as error:
-        if error.code != UNBALANCED_STATEMENT:
+        if error.code != schemas.UNBALANCED_STATEMENT:
             raise
         raise NodeError(f"{error} To import it anyway, add --ignore-balances.", code=error.code) from error
     output.exit_if_json(report)
@@ -107,21 +91,23 @@ def import_statement(
 @add_command(bank, "list", "", "--status matched")
 @click.option(
     "--status",
-    type=click.Choice([status.value for status in TransactionStatus]),
-    default=TransactionStatus.REVIEW.value,
+    type=click.Choice([status.value for status in schemas.TransactionStatus]),
+    default=schemas.TransactionStatus.REVIEW.value,
     show_default=True,
     help="Which transactions to list.",
 )
-@click.option("--page", type=click.IntRange(1, 10**6), default=1, help=f"Page of {PAGE_SIZE} transactions.")
+@click.option("--page", type=click.IntRange(1, 10**6), default=1, help=f"Page of {schemas.PAGE_SIZE} transactions.")
 def list_transactions(state: CliContext, *, status: str, page: int) -> None:
     """List the transactions that need your decision, with likely orders."""
-    result = state.execute(ListBankTransactions(TransactionStatus(status), (page - 1) * PAGE_SIZE))
+    result = state.execute(
+        schemas.ListBankTransactions(schemas.TransactionStatus(status), (page - 1) * schemas.PAGE_SIZE)
+    )
     output.exit_if_json(result)
     for transaction in result.transactions:
         _print_transaction(transaction)
     if not result.transactions:
         output.print_line("No transactions.")
-    elif result.counts[status] > page * PAGE_SIZE:
+    elif result.counts[status] > page * schemas.PAGE_SIZE:
         output.print_note(f"There are {result.counts[status]:,} in total. Add --page {page + 1} for more.")
 
 
@@ -142,7 +128,7 @@ def export_transfers(state: CliContext, file: Path, orders: tuple[str, ...], **f
 
     Without ORDERS, it pays all that have an amount due and a bank account. An existing file is overwritten.
     """
-    result = state.execute(ExportTransfers(list(orders), **fields))
+    result = state.execute(schemas.ExportTransfers(list(orders), **fields))
     file.write_text(result.xml, "utf-8")
     output.exit_if_json(result)
     rows = [(transfer.order, transfer.name, transfer.iban, transfer.amount.text) for transfer in result.transfers]
@@ -151,7 +137,7 @@ def export_transfers(state: CliContext, file: Path, orders: tuple[str, ...], **f
     output.print_note("Then run `coopnode order report-payment` for each order, so that the next file leaves it out.")
 
 
-def _print_report(report: BankImportReport) -> None:
+def _print_report(report: schemas.BankImportReport) -> None:
     for statement in report.statements:
         title = " ".join(filter(None, (statement.format, statement.account)))
         output.print_line(
@@ -172,12 +158,12 @@ def _print_report(report: BankImportReport) -> None:
         _print_transaction(transaction)
 
 
-def _print_transaction(transaction: BankTransactionView) -> None:
+def _print_transaction(transaction: schemas.BankTransactionView) -> None:
     heading = (transaction.id, transaction.booked_on, transaction.amount.text, transaction.name, transaction.text)
     output.print_line("  ".join(filter(None, heading)))
     for allocation in transaction.allocations:
         output.print_line(f"  {_describe_allocation(allocation)}")
-    if transaction.status is TransactionStatus.IGNORED:
+    if transaction.status is schemas.TransactionStatus.IGNORED:
         output.print_line(f"  Ignored: {transaction.unallocated.text}")
     if transaction.explanation:
         output.print_line(f"  {transaction.explanation}")
@@ -192,20 +178,20 @@ def _print_transaction(transaction: BankTransactionView) -> None:
         output.print_line(f"  Perhaps {suggestion.number} ({details}): {', '.join(map(str, suggestion.evidence))}")
 
 
-def _describe_allocation(allocation: AllocationView) -> str:
+def _describe_allocation(allocation: schemas.AllocationView) -> str:
     kind = "Order" if allocation.order else "Customer"
     return f"{kind} {allocation.number}, {allocation.amount.text}: {allocation.description}"
 
 
 add_operation(
     bank,
-    AssignBankTransaction,
+    schemas.AssignBankTransaction,
     _print_transaction,
     "3f2a91c07d 2027-00012",
     "3f2a91c07d 2027-00013 --amount 9.50",
     broadcast=True,
 )
-add_operation(bank, SettleBankTransaction, _print_transaction, "3f2a91c07d", broadcast=True)
-add_operation(bank, CreditBankTransaction, _print_transaction, '3f2a91c07d "Cedar Catering"', broadcast=True)
-add_operation(bank, IgnoreBankTransaction, _print_transaction, "3f2a91c07d")
-add_operation(bank, ReopenBankTransaction, _print_transaction, "3f2a91c07d", broadcast=True)
+add_operation(bank, schemas.SettleBankTransaction, _print_transaction, "3f2a91c07d", broadcast=True)
+add_operation(bank, schemas.CreditBankTransaction, _print_transaction, '3f2a91c07d "Cedar Catering"', broadcast=True)
+add_operation(bank, schemas.IgnoreBankTransaction, _print_transaction, "3f2a91c07d")
+add_operation(bank, schemas.ReopenBankTransaction, _print_transaction, "3f2a91c07d", broadcast=True)

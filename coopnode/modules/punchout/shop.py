@@ -34,11 +34,7 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import filters
 from coopnode.web.rendering.headers import DEFAULT_CSP, mark_no_store
 from coopnode.web.rendering.templates import CART_PATH, render_page
-from coopnode.web.request_bodies import (
-    MultipartBody,
-    read_body,
-    read_posted_form,
-)
+from coopnode.web.request_bodies import MultipartBody, read_body, read_posted_form
 from coopnode.web.services.checkout import build_destination
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.locations import look_up_location

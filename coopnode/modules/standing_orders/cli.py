@@ -9,14 +9,7 @@ from coopnode.cli.commands.order_actions import parse_sku_quantity
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
-from coopnode.modules.standing_orders.rpc_schemas import (
-    ChangeStandingOrder,
-    CreateStandingOrder,
-    EditStandingOrder,
-    ListStandingOrders,
-    StandingOrderList,
-    StandingOrderView,
-)
+from coopnode.modules.standing_orders import rpc_schemas as schemas
 
 
 @click.group("standing-order")
@@ -42,13 +35,13 @@ def edit(
     quantities = [
         (min(sellers), sku, 1 if quantity is None else quantity) for sku, quantity in map(parse_sku_quantity, items)
     ]
-    _print(state.execute(EditStandingOrder(prefix, weeks, next_date, quantities)))
+    _print(state.execute(schemas.EditStandingOrder(prefix, weeks, next_date, quantities)))
 
 
 def _add_action(name: str, summary: str) -> None:
     def change(state: CliContext, prefix: str) -> None:
         seen = _find(state, prefix).prices if name == "accept-prices" else ""
-        _print(state.execute(ChangeStandingOrder(prefix, name.replace("-", "_"), seen)))
+        _print(state.execute(schemas.ChangeStandingOrder(prefix, name.replace("-", "_"), seen)))
 
     change.__doc__ = summary
     add_command(standing_order, name, "7c1f")(click.argument("prefix", metavar="ID")(change))
@@ -61,16 +54,16 @@ _add_action("accept-prices", "Agree to the current totals.")
 _add_action("end", "End a standing order. Orders already placed remain.")
 
 
-def _find(state: CliContext, prefix: str) -> StandingOrderView:
-    for view in state.execute(ListStandingOrders()).standing_orders:
+def _find(state: CliContext, prefix: str) -> schemas.StandingOrderView:
+    for view in state.execute(schemas.ListStandingOrders()).standing_orders:
         if view.id.startswith(prefix):
             return view
     raise NotFoundError("There is no standing order '{id}'. It may have ended.", id=truncate_input(prefix))
 
 
-def _print(result: StandingOrderList | StandingOrderView) -> None:
+def _print(result: schemas.StandingOrderList | schemas.StandingOrderView) -> None:
     output.exit_if_json(result)
-    views = result.standing_orders if isinstance(result, StandingOrderList) else [result]
+    views = result.standing_orders if isinstance(result, schemas.StandingOrderList) else [result]
     for view in views:
         status = f"paused. {view.problem or ''}" if view.is_paused else f"next on {view.next_date}"
         output.print_line(f"{view.id[:8]}  weeks between orders: {view.interval_weeks}, {status}".rstrip())
@@ -83,5 +76,5 @@ def _print(result: StandingOrderList | StandingOrderView) -> None:
         output.print_line("No standing orders. Start one with `coopnode standing-order create`.")
 
 
-add_operation(standing_order, CreateStandingOrder, _print, "2027-00012 --weeks 2 --next 2027-03-08")
-add_operation(standing_order, ListStandingOrders, _print)
+add_operation(standing_order, schemas.CreateStandingOrder, _print, "2027-00012 --weeks 2 --next 2027-03-08")
+add_operation(standing_order, schemas.ListStandingOrders, _print)

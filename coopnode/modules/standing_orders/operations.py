@@ -18,16 +18,8 @@ from coopnode.modules.companies import service as purchases
 from coopnode.modules.companies import users
 from coopnode.modules.companies.tables import CompanyRole, CompanyTable
 from coopnode.modules.standing_orders import models, views
+from coopnode.modules.standing_orders import rpc_schemas as schemas
 from coopnode.modules.standing_orders.models import MEMBER, NoticeKind, Outcome, StandingOrder, StandingOrderOwner
-from coopnode.modules.standing_orders.rpc_schemas import (
-    INTERVALS_WEEKS,
-    ChangeStandingOrder,
-    CreateStandingOrder,
-    EditStandingOrder,
-    ListStandingOrders,
-    StandingOrderList,
-    StandingOrderView,
-)
 from coopnode.modules.standing_orders.tables import StandingOrderTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity, decode_decimal
@@ -54,23 +46,23 @@ _DESTINATION_FIELDS = ("country", "region", "postcode", "place", "language", "re
 
 
 def list_standing_orders(
-    tx: Transaction, context: NodeContext, _: ListStandingOrders, user_id: int = 0
-) -> StandingOrderList:
+    tx: Transaction, context: NodeContext, _: schemas.ListStandingOrders, user_id: int = 0
+) -> schemas.StandingOrderList:
     """Return the standing orders that a user may manage."""
     ordered = sorted(_iter_manageable(tx, user_id), key=lambda standing: (standing.is_paused, standing.next_date))
-    return StandingOrderList([views.build_view(tx, context, standing) for standing in ordered])
+    return schemas.StandingOrderList([views.build_view(tx, context, standing) for standing in ordered])
 
 
 def create_standing_order(
-    tx: Transaction, context: NodeContext, request: CreateStandingOrder, user_id: int = 0
-) -> StandingOrderView:
+    tx: Transaction, context: NodeContext, request: schemas.CreateStandingOrder, user_id: int = 0
+) -> schemas.StandingOrderView:
     """Repeat the checkout that an order belongs to."""
     return repeat_checkout(tx, context, _find_checkout(tx, request.order, user_id), request, user_id)
 
 
 def preview_standing_order(
-    tx: Transaction, context: NodeContext, request: CreateStandingOrder, user_id: int = 0
-) -> StandingOrderView | None:
+    tx: Transaction, context: NodeContext, request: schemas.CreateStandingOrder, user_id: int = 0
+) -> schemas.StandingOrderView | None:
     """Return what `create_standing_order` would create, or None if that exists. Raises NodeError."""
     checkout_id = _find_checkout(tx, request.order, user_id)
     standing = _build(tx, context, checkout_id, request, user_id)
@@ -78,8 +70,8 @@ def preview_standing_order(
 
 
 def repeat_checkout(
-    tx: Transaction, context: NodeContext, checkout_id: bytes, request: CreateStandingOrder, user_id: int = 0
-) -> StandingOrderView:
+    tx: Transaction, context: NodeContext, checkout_id: bytes, request: schemas.CreateStandingOrder, user_id: int = 0
+) -> schemas.StandingOrderView:
     """Repeat one of a user's checkouts, unless it already has a standing order. Raises NodeError."""
     standing = _build(tx, context, checkout_id, request, user_id)
     if (row := tx.table(StandingOrderTable).get(standing.standing_id)) is not None:  # such as a double click
@@ -101,8 +93,8 @@ def check_can_create(tx: Transaction, account_id: int, interval_weeks: int) -> N
 
 
 def change_standing_order(
-    tx: Transaction, context: NodeContext, request: ChangeStandingOrder, user_id: int = 0
-) -> StandingOrderList:
+    tx: Transaction, context: NodeContext, request: schemas.ChangeStandingOrder, user_id: int = 0
+) -> schemas.StandingOrderList:
     """Pause, resume, skip or end a standing order, or accept its prices. Orders already sent are not affected."""
     standing, now_ms = _require(tx, request.id, user_id), context.env.now_ms()
     match request.action:
@@ -130,12 +122,12 @@ def change_standing_order(
             raise InvalidInputError("This order action is not allowed.")
     if request.action != "end":
         _save(tx, context, standing)
-    return list_standing_orders(tx, context, ListStandingOrders(), user_id)
+    return list_standing_orders(tx, context, schemas.ListStandingOrders(), user_id)
 
 
 def edit_standing_order(
-    tx: Transaction, context: NodeContext, request: EditStandingOrder, user_id: int = 0
-) -> StandingOrderView:
+    tx: Transaction, context: NodeContext, request: schemas.EditStandingOrder, user_id: int = 0
+) -> schemas.StandingOrderView:
     """Change the products, the calendar or the address. The agreed totals can only fall."""
     standing = _require(tx, request.id, user_id)
     _take_over(tx, standing, user_id)
@@ -247,7 +239,7 @@ def _find_owner(tx: Transaction, checkout_id: bytes, user_id: int) -> StandingOr
 
 
 def _build(
-    tx: Transaction, context: NodeContext, checkout_id: bytes, request: CreateStandingOrder, user_id: int
+    tx: Transaction, context: NodeContext, checkout_id: bytes, request: schemas.CreateStandingOrder, user_id: int
 ) -> StandingOrder:
     owner = _find_owner(tx, checkout_id, user_id)
     drafts, customer, fields = _read_checkout(MessageBox(tx, context), checkout_id)
@@ -352,8 +344,10 @@ def _build_draft(seller: bytes, order: OrderState, pending: PriceLimitRow | None
 
 
 def _check_interval(weeks: int) -> int:
-    if weeks not in INTERVALS_WEEKS:
-        raise InvalidInputError("Choose an interval of {choices} weeks.", choices=", ".join(map(str, INTERVALS_WEEKS)))
+    if weeks not in schemas.INTERVALS_WEEKS:
+        raise InvalidInputError(
+            "Choose an interval of {choices} weeks.", choices=", ".join(map(str, schemas.INTERVALS_WEEKS))
+        )
     return weeks
 
 
@@ -424,8 +418,8 @@ def _set_limits(tx: Transaction, context: NodeContext, standing: StandingOrder, 
 
 
 OPERATIONS = (
-    query(ListStandingOrders, list_standing_orders),
-    mutation(CreateStandingOrder, create_standing_order),
-    mutation(ChangeStandingOrder, change_standing_order),
-    mutation(EditStandingOrder, edit_standing_order),
+    query(schemas.ListStandingOrders, list_standing_orders),
+    mutation(schemas.CreateStandingOrder, create_standing_order),
+    mutation(schemas.ChangeStandingOrder, change_standing_order),
+    mutation(schemas.EditStandingOrder, edit_standing_order),
 )

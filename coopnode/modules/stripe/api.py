@@ -15,9 +15,7 @@ from coopnode.modules.stripe import service
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import Transaction
-from coopnode.web.request_bodies import (
-    read_body,
-)
+from coopnode.web.request_bodies import read_body
 from coopnode.web.services.container import WebServices
 
 

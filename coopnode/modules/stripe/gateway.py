@@ -16,13 +16,7 @@ import msgspec
 import stripe
 
 from coopnode.common.money import currency_exponent, format_minor
-from coopnode.modules.stripe.models import (
-    CheckoutSession,
-    SessionState,
-    StripeCallError,
-    StripeDispute,
-    StripeRefund,
-)
+from coopnode.modules.stripe.models import CheckoutSession, SessionState, StripeCallError, StripeDispute, StripeRefund
 from coopnode.modules.stripe.service import StripeFailure
 
 API_URL_VARIABLE = "COOPNODE_STRIPE_API_URL"

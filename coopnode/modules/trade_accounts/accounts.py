@@ -19,12 +19,7 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto.keys import derive_public_key
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import get_party_member_id, make_party_id
-from coopnode.protocol.orders.trade_accounts import (
-    TRADE_ACCOUNT,
-    AccountStatus,
-    TradeMessageType,
-    sign_company_message,
-)
+from coopnode.protocol.orders.trade_accounts import TRADE_ACCOUNT, AccountStatus, TradeMessageType, sign_company_message
 from coopnode.storage import Transaction
 
 OPTIONAL_TERMS = ("exemption_reason", "monthly_invoice", "price_list", "vat_id_verified")

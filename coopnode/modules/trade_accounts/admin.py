@@ -10,20 +10,10 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.money import format_amount
 from coopnode.common.schemas import Json
+from coopnode.modules.trade_accounts import rpc_schemas as schemas
 from coopnode.modules.trade_accounts import views
 from coopnode.modules.trade_accounts.operations import DEFAULT_PAYMENT_DAYS
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
-from coopnode.modules.trade_accounts.rpc_schemas import (
-    AddPrepaidCredit,
-    ApplyToSuppliers,
-    CustomerView,
-    DecideCustomerMove,
-    GetCustomer,
-    IssueMonthlyInvoice,
-    ListCustomers,
-    ListSuppliers,
-    SetCustomerTerms,
-)
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import parse_form, read_integer
@@ -44,7 +34,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def list_customers(request: web.Request) -> web.StreamResponse:
         """List applications and customers. Query parameters: `status`, `q`, `page`."""
         form = {name: request.query.get(name, "") for name in ("status", "q")}
-        accounts = (await admin.execute(request, ListCustomers(form["status"], form["q"]))).accounts
+        accounts = (await admin.execute(request, schemas.ListCustomers(form["status"], form["q"]))).accounts
         page = max(1, _parse_number(request.query.get("page", "")) or 1)
         values = {"form": form, "page": page, "page_size": PAGE_SIZE, "total": len(accounts)}
         values["accounts"] = accounts[(page - 1) * PAGE_SIZE : page * PAGE_SIZE]
@@ -52,7 +42,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load(request: web.Request, form: Form) -> PageValues:
         """Show a customer's application, terms, balance and prepaid credit."""
-        customer = await admin.execute(request, GetCustomer(request.match_info["customer"]))
+        customer = await admin.execute(request, schemas.GetCustomer(request.match_info["customer"]))
         stored = {} if "payment_days" in form else _to_form_values(customer, node.context.config.currency)
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
@@ -66,18 +56,20 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def issue_invoice(request: web.Request, _: Form) -> web.StreamResponse:
         """Issue a customer's monthly invoice now."""
         customer = request.match_info["customer"]
-        if problems := (await admin.execute(request, IssueMonthlyInvoice(customer))).problems:
+        if problems := (await admin.execute(request, schemas.IssueMonthlyInvoice(customer))).problems:
             raise NodeError(problems[0])
         return see_other(f"{PATH}/{customer}", done=_MONTHLY_INVOICE_ISSUED)
 
     customer_path = PATH + "/{customer:[0-9a-f]+}"
-    yield admin.page_route(PATH, list_customers, ListCustomers)
-    page = AdminPage(admin, customer_path, "admin/customer.html", load, inputs=SetCustomerTerms)
-    yield page.route(GetCustomer)
-    yield page.action("", SetCustomerTerms, _TERMS_SAVED, _parse_terms)
-    yield page.action("/move", DecideCustomerMove, SAVED, _parse_move, refill=False)
-    yield page.action("/credit", AddPrepaidCredit, flash("credit_recorded", "Prepaid credit updated."), _parse_credit)
-    yield page.form("/invoice", issue_invoice, IssueMonthlyInvoice)
+    yield admin.page_route(PATH, list_customers, schemas.ListCustomers)
+    page = AdminPage(admin, customer_path, "admin/customer.html", load, inputs=schemas.SetCustomerTerms)
+    yield page.route(schemas.GetCustomer)
+    yield page.action("", schemas.SetCustomerTerms, _TERMS_SAVED, _parse_terms)
+    yield page.action("/move", schemas.DecideCustomerMove, SAVED, _parse_move, refill=False)
+    yield page.action(
+        "/credit", schemas.AddPrepaidCredit, flash("credit_recorded", "Prepaid credit updated."), _parse_credit
+    )
+    yield page.form("/invoice", issue_invoice, schemas.IssueMonthlyInvoice)
     yield from _create_supplier_routes(admin)
 
 
@@ -86,7 +78,7 @@ def _create_supplier_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load(request: web.Request, form: Form) -> PageValues:
         """List this member's trade accounts, with a form to apply for more."""
-        accounts = (await admin.execute(request, ListSuppliers())).accounts
+        accounts = (await admin.execute(request, schemas.ListSuppliers())).accounts
 
         def build(_tx: Transaction, catalog: CatalogReader) -> Json:
             sellers = views.list_other_sellers(node.context, catalog, accounts)
@@ -96,30 +88,30 @@ def _create_supplier_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return build
 
     page = AdminPage(admin, SUPPLIERS_PATH, "admin/suppliers.html", load)
-    yield page.route(ListSuppliers)
-    yield page.action("", ApplyToSuppliers, flash("application_sent", "Application sent."))
+    yield page.route(schemas.ListSuppliers)
+    yield page.action("", schemas.ApplyToSuppliers, flash("application_sent", "Application sent."))
 
 
-def _parse_move(form: Form) -> DecideCustomerMove:
-    return parse_form(DecideCustomerMove, form, is_confirmed="refuse" not in form)
+def _parse_move(form: Form) -> schemas.DecideCustomerMove:
+    return parse_form(schemas.DecideCustomerMove, form, is_confirmed="refuse" not in form)
 
 
-def _parse_credit(form: Form) -> AddPrepaidCredit:
+def _parse_credit(form: Form) -> schemas.AddPrepaidCredit:
     count = read_integer(form, "count")
-    return parse_form(AddPrepaidCredit, form, is_repayment="repayment" in form, expected_count=count)
+    return parse_form(schemas.AddPrepaidCredit, form, is_repayment="repayment" in form, expected_count=count)
 
 
-def _parse_terms(form: Form) -> SetCustomerTerms:
+def _parse_terms(form: Form) -> schemas.SetCustomerTerms:
     customer, status, note = form["customer"], form.get("status") or None, form.get("note", "")
     if status in ("suspended", "declined"):
-        return SetCustomerTerms(customer, status, note=note)
+        return schemas.SetCustomerTerms(customer, status, note=note)
     if _parse_number(form.get("payment_days", "")) is None:
         raise InvalidInputError("Enter the payment terms as 0 to 365 days.").for_field("payment_days")
     checkboxes = {name: name in form for name in ("monthly_invoice", "vat_id_verified")}
-    return parse_form(SetCustomerTerms, form, status=status, **checkboxes)
+    return parse_form(schemas.SetCustomerTerms, form, status=status, **checkboxes)
 
 
-def _to_form_values(customer: CustomerView, currency: str) -> Form:
+def _to_form_values(customer: schemas.CustomerView, currency: str) -> Form:
     terms = customer.terms
     if terms is None:
         return {"currency": currency, "payment_days": str(DEFAULT_PAYMENT_DAYS)}

@@ -10,19 +10,7 @@ import click
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, F, add_command, with_examples
 from coopnode.cli.operations import add_operation
-from coopnode.modules.trade_accounts.rpc_schemas import (
-    AddPrepaidCredit,
-    ApplyToSuppliers,
-    CustomerView,
-    DecideCustomerMove,
-    GetCustomer,
-    InvoiceRunResult,
-    IssueMonthlyInvoice,
-    ListCustomers,
-    ListSuppliers,
-    SetCustomerTerms,
-    TradeAccountList,
-)
+from coopnode.modules.trade_accounts import rpc_schemas as schemas
 
 _note_option = click.option("--note", default="", help="A message to the customer.")
 _reference_option = click.option("--reference", default="", help="For your books, such as the bank's reference.")
@@ -64,14 +52,14 @@ def _terms_options(function: F) -> F:
 @_terms_options
 def approve_customer(state: CliContext, /, name: str, **terms: Any) -> None:
     """Approve an application, lift a suspension, or open an account for a member."""
-    _print_customer(state.execute(SetCustomerTerms(name, "approved", **terms)))
+    _print_customer(state.execute(schemas.SetCustomerTerms(name, "approved", **terms)))
 
 
 @add_command(customer, "set", '"Corner Cafe" --price-list Restaurants')
 @_terms_options
 def set_terms(state: CliContext, /, name: str, **terms: Any) -> None:
     """Change a customer's terms. Orders that are already placed keep theirs."""
-    _print_customer(state.execute(SetCustomerTerms(name, **terms)))
+    _print_customer(state.execute(schemas.SetCustomerTerms(name, **terms)))
 
 
 @add_command(customer, "suspend", '"Corner Cafe" --note "Invoice 2027-00012 is overdue."')
@@ -79,7 +67,7 @@ def set_terms(state: CliContext, /, name: str, **terms: Any) -> None:
 @_note_option
 def suspend_customer(state: CliContext, name: str, *, note: str) -> None:
     """Stop a customer from ordering on account."""
-    _print_customer(state.execute(SetCustomerTerms(name, "suspended", note=note)))
+    _print_customer(state.execute(schemas.SetCustomerTerms(name, "suspended", note=note)))
 
 
 @add_command(customer, "decline", '"Corner Cafe"')
@@ -87,7 +75,7 @@ def suspend_customer(state: CliContext, name: str, *, note: str) -> None:
 @_note_option
 def decline_customer(state: CliContext, name: str, *, note: str) -> None:
     """Decline an application or close a settled account. Its data is erased after 90 days."""
-    _print_customer(state.execute(SetCustomerTerms(name, "declined", note=note)))
+    _print_customer(state.execute(schemas.SetCustomerTerms(name, "declined", note=note)))
 
 
 @add_command(customer, "move", '"Corner Cafe" bakery')
@@ -99,7 +87,7 @@ def decide_move(state: CliContext, name: str, site: str, *, refuse: bool) -> Non
 
     Anyone with an export of the company's account can request one, so first ask a contact whom you know.
     """
-    _print_customer(state.execute(DecideCustomerMove(name, site, not refuse)))
+    _print_customer(state.execute(schemas.DecideCustomerMove(name, site, not refuse)))
 
 
 @add_command(customer, "top-up", '"Corner Cafe" 500')
@@ -108,7 +96,7 @@ def decide_move(state: CliContext, name: str, site: str, *, refuse: bool) -> Non
 @_reference_option
 def top_up(state: CliContext, name: str, amount: str, *, reference: str) -> None:
     """Record an advance payment. It pays the customer's orders on account, oldest first."""
-    _print_customer(state.execute(AddPrepaidCredit(name, amount, reference=reference)))
+    _print_customer(state.execute(schemas.AddPrepaidCredit(name, amount, reference=reference)))
 
 
 @add_command(customer, "pay-back", '"Corner Cafe" 120.50')
@@ -117,7 +105,7 @@ def top_up(state: CliContext, name: str, amount: str, *, reference: str) -> None
 @_reference_option
 def pay_back(state: CliContext, name: str, amount: str, *, reference: str) -> None:
     """Record that you have paid back unused prepaid credit."""
-    request = AddPrepaidCredit(name, amount, is_repayment=True, reference=reference)
+    request = schemas.AddPrepaidCredit(name, amount, is_repayment=True, reference=reference)
     _print_customer(state.execute(request))
 
 
@@ -127,13 +115,13 @@ def supplier() -> None:
     """Apply for trade accounts and see what you owe."""
 
 
-def _print_issued(result: InvoiceRunResult) -> None:
+def _print_issued(result: schemas.InvoiceRunResult) -> None:
     output.print_line(f"Issued invoice {', '.join(result.numbers)}.")
     for problem in result.problems:
         output.print_note(str(problem))
 
 
-def _print_accounts(result: TradeAccountList, *, is_seller: bool = False) -> None:
+def _print_accounts(result: schemas.TradeAccountList, *, is_seller: bool = False) -> None:
     amounts = ("balance", "overdue", "prepaid", "available")
     rows = [
         (
@@ -146,7 +134,7 @@ def _print_accounts(result: TradeAccountList, *, is_seller: bool = False) -> Non
     output.print_table(("ID", "name", "status", *(f">{name}" for name in amounts)), rows, empty="No trade accounts.")
 
 
-def _print_customer(view: CustomerView) -> None:
+def _print_customer(view: schemas.CustomerView) -> None:
     output.exit_if_json(view)
     address, terms = view.address, view.terms
     fields: dict[str, object] = {
@@ -180,8 +168,8 @@ def _print_customer(view: CustomerView) -> None:
         output.print_table(("invoice", "due", ">open", "status"), rows)
 
 
-add_operation(customer, ListCustomers, partial(_print_accounts, is_seller=True), "", "--status overdue")
-add_operation(customer, GetCustomer, _print_customer, '"Corner Cafe"')
-add_operation(customer, IssueMonthlyInvoice, _print_issued, '"Corner Cafe"')
-add_operation(supplier, ApplyToSuppliers, _print_accounts, 'bakery mill --text "About 400 EUR a month."')
-add_operation(supplier, ListSuppliers, _print_accounts)
+add_operation(customer, schemas.ListCustomers, partial(_print_accounts, is_seller=True), "", "--status overdue")
+add_operation(customer, schemas.GetCustomer, _print_customer, '"Corner Cafe"')
+add_operation(customer, schemas.IssueMonthlyInvoice, _print_issued, '"Corner Cafe"')
+add_operation(supplier, schemas.ApplyToSuppliers, _print_accounts, 'bakery mill --text "About 400 EUR a month."')
+add_operation(supplier, schemas.ListSuppliers, _print_accounts)

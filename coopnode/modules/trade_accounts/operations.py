@@ -15,21 +15,9 @@ from coopnode.common.money import format_money, parse_price_input
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.trade_accounts import accounts, monthly_invoices, moves, views
+from coopnode.modules.trade_accounts import rpc_schemas as schemas
 from coopnode.modules.trade_accounts.accounts import CompanyCredentials
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListTable
-from coopnode.modules.trade_accounts.rpc_schemas import (
-    AddPrepaidCredit,
-    ApplyToSuppliers,
-    CustomerView,
-    DecideCustomerMove,
-    GetCustomer,
-    InvoiceRunResult,
-    IssueMonthlyInvoice,
-    ListCustomers,
-    ListSuppliers,
-    SetCustomerTerms,
-    TradeAccountList,
-)
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
@@ -47,7 +35,7 @@ _UNAMBIGUOUS_ID_LENGTH = 16
 _DECISIONS = (AccountStatus.APPROVED, AccountStatus.SUSPENDED, AccountStatus.DECLINED)
 
 
-def list_customers(tx: Transaction, context: NodeContext, request: ListCustomers) -> TradeAccountList:
+def list_customers(tx: Transaction, context: NodeContext, request: schemas.ListCustomers) -> schemas.TradeAccountList:
     """Return this member's customers."""
     if request.status not in ("", OVERDUE, *AccountStatus):
         choices = ", ".join([*AccountStatus, OVERDUE])
@@ -58,16 +46,16 @@ def list_customers(tx: Transaction, context: NodeContext, request: ListCustomers
     listed = views.build_account_list(tx, context, named)
     matches = [view for view in listed.accounts if request.query.strip().casefold() in view.name.casefold()]
     if request.status == OVERDUE:
-        return TradeAccountList([view for view in matches if view.terms and view.terms.overdue.minor])
-    return TradeAccountList([view for view in matches if request.status in ("", view.status)])
+        return schemas.TradeAccountList([view for view in matches if view.terms and view.terms.overdue.minor])
+    return schemas.TradeAccountList([view for view in matches if request.status in ("", view.status)])
 
 
-def get_customer(tx: Transaction, context: NodeContext, request: GetCustomer) -> CustomerView:
+def get_customer(tx: Transaction, context: NodeContext, request: schemas.GetCustomer) -> schemas.CustomerView:
     """Return a customer in full."""
     return views.build_customer_view(tx, context, find_customer(tx, context, request.customer))
 
 
-def set_terms(tx: Transaction, context: NodeContext, request: SetCustomerTerms) -> CustomerView:
+def set_terms(tx: Transaction, context: NodeContext, request: schemas.SetCustomerTerms) -> schemas.CustomerView:
     """Approve, change, suspend or decline a trade account."""
     require_synced(context)
     try:
@@ -99,10 +87,10 @@ def set_terms(tx: Transaction, context: NodeContext, request: SetCustomerTerms) 
         updated = _apply_changes(tx, updated, request)
     mailbox = MessageBox(tx, context)
     accounts.send_terms(mailbox, updated)
-    return get_customer(tx, context, GetCustomer(account.customer_id.hex()))
+    return get_customer(tx, context, schemas.GetCustomer(account.customer_id.hex()))
 
 
-def _apply_changes(tx: Transaction, account: TradeAccountRow, request: SetCustomerTerms) -> TradeAccountRow:
+def _apply_changes(tx: Transaction, account: TradeAccountRow, request: schemas.SetCustomerTerms) -> TradeAccountRow:
     """Return the account with the terms that the request states. Raises InvalidInputError."""
     if request.payment_days is not None and not 0 <= request.payment_days <= 365:
         raise InvalidInputError("Enter the payment terms as 0 to 365 days.").for_field("payment_days")
@@ -120,7 +108,7 @@ def _apply_changes(tx: Transaction, account: TradeAccountRow, request: SetCustom
     return account._replace(**changes)
 
 
-def decide_move(tx: Transaction, context: NodeContext, request: DecideCustomerMove) -> CustomerView:
+def decide_move(tx: Transaction, context: NodeContext, request: schemas.DecideCustomerMove) -> schemas.CustomerView:
     """Let a company's terms follow it to the named site, or refuse that. Raises NotFoundError or InvalidInputError."""
     require_synced(context)
     account, mailbox = find_customer(tx, context, request.customer), MessageBox(tx, context)
@@ -128,10 +116,10 @@ def decide_move(tx: Transaction, context: NodeContext, request: DecideCustomerMo
     if site != account.candidate:
         raise InvalidInputError("There is no open request to move to this site. Nothing was changed.")
     moves.decide_move(mailbox, account, is_confirmed=request.is_confirmed)
-    return get_customer(tx, context, GetCustomer(account.customer_id.hex()))
+    return get_customer(tx, context, schemas.GetCustomer(account.customer_id.hex()))
 
 
-def add_credit(tx: Transaction, context: NodeContext, request: AddPrepaidCredit) -> CustomerView:
+def add_credit(tx: Transaction, context: NodeContext, request: schemas.AddPrepaidCredit) -> schemas.CustomerView:
     """Record a top-up or a repayment. A top-up first pays the customer's unpaid orders, oldest first."""
     require_synced(context)
     account, mailbox = find_customer(tx, context, request.customer), MessageBox(tx, context)
@@ -151,10 +139,12 @@ def add_credit(tx: Transaction, context: NodeContext, request: AddPrepaidCredit)
         fields["reference"] = reference
     latest = tx.table(TradeAccountTable).list_credits(account.customer_id)[-1:]
     accounts.send_to_customer(mailbox, account, TradeMessageType.CREDIT, latest[0].at_ms if latest else 0, fields)
-    return get_customer(tx, context, GetCustomer(account.customer_id.hex()))
+    return get_customer(tx, context, schemas.GetCustomer(account.customer_id.hex()))
 
 
-def issue_invoice(tx: Transaction, context: NodeContext, request: IssueMonthlyInvoice) -> InvoiceRunResult:
+def issue_invoice(
+    tx: Transaction, context: NodeContext, request: schemas.IssueMonthlyInvoice
+) -> schemas.InvoiceRunResult:
     """Issue a customer's collective invoice. Raises InvalidInputError if nothing can be invoiced."""
     require_synced(context)
     mailbox = MessageBox(tx, context)
@@ -166,19 +156,21 @@ def issue_invoice(tx: Transaction, context: NodeContext, request: IssueMonthlyIn
     return run
 
 
-def list_suppliers(tx: Transaction, context: NodeContext, _: ListSuppliers) -> TradeAccountList:
+def list_suppliers(tx: Transaction, context: NodeContext, _: schemas.ListSuppliers) -> schemas.TradeAccountList:
     """Return this member's accounts with other members."""
     return views.build_account_list(tx, context, tx.table(TradeAccountTable).list_by_customer(context.member_id))
 
 
-def apply_as_member(tx: Transaction, context: NodeContext, request: ApplyToSuppliers) -> TradeAccountList:
+def apply_as_member(
+    tx: Transaction, context: NodeContext, request: schemas.ApplyToSuppliers
+) -> schemas.TradeAccountList:
     """Apply to sellers with this member's legal name, address and VAT ID."""
     mailbox = MessageBox(tx, context)
     details = msgspec.to_builtins(order_customers.prepare_customer(mailbox, {}, is_guest=False))
     if address := details.pop("shipping_address", None):
         details.setdefault("billing_address", address)
     apply_to_sellers(mailbox, request.sellers, details, request.text)
-    return list_suppliers(tx, context, ListSuppliers())
+    return list_suppliers(tx, context, schemas.ListSuppliers())
 
 
 def apply_to_sellers(
@@ -253,12 +245,12 @@ def _check_text(text: str) -> str:
 
 
 OPERATIONS = (
-    query(ListCustomers, list_customers),
-    query(GetCustomer, get_customer),
-    mutation(SetCustomerTerms, set_terms),
-    mutation(DecideCustomerMove, decide_move),
-    mutation(AddPrepaidCredit, add_credit),
-    mutation(IssueMonthlyInvoice, issue_invoice),
-    query(ListSuppliers, list_suppliers),
-    mutation(ApplyToSuppliers, apply_as_member),
+    query(schemas.ListCustomers, list_customers),
+    query(schemas.GetCustomer, get_customer),
+    mutation(schemas.SetCustomerTerms, set_terms),
+    mutation(schemas.DecideCustomerMove, decide_move),
+    mutation(schemas.AddPrepaidCredit, add_credit),
+    mutation(schemas.IssueMonthlyInvoice, issue_invoice),
+    query(schemas.ListSuppliers, list_suppliers),
+    mutation(schemas.ApplyToSuppliers, apply_as_member),
 )

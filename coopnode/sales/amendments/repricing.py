@@ -21,14 +21,7 @@ from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders import amendments, reducer
-from coopnode.protocol.orders.bodies import (
-    EventBody,
-    LineChange,
-    QuotedShipping,
-    QuoteLine,
-    RequestBody,
-    select_fields,
-)
+from coopnode.protocol.orders.bodies import EventBody, LineChange, QuotedShipping, QuoteLine, RequestBody, select_fields
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.models import OrderState, get_price, sum_by_sku
 from coopnode.protocol.orders.totals import BP_SCALE, is_deposit, is_tax_included

@@ -40,9 +40,7 @@ from coopnode.sales.orders import views as order_views
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.offer_schemas import DELIVERY_METHOD_NAME, SellerOffer
 from coopnode.sales.orders.quotes import NO_SHIPPING_METHOD_NAME, PICKUP_METHOD_NAME
-from coopnode.sales.orders.rpc_schemas import (
-    OrderView,
-)
+from coopnode.sales.orders.rpc_schemas import OrderView
 from coopnode.sales.payments.methods import list_announced_methods
 from coopnode.sales.payments.status import PREPAID_KINDS, get_link_request, get_payment_kind
 from coopnode.storage import Transaction

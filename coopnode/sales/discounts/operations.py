@@ -22,30 +22,13 @@ from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.core.rpc import mutation, query
 from coopnode.protocol.catalog import discounts, records
-from coopnode.protocol.catalog.discounts import (
-    CRITERION,
-    DISCOUNT,
-    MAX_DISCOUNT_RULES,
-    MUTUAL,
-    DiscountRule,
-)
+from coopnode.protocol.catalog.discounts import CRITERION, DISCOUNT, MAX_DISCOUNT_RULES, MUTUAL, DiscountRule
 from coopnode.protocol.crypto.discount_codes import derive_code_key, normalize_code
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.limits import MAX_KEY_BYTES
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.discounts import codes
-from coopnode.sales.discounts.rpc_schemas import (
-    DiscountCodeList,
-    DiscountCodeView,
-    DiscountList,
-    DiscountView,
-    ListDiscountCodes,
-    ListDiscounts,
-    RemoveDiscount,
-    RemoveDiscountCode,
-    SetDiscount,
-    SetDiscountCode,
-)
+from coopnode.sales.discounts import rpc_schemas as schemas
 from coopnode.storage import Transaction
 
 _QUANTITY_PATTERN = re.compile(r"[1-9][0-9]{0,8}", re.ASCII)
@@ -53,7 +36,7 @@ MAX_CODES = 200
 """Keeps the collection small enough for every member's node to store."""
 
 
-def set_discount(tx: Transaction, context: NodeContext, request: SetDiscount) -> PublishResult:
+def set_discount(tx: Transaction, context: NodeContext, request: schemas.SetDiscount) -> PublishResult:
     """Create or replace a named discount from user input. Raises InvalidInputError."""
     audience = request.audience
     record = {"name": " ".join(request.name.split()), "audience": audience}
@@ -69,7 +52,7 @@ def set_discount(tx: Transaction, context: NodeContext, request: SetDiscount) ->
     return _save_discount(tx, context, key, record)
 
 
-def remove_discount(tx: Transaction, context: NodeContext, request: RemoveDiscount) -> PublishResult:
+def remove_discount(tx: Transaction, context: NodeContext, request: schemas.RemoveDiscount) -> PublishResult:
     """Delete a discount."""
     key = _make_key(request.name)
     if key not in _load_own_discounts(tx, context):
@@ -77,7 +60,7 @@ def remove_discount(tx: Transaction, context: NodeContext, request: RemoveDiscou
     return _save_discount(tx, context, key, None)
 
 
-def list_discounts(tx: Transaction, context: NodeContext, request: ListDiscounts) -> DiscountList:
+def list_discounts(tx: Transaction, context: NodeContext, request: schemas.ListDiscounts) -> schemas.DiscountList:
     """Return this member's discounts and the other members' discounts that apply to them."""
     catalog, now_ms = CatalogReader(tx, context), context.env.now_ms()
     membership, available = context.membership, []
@@ -92,10 +75,10 @@ def list_discounts(tx: Transaction, context: NodeContext, request: ListDiscounts
     own_discounts = [
         _build_view(context.member_id, rule, catalog, now_ms) for rule in _load_own_discounts(tx, context).values()
     ]
-    return DiscountList(get_publication_status(tx, context), own_discounts, available)
+    return schemas.DiscountList(get_publication_status(tx, context), own_discounts, available)
 
 
-def _parse_amount(request: SetDiscount, default_currency: str) -> DiscountRule:
+def _parse_amount(request: schemas.SetDiscount, default_currency: str) -> DiscountRule:
     """Parse the percentage or fixed unit price. Raises InvalidInputError."""
     percent, price = request.percent.strip().rstrip("%"), request.price.strip()
     if bool(percent) == bool(price):
@@ -108,7 +91,7 @@ def _parse_amount(request: SetDiscount, default_currency: str) -> DiscountRule:
     return {"discount_bp": discount_bp}
 
 
-def _parse_conditions(request: SetDiscount) -> DiscountRule:
+def _parse_conditions(request: schemas.SetDiscount) -> DiscountRule:
     """Parse the discount's scope and end date. Raises InvalidInputError."""
     min_quantity, last_day = request.min_quantity.strip(), request.until.strip()
     if min_quantity and not _QUANTITY_PATTERN.fullmatch(min_quantity):
@@ -155,8 +138,8 @@ def _validate_discount(context: NodeContext, rule: DiscountRule) -> None:
         raise InvalidInputError("The discount end date is in the past. Choose a later date.")
 
 
-def _build_view(seller: bytes, rule: DiscountRule, catalog: CatalogReader, now_ms: int) -> DiscountView:
-    return DiscountView(
+def _build_view(seller: bytes, rule: DiscountRule, catalog: CatalogReader, now_ms: int) -> schemas.DiscountView:
+    return schemas.DiscountView(
         name=rule["name"],
         seller=catalog.get_named_member(seller),
         audience=rule["audience"],
@@ -178,7 +161,9 @@ def _build_view(seller: bytes, rule: DiscountRule, catalog: CatalogReader, now_m
 # This member's discount codes
 
 
-def set_discount_code(tx: Transaction, context: NodeContext, request: SetDiscountCode) -> DiscountCodeView:
+def set_discount_code(
+    tx: Transaction, context: NodeContext, request: schemas.SetDiscountCode
+) -> schemas.DiscountCodeView:
     """Create or replace a discount code. Raises InvalidInputError."""
     code = normalize_code(request.code) or b32encode(context.env.random_bytes(10))[:10].decode()
     if not re.match(codes.CODE_PATTERN, code):
@@ -202,7 +187,9 @@ def set_discount_code(tx: Transaction, context: NodeContext, request: SetDiscoun
     return _build_code_view(tx, context, own)
 
 
-def remove_discount_code(tx: Transaction, context: NodeContext, request: RemoveDiscountCode) -> DiscountCodeView:
+def remove_discount_code(
+    tx: Transaction, context: NodeContext, request: schemas.RemoveDiscountCode
+) -> schemas.DiscountCodeView:
     """Withdraw a discount code. Raises NotFoundError."""
     if (own := codes.load_code(tx, normalize_code(request.code))) is None:
         raise NotFoundError("There is no discount named '{name}'.", name=truncate_input(request.code))
@@ -210,12 +197,14 @@ def remove_discount_code(tx: Transaction, context: NodeContext, request: RemoveD
     return _build_code_view(tx, context, own)
 
 
-def list_discount_codes(tx: Transaction, context: NodeContext, _: ListDiscountCodes) -> DiscountCodeList:
+def list_discount_codes(
+    tx: Transaction, context: NodeContext, _: schemas.ListDiscountCodes
+) -> schemas.DiscountCodeList:
     """Return this member's discount codes."""
-    return DiscountCodeList([_build_code_view(tx, context, own) for own in codes.list_codes(tx)])
+    return schemas.DiscountCodeList([_build_code_view(tx, context, own) for own in codes.list_codes(tx)])
 
 
-def _build_code_view(tx: Transaction, context: NodeContext, own: codes.OwnCode) -> DiscountCodeView:
+def _build_code_view(tx: Transaction, context: NodeContext, own: codes.OwnCode) -> schemas.DiscountCodeView:
     terms = own.terms
     amount, minimum = (
         PriceSchema.from_minor(minor, terms.currency) if minor else None
@@ -223,14 +212,14 @@ def _build_code_view(tx: Transaction, context: NodeContext, own: codes.OwnCode) 
     )
     days = format_period(terms.from_ms, terms.until_ms, context.config.zone)
     use_count = tx.orders.count_discount_uses(terms.code)
-    return DiscountCodeView(terms.code, terms.discount_bp, amount, minimum, *days, own.max_uses, use_count)
+    return schemas.DiscountCodeView(terms.code, terms.discount_bp, amount, minimum, *days, own.max_uses, use_count)
 
 
 OPERATIONS = (
-    mutation(SetDiscount, set_discount),
-    mutation(RemoveDiscount, remove_discount),
-    query(ListDiscounts, list_discounts),
-    mutation(SetDiscountCode, set_discount_code),
-    mutation(RemoveDiscountCode, remove_discount_code),
-    query(ListDiscountCodes, list_discount_codes),
+    mutation(schemas.SetDiscount, set_discount),
+    mutation(schemas.RemoveDiscount, remove_discount),
+    query(schemas.ListDiscounts, list_discounts),
+    mutation(schemas.SetDiscountCode, set_discount_code),
+    mutation(schemas.RemoveDiscountCode, remove_discount_code),
+    query(schemas.ListDiscountCodes, list_discount_codes),
 )

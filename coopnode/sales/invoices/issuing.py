@@ -29,15 +29,9 @@ from coopnode.protocol.orders.totals import TaxCategory, get_tax_rate
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales import addresses
 from coopnode.sales.invoices import archive, builder, parties, requirements, tax_ids
+from coopnode.sales.invoices import rpc_schemas as schemas
 from coopnode.sales.invoices.builder import DocumentParties
 from coopnode.sales.invoices.models import DocumentParty, Invoice
-from coopnode.sales.invoices.rpc_schemas import (
-    INCOMPLETE_INVOICE,
-    BillingDetails,
-    InvoiceGaps,
-    InvoiceIssuer,
-    InvoiceSettings,
-)
 from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings
 from coopnode.sales.orders import loading, sending
 from coopnode.sales.orders.numbering import INVOICE_SERIES, allocate_number, get_next_number
@@ -56,7 +50,7 @@ class InvoiceDraft(msgspec.Struct, frozen=True):
     body: Json
     """The order event."""
     invoice: Invoice
-    gaps: InvoiceGaps
+    gaps: schemas.InvoiceGaps
     drafted_ms: int
     """The time for which the number was chosen."""
 
@@ -67,7 +61,7 @@ def draft_invoice(
     order: OrderState,
     kind: OrderEventKind,
     fields: Mapping[str, Any],
-    billing: BillingDetails | None = None,
+    billing: schemas.BillingDetails | None = None,
 ) -> InvoiceDraft:
     """Draft and check an invoice or credit note without changing anything.
 
@@ -84,7 +78,7 @@ def draft_invoice(
             raise InvalidInputError(
                 "Nothing was issued. Shipping was quoted without tax, so this rate would change the agreed total. "
                 "Enter an exemption reason if one applies, or set the product's rate and have it ordered again.",
-                code=INCOMPLETE_INVOICE,
+                code=schemas.INCOMPLETE_INVOICE,
             ) from error
         if error.detail == EMPTY_DOCUMENT and kind is OrderEventKind.INVOICE:
             raise InvalidInputError(
@@ -121,7 +115,7 @@ def draft_first_invoice(
     order: OrderState,
     kind: OrderEventKind,
     fields: Mapping[str, Any],
-    billing: BillingDetails | None = None,
+    billing: schemas.BillingDetails | None = None,
 ) -> tuple[InvoiceDraft, dict[int, Quantity]]:
     """Like `draft_invoice`, but leave out and return the lines that need an invoice of their own (BR-O-11)."""
     draft, rest = draft_invoice(mailbox, thread_id, order, kind, fields, billing), {}
@@ -146,7 +140,7 @@ def issue_invoice(
     order: OrderState,
     kind: OrderEventKind,
     fields: Mapping[str, Any],
-    billing: BillingDetails | None = None,
+    billing: schemas.BillingDetails | None = None,
 ) -> DirectMessage:
     """Issue an invoice or credit note, and send it to the buyer with its files.
 
@@ -190,7 +184,7 @@ def list_open_receipts(order: OrderState) -> list[str]:
     return [receipt.number for receipt in receipts if receipt.open_items or receipt.open_shipping]
 
 
-def _is_entered(billing: BillingDetails | None) -> bool:
+def _is_entered(billing: schemas.BillingDetails | None) -> bool:
     return billing is not None and any(
         (billing.address.street, billing.address.postcode, billing.address.city, billing.vat_id)
     )
@@ -260,8 +254,8 @@ def _get_default_fields(
     mailbox: MessageBox,
     order: OrderState,
     kind: OrderEventKind,
-    settings: InvoiceSettings,
-    issuer: InvoiceIssuer,
+    settings: schemas.InvoiceSettings,
+    issuer: schemas.InvoiceIssuer,
     now_ms: int,
 ) -> Json:
     serial = get_next_number(mailbox.tx, INVOICE_SERIES, now_ms, mailbox.context.config.zone)
@@ -291,7 +285,9 @@ def list_untaxed_lines(order: OrderState) -> list[int]:
     return [number for number, category in enumerate(categories) if category is TaxCategory.UNKNOWN]
 
 
-def _get_payment_fields(order: OrderState, settings: InvoiceSettings, issuer: InvoiceIssuer, now_ms: int) -> Json:
+def _get_payment_fields(
+    order: OrderState, settings: schemas.InvoiceSettings, issuer: schemas.InvoiceIssuer, now_ms: int
+) -> Json:
     """Return the due date and account: those of the payment method that the buyer chose, or else of the settings."""
     method = order.payment_method or {"kind": PaymentKind.INVOICE}
     # A buyer who was to pay at pickup and gets an unpaid invoice pays it like any other.
@@ -321,7 +317,7 @@ def _check_no_tax(order: OrderState) -> None:
 
 
 def _get_parties(
-    mailbox: MessageBox, order: OrderState, seller: DocumentParty, credited: str, billing: BillingDetails | None
+    mailbox: MessageBox, order: OrderState, seller: DocumentParty, credited: str, billing: schemas.BillingDetails | None
 ) -> DocumentParties:
     """Return the parties of a new document.
 

@@ -17,21 +17,8 @@ from coopnode.protocol.orders.models import OrderInvoice, OrderState
 from coopnode.protocol.orders.reducer import validate_event
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.invoices import archive, builder, files, issuing, parties, peppol, requirements
+from coopnode.sales.invoices import rpc_schemas as schemas
 from coopnode.sales.invoices.models import DocumentFormat, DocumentKind, Invoice, OrderDocument
-from coopnode.sales.invoices.rpc_schemas import (
-    NOT_PEPPOL,
-    PEPPOL_FORMAT,
-    BillingDetails,
-    CheckInvoice,
-    ExportOrderDocument,
-    GetInvoiceSettings,
-    InvoiceCheck,
-    InvoiceSettingsView,
-    IssueInvoice,
-    OrderDocumentFile,
-    SetInvoiceSettings,
-    VoidInvoice,
-)
 from coopnode.sales.invoices.settings import (
     get_issuer,
     load_invoice_settings,
@@ -45,26 +32,30 @@ from coopnode.sales.payments.methods import check_transfer_accounts
 from coopnode.storage import Transaction
 
 
-def get_invoice_settings(tx: Transaction, context: NodeContext, _: GetInvoiceSettings) -> InvoiceSettingsView:
+def get_invoice_settings(
+    tx: Transaction, context: NodeContext, _: schemas.GetInvoiceSettings
+) -> schemas.InvoiceSettingsView:
     """Return the invoice settings and the required fields that are missing."""
     settings = load_invoice_settings(tx)
     issuer = get_issuer(tx, context, settings)
-    return InvoiceSettingsView(
+    return schemas.InvoiceSettingsView(
         **asdict(settings), issuer=issuer, missing_fields=requirements.list_missing_settings(issuer)
     )
 
 
-def set_invoice_settings(tx: Transaction, context: NodeContext, request: SetInvoiceSettings) -> InvoiceSettingsView:
+def set_invoice_settings(
+    tx: Transaction, context: NodeContext, request: schemas.SetInvoiceSettings
+) -> schemas.InvoiceSettingsView:
     """Update the given invoice settings."""
     save_invoice_settings(tx, request)
     options = request.vat_id, request.tax_free_eu_sales, request.tax_free_exports, request.reverse_charge_tag
     if any(value is not None for value in (request.default_tax_rate, *options)):
         publish_tax_policies(tx, context)
     check_transfer_accounts(tx, context)
-    return get_invoice_settings(tx, context, GetInvoiceSettings())
+    return get_invoice_settings(tx, context, schemas.GetInvoiceSettings())
 
 
-def check_invoice(tx: Transaction, context: NodeContext, request: CheckInvoice) -> InvoiceCheck:
+def check_invoice(tx: Transaction, context: NodeContext, request: schemas.CheckInvoice) -> schemas.InvoiceCheck:
     """Return what an order's next invoice still needs. Raises InvalidInputError if there is nothing to invoice."""
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     mailbox = MessageBox(tx, context)
@@ -77,11 +68,11 @@ def check_invoice(tx: Transaction, context: NodeContext, request: CheckInvoice) 
             mailbox, thread_id, order, OrderEventKind.INVOICE, {"receipt": False}
         )
     buyer = draft.invoice.buyer
-    billing = BillingDetails(parties.to_postal_address(buyer), buyer.vat_id)
-    return InvoiceCheck(draft.gaps, requirements.describe_gaps(draft.gaps), billing)
+    billing = schemas.BillingDetails(parties.to_postal_address(buyer), buyer.vat_id)
+    return schemas.InvoiceCheck(draft.gaps, requirements.describe_gaps(draft.gaps), billing)
 
 
-def issue_invoice(tx: Transaction, context: NodeContext, request: IssueInvoice) -> OrderView:
+def issue_invoice(tx: Transaction, context: NodeContext, request: schemas.IssueInvoice) -> OrderView:
     """Issue an invoice with details that the order lacks."""
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     mailbox = MessageBox(tx, context)
@@ -94,7 +85,7 @@ def issue_invoice(tx: Transaction, context: NodeContext, request: IssueInvoice) 
     return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 
-def _resolve_taxes(order: OrderState, request: IssueInvoice) -> list[Json]:
+def _resolve_taxes(order: OrderState, request: schemas.IssueInvoice) -> list[Json]:
     """Return the `taxes` field of an invoice event. A product's deposit gets the product's tax."""
     untaxed, taxes = issuing.list_untaxed_lines(order), []
     for stated in request.taxes:
@@ -113,7 +104,7 @@ def _resolve_taxes(order: OrderState, request: IssueInvoice) -> list[Json]:
     return taxes
 
 
-def void_invoice(tx: Transaction, context: NodeContext, request: VoidInvoice) -> OrderView:
+def void_invoice(tx: Transaction, context: NodeContext, request: schemas.VoidInvoice) -> OrderView:
     """Issue a credit note for everything that remains on an invoice."""
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     mailbox = MessageBox(tx, context)
@@ -124,7 +115,9 @@ def void_invoice(tx: Transaction, context: NodeContext, request: VoidInvoice) ->
     return order_operations.load_order_view(mailbox, thread_id, OrderSide.SELLER)
 
 
-def export_document(tx: Transaction, context: NodeContext, request: ExportOrderDocument) -> OrderDocumentFile:
+def export_document(
+    tx: Transaction, context: NodeContext, request: schemas.ExportOrderDocument
+) -> schemas.OrderDocumentFile:
     """Return an invoice or other order document as a file."""
     row = order_operations.find_order(tx, request.order, request.side)
     return load_document_file(MessageBox(tx, context), row.thread_id, request.kind, request.number, request.format)
@@ -145,9 +138,11 @@ def load_document(mailbox: MessageBox, thread_id: bytes, kind_name: str, number:
 
 def load_document_file(
     mailbox: MessageBox, thread_id: bytes, kind_name: str, number: str, format_name: str
-) -> OrderDocumentFile:
+) -> schemas.OrderDocumentFile:
     """Like `load_document`, but return a file. That of an invoice or credit note has the bytes that were issued."""
-    formats = {file_format.value: file_format for file_format in DocumentFormat} | {PEPPOL_FORMAT: DocumentFormat.UBL}
+    formats = {file_format.value: file_format for file_format in DocumentFormat} | {
+        schemas.PEPPOL_FORMAT: DocumentFormat.UBL
+    }
     if format_name not in formats:
         raise InvalidInputError(
             "Unknown file format '{name}'. Choose one of: {choices}.",
@@ -160,11 +155,11 @@ def load_document_file(
         content = files.render_file(load_document(mailbox, thread_id, kind, number), file_format)
     else:
         content = archive.load_file(mailbox, issued, file_format)
-        if format_name == PEPPOL_FORMAT:
+        if format_name == schemas.PEPPOL_FORMAT:
             _require_peppol(archive.load_invoice(mailbox, issued))
     order_number = order.number or thread_id.hex()[:8]
     media_type = "application/pdf" if file_format is DocumentFormat.PDF else "application/xml"
-    return OrderDocumentFile(
+    return schemas.OrderDocumentFile(
         files.get_filename(kind, order_number, number, file_format), number or order_number, media_type, content
     )
 
@@ -177,7 +172,7 @@ def _require_peppol(invoice: Invoice) -> None:
             "pdf, ubl and cii.",
             number=invoice.number,
             reason=reason,
-            code=NOT_PEPPOL,
+            code=schemas.NOT_PEPPOL,
         )
 
 
@@ -202,10 +197,10 @@ def _find_document(
 
 
 OPERATIONS = (
-    query(GetInvoiceSettings, get_invoice_settings),
-    mutation(SetInvoiceSettings, set_invoice_settings),
-    query(CheckInvoice, check_invoice),
-    mutation(IssueInvoice, issue_invoice),
-    mutation(VoidInvoice, void_invoice),
-    query(ExportOrderDocument, export_document),
+    query(schemas.GetInvoiceSettings, get_invoice_settings),
+    mutation(schemas.SetInvoiceSettings, set_invoice_settings),
+    query(schemas.CheckInvoice, check_invoice),
+    mutation(schemas.IssueInvoice, issue_invoice),
+    mutation(schemas.VoidInvoice, void_invoice),
+    query(schemas.ExportOrderDocument, export_document),
 )

@@ -19,14 +19,8 @@ from coopnode.protocol.catalog.records import LEGAL
 from coopnode.protocol.errors import ProtocolError
 from coopnode.sales.invoices.rpc_schemas import InvoiceIssuer
 from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings
+from coopnode.sales.legal import rpc_schemas as schemas
 from coopnode.sales.legal import texts
-from coopnode.sales.legal.rpc_schemas import (
-    GetLegalTemplate,
-    LegalTemplate,
-    LegalTextList,
-    ListLegalTexts,
-    SetLegalText,
-)
 from coopnode.storage import Transaction
 
 MAX_TEXT_BYTES = 60_000
@@ -38,12 +32,12 @@ DISCLAIMER = Message(
 _PLACEHOLDER = re.compile(r"\[\[[^\[\]\n]{1,60}\]\]")
 
 
-def list_legal_texts(tx: Transaction, context: NodeContext, _request: ListLegalTexts) -> LegalTextList:
+def list_legal_texts(tx: Transaction, context: NodeContext, _request: schemas.ListLegalTexts) -> schemas.LegalTextList:
     """Return this member's legal texts, including unpublished changes."""
-    return LegalTextList(get_publication_status(tx, context), texts.load_texts(tx, context, context.member_id))
+    return schemas.LegalTextList(get_publication_status(tx, context), texts.load_texts(tx, context, context.member_id))
 
 
-def set_legal_text(tx: Transaction, context: NodeContext, request: SetLegalText) -> PublishResult:
+def set_legal_text(tx: Transaction, context: NodeContext, request: schemas.SetLegalText) -> PublishResult:
     """Publish or remove a legal text. Raises InvalidInputError."""
     kind, text = _parse_kind(request.kind), "\n".join(request.text.strip("\ufeff").strip().splitlines())
     if len(text.encode()) > MAX_TEXT_BYTES:
@@ -60,7 +54,9 @@ def set_legal_text(tx: Transaction, context: NodeContext, request: SetLegalText)
     return PublishResult(get_publication_status(tx, context))
 
 
-def get_legal_template(tx: Transaction, context: NodeContext, request: GetLegalTemplate) -> LegalTemplate:
+def get_legal_template(
+    tx: Transaction, context: NodeContext, request: schemas.GetLegalTemplate
+) -> schemas.LegalTemplate:
     """Return a template, filled in from the invoice settings and the profile. Raises NotFoundError."""
     kind, language = _parse_kind(request.kind), request.language.lower()
     if language not in i18n.LANGUAGES:
@@ -74,7 +70,7 @@ def get_legal_template(tx: Transaction, context: NodeContext, request: GetLegalT
         for line in template.splitlines()
         if all(values[name] for name in re.findall(r"\{(\w+)\}", line))  # a detail that the business does not have
     ]
-    return LegalTemplate("\n".join(lines), DISCLAIMER)
+    return schemas.LegalTemplate("\n".join(lines), DISCLAIMER)
 
 
 def _describe_business(business: InvoiceIssuer) -> dict[str, str]:
@@ -98,7 +94,7 @@ def _parse_kind(text: str) -> LegalTextKind:
 
 
 OPERATIONS = (
-    query(ListLegalTexts, list_legal_texts),
-    mutation(SetLegalText, set_legal_text),
-    query(GetLegalTemplate, get_legal_template),
+    query(schemas.ListLegalTexts, list_legal_texts),
+    mutation(schemas.SetLegalText, set_legal_text),
+    query(schemas.GetLegalTemplate, get_legal_template),
 )

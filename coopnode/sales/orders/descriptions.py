@@ -17,17 +17,8 @@ from coopnode.protocol.orders.bodies import EventBody, QuoteBody
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus, ShippingKind
 from coopnode.protocol.orders.models import OrderEvent, OrderState, compute_quote_total
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
-from coopnode.sales.orders import automatic_texts
+from coopnode.sales.orders import automatic_texts, quotes
 from coopnode.sales.orders.automatic_texts import EXPIRY_MESSAGES
-from coopnode.sales.orders.quotes import (
-    LIMITED_STOCK,
-    MINIMUM_QUANTITY,
-    NO_PRICE,
-    OTHER_CURRENCY,
-    QUANTITY_STEP,
-    SOLD_OUT,
-    UNKNOWN_SKU,
-)
 from coopnode.storage.tables.messages import DeliveryFailure, OutboxEntry
 
 EXPIRY_EVENT = "expiry"
@@ -110,13 +101,13 @@ def get_shipment_status_label(status: str) -> str:
 def get_unavailable_label(reason: str) -> str:
     """Return why an item was not quoted as requested."""
     labels = {
-        UNKNOWN_SKU: _("not sold by this shop"),
-        NO_PRICE: _("price on request"),
-        SOLD_OUT: _("sold out"),
-        LIMITED_STOCK: _("limited stock"),
-        MINIMUM_QUANTITY: _("minimum quantity applies"),
-        QUANTITY_STEP: _("rounded up to a quantity that is sold"),
-        OTHER_CURRENCY: _("sold in another currency"),
+        quotes.UNKNOWN_SKU: _("not sold by this shop"),
+        quotes.NO_PRICE: _("price on request"),
+        quotes.SOLD_OUT: _("sold out"),
+        quotes.LIMITED_STOCK: _("limited stock"),
+        quotes.MINIMUM_QUANTITY: _("minimum quantity applies"),
+        quotes.QUANTITY_STEP: _("rounded up to a quantity that is sold"),
+        quotes.OTHER_CURRENCY: _("sold in another currency"),
     }
     return labels.get(reason, reason)
 

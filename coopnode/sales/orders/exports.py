@@ -20,17 +20,9 @@ from coopnode.protocol.decimals import PRICE_PLACES, decode_decimal, round_to_pl
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import TaxCategory, TaxRate, is_deposit, is_tax_included
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.orders import rpc_schemas as schemas
 from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.orders.operations import MAX_ORDER_ROWS, build_order_filter, load_order
-from coopnode.sales.orders.rpc_schemas import (
-    ExportOrders,
-    GetPickList,
-    ListOrders,
-    OrderCsvBatch,
-    PickList,
-    PickListItem,
-    PickListOrder,
-)
 from coopnode.sales.payments.status import mark_overdue
 from coopnode.sales.shipping.delivery_days import get_delivery_day
 from coopnode.storage import Transaction
@@ -49,10 +41,10 @@ SHIPPING_SKU, DISCOUNT_SKU = "shipping", "discount"
 """Placeholder SKUs for the rows that are not goods."""
 
 
-def export_orders(tx: Transaction, context: NodeContext, request: ExportOrders) -> OrderCsvBatch:
+def export_orders(tx: Transaction, context: NodeContext, request: schemas.ExportOrders) -> schemas.OrderCsvBatch:
     """Export one batch of orders as CSV, oldest first."""
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
-    filters = convert(request, ListOrders, from_attributes=True)
+    filters = convert(request, schemas.ListOrders, from_attributes=True)
     order_filter = build_order_filter(tx, catalog, filters, context.env.now_ms())
     limit = max(0, min(request.limit, MAX_ORDER_ROWS))
     order_rows = tx.orders.search(order_filter, limit, max(0, request.offset), sort="date")
@@ -70,7 +62,7 @@ def export_orders(tx: Transaction, context: NodeContext, request: ExportOrders) 
             (*cells, numbers, purchase_order, payment)
             for cells in _iter_csv_rows(order_row, order, catalog, context.config.zone)
         )
-    return OrderCsvBatch(len(order_rows), output.getvalue())
+    return schemas.OrderCsvBatch(len(order_rows), output.getvalue())
 
 
 def _iter_csv_rows(
@@ -117,12 +109,12 @@ def _format_tax(tax: TaxRate, tax_included: bool) -> tuple[str, str]:
 # The pick list: what a seller has to take from the shelves for all accepted orders.
 
 
-def get_pick_list(tx: Transaction, context: NodeContext, request: GetPickList) -> PickList:
+def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPickList) -> schemas.PickList:
     """Return the quantity of each product still to be shipped, with the orders that need it, oldest first."""
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
     order_filter = OrderFilter(OrderSide.SELLER, statuses=(OrderStatus.ACCEPTED.value,))
     rows = tx.orders.search(order_filter, MAX_ORDER_ROWS, sort="date")
-    items: dict[str, PickListItem] = {}
+    items: dict[str, schemas.PickListItem] = {}
     order_count, dates = 0, set()
     for row in rows:
         order = reduce_thread(mailbox.load_thread(row.thread_id))
@@ -137,12 +129,12 @@ def get_pick_list(tx: Transaction, context: NodeContext, request: GetPickList) -
         for line in order.lines:
             if line.unfulfilled > 0 and not is_deposit(line.quoted):
                 sku = line.quoted["sku"]
-                item = items.setdefault(sku, PickListItem(sku, line.quoted["title"], 0, []))
+                item = items.setdefault(sku, schemas.PickListItem(sku, line.quoted["title"], 0, []))
                 item.quantity = decode_decimal(item.quantity + line.unfulfilled)
-                item.orders.append(PickListOrder(row.thread_id.hex(), row.number, buyer, line.unfulfilled, day))
-    return PickList(
+                item.orders.append(schemas.PickListOrder(row.thread_id.hex(), row.number, buyer, line.unfulfilled, day))
+    return schemas.PickList(
         order_count, sorted(items.values(), key=lambda item: (item.title.casefold(), item.sku)), sorted(dates - {""})
     )
 
 
-OPERATIONS = (query(ExportOrders, export_orders), query(GetPickList, get_pick_list))
+OPERATIONS = (query(schemas.ExportOrders, export_orders), query(schemas.GetPickList, get_pick_list))

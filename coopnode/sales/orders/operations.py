@@ -33,27 +33,10 @@ from coopnode.sales.cart.pricing_inputs import require_orderable
 from coopnode.sales.invoices import archive, issuing
 from coopnode.sales.invoices.rpc_schemas import BillingDetails
 from coopnode.sales.orders import buyer_automation, handlers, seller_automation, sending, views
+from coopnode.sales.orders import rpc_schemas as schemas
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.notifications import get_order_side
 from coopnode.sales.orders.numbering import ORDER_SERIES, allocate_number
-from coopnode.sales.orders.rpc_schemas import (
-    BuyItems,
-    CustomerErasure,
-    EraseCustomerData,
-    GetOrder,
-    GetSalesSummary,
-    ListOrders,
-    ListOutbox,
-    MarkedRead,
-    MarkOrderRead,
-    OrderList,
-    OrderView,
-    OutboxRelay,
-    OutboxView,
-    SalesSummary,
-    SalesTotal,
-    SubmitOrderAction,
-)
 from coopnode.sales.payments import recording
 from coopnode.sales.payments import status as payment_status
 from coopnode.sales.payments.references import find_payment_references
@@ -104,7 +87,7 @@ PAYMENT_FILTERS: dict[str, tuple[str, ...]] = {
 """Named filters by payment status. Unpaid orders include those that are partly paid or overdue."""
 
 
-def list_orders(tx: Transaction, context: NodeContext, request: ListOrders) -> OrderList:
+def list_orders(tx: Transaction, context: NodeContext, request: schemas.ListOrders) -> schemas.OrderList:
     """Return one page of sales or purchases."""
     catalog, now_ms = CatalogReader(tx, context), context.env.now_ms()
     order_filter = build_order_filter(tx, catalog, request, now_ms)
@@ -113,7 +96,7 @@ def list_orders(tx: Transaction, context: NodeContext, request: ListOrders) -> O
     limit, offset = max(0, min(request.limit, MAX_ORDER_ROWS)), max(0, request.offset)
     rows = tx.orders.search(order_filter, limit, offset, sort=request.sort)
     unread = tx.notifications.get_unseen(request.side, [row.thread_id for row in rows])
-    return OrderList(
+    return schemas.OrderList(
         len(rows) if not offset and len(rows) < limit else tx.orders.count(order_filter),
         {side.value: tx.orders.count(OrderFilter(side, needs_action=True)) for side in OrderSide},
         request.offset,
@@ -121,7 +104,9 @@ def list_orders(tx: Transaction, context: NodeContext, request: ListOrders) -> O
     )
 
 
-def build_order_filter(tx: Transaction, catalog: CatalogReader, request: ListOrders, now_ms: int) -> OrderFilter:
+def build_order_filter(
+    tx: Transaction, catalog: CatalogReader, request: schemas.ListOrders, now_ms: int
+) -> OrderFilter:
     """Build an order filter from user input. Raises InvalidInputError."""
     if request.side not in set(OrderSide):
         raise InvalidInputError("The side must be 'seller' or 'buyer'.")
@@ -155,7 +140,7 @@ def build_order_filter(tx: Transaction, catalog: CatalogReader, request: ListOrd
     )
 
 
-def get_sales_summary(tx: Transaction, _: NodeContext, request: GetSalesSummary) -> SalesSummary:
+def get_sales_summary(tx: Transaction, _: NodeContext, request: schemas.GetSalesSummary) -> schemas.SalesSummary:
     """Count the open orders, and sum the sales of each period by currency."""
     sold = tuple(status.value for status in (ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED))
     counts: Counter[str] = Counter()
@@ -167,18 +152,18 @@ def get_sales_summary(tx: Transaction, _: NodeContext, request: GetSalesSummary)
             counts[currency] += count
             totals[currency] += total_minor
         periods.append(
-            [SalesTotal(counts[code], PriceSchema.from_minor(totals[code], code)) for code in sorted(counts)]
+            [schemas.SalesTotal(counts[code], PriceSchema.from_minor(totals[code], code)) for code in sorted(counts)]
         )
-    return SalesSummary(tx.orders.count_open_sales(), periods)
+    return schemas.SalesSummary(tx.orders.count_open_sales(), periods)
 
 
-def get_order(tx: Transaction, context: NodeContext, request: GetOrder) -> OrderView:
+def get_order(tx: Transaction, context: NodeContext, request: schemas.GetOrder) -> schemas.OrderView:
     """Return an order by number or ID prefix."""
     row = find_order(tx, request.order, request.side)
     return load_order_view(MessageBox(tx, context), row.thread_id, get_order_side(row.side))
 
 
-def buy_items(tx: Transaction, context: NodeContext, request: BuyItems) -> OrderView:
+def buy_items(tx: Transaction, context: NodeContext, request: schemas.BuyItems) -> schemas.OrderView:
     """Request a quote from a member, and store the price limit for ordering automatically."""
     roster, catalog = context.require_membership().roster, CatalogReader(tx, context)
     members = [(member_id, catalog.get_member_name(member_id)) for member_id in roster.current]
@@ -203,7 +188,7 @@ def buy_items(tx: Transaction, context: NodeContext, request: BuyItems) -> Order
     return load_order_view(mailbox, thread_id, OrderSide.BUYER)
 
 
-def submit_order_action(tx: Transaction, context: NodeContext, request: SubmitOrderAction) -> OrderView:
+def submit_order_action(tx: Transaction, context: NodeContext, request: schemas.SubmitOrderAction) -> schemas.OrderView:
     """Send an order event. Raises InvalidInputError if it is invalid or not allowed now."""
     row = find_order(tx, request.order, request.side)
     if request.action not in MANUAL_EVENTS:
@@ -230,7 +215,9 @@ def _require_payment(order: OrderState, shipment_number: object) -> None:
         )
 
 
-def erase_customer_data(tx: Transaction, context: NodeContext, request: EraseCustomerData) -> CustomerErasure:
+def erase_customer_data(
+    tx: Transaction, context: NodeContext, request: schemas.EraseCustomerData
+) -> schemas.CustomerErasure:
     """Erase an order's customer data from this node. Invoices and credit notes follow when their retention ends."""
     row, mailbox = find_order(tx, request.order, ""), MessageBox(tx, context)
     order = handlers.reduce_thread(mailbox.load_thread(row.thread_id))
@@ -241,24 +228,24 @@ def erase_customer_data(tx: Transaction, context: NodeContext, request: EraseCus
     tx.orders.erase_customer(row.thread_id)
     erased = tx.messages.erase_private_parts(row.thread_id, retained)
     until_ms = max(retained.values(), default=None)
-    return CustomerErasure(row.number or row.thread_id.hex(), erased, until_ms)
+    return schemas.CustomerErasure(row.number or row.thread_id.hex(), erased, until_ms)
 
 
-def mark_order_read(tx: Transaction, _: NodeContext, request: MarkOrderRead) -> MarkedRead:
+def mark_order_read(tx: Transaction, _: NodeContext, request: schemas.MarkOrderRead) -> schemas.MarkedRead:
     """Mark an order's notifications as read."""
     row = find_order(tx, request.order, request.side)
-    return MarkedRead(tx.notifications.mark_seen(row.thread_id, row.side))
+    return schemas.MarkedRead(tx.notifications.mark_seen(row.thread_id, row.side))
 
 
-def list_outbox(tx: Transaction, context: NodeContext, _: ListOutbox) -> OutboxView:
+def list_outbox(tx: Transaction, context: NodeContext, _: schemas.ListOutbox) -> schemas.OutboxView:
     """Return unacknowledged messages with their delivery status, and the members that hold messages for this node."""
     catalog = CatalogReader(tx, context)
     pending, contact = tx.messages.list_unacknowledged(), get_contact(tx, context.member_id)
     relays = [] if contact is None else contact.fields["relays"]
-    return OutboxView(
+    return schemas.OutboxView(
         len(pending),
         [views.build_pending_message(delivery, catalog) for delivery in pending[:MAX_ORDER_ROWS]],
-        [OutboxRelay(relay_id.hex(), catalog.get_member_name(relay_id)) for relay_id in relays],
+        [schemas.OutboxRelay(relay_id.hex(), catalog.get_member_name(relay_id)) for relay_id in relays],
     )
 
 
@@ -301,7 +288,7 @@ def check_version(order: OrderState, expected_version: int | None) -> None:
         )
 
 
-def load_order_view(mailbox: MessageBox, thread_id: bytes, side: OrderSide) -> OrderView:
+def load_order_view(mailbox: MessageBox, thread_id: bytes, side: OrderSide) -> schemas.OrderView:
     """Return an order as its buyer or seller currently sees it. Raises NotFoundError."""
     catalog = CatalogReader(mailbox.tx, mailbox.context)
     return views.build_order_view(mailbox, thread_id, load_order(mailbox, thread_id), side, catalog)
@@ -468,12 +455,12 @@ def _get_default_amount(order: OrderState, kind: OrderEventKind) -> int:
 
 
 OPERATIONS = (
-    query(ListOrders, list_orders),
-    query(GetSalesSummary, get_sales_summary),
-    query(GetOrder, get_order),
-    mutation(BuyItems, buy_items),
-    mutation(SubmitOrderAction, submit_order_action),
-    mutation(EraseCustomerData, erase_customer_data),
-    mutation(MarkOrderRead, mark_order_read),
-    query(ListOutbox, list_outbox),
+    query(schemas.ListOrders, list_orders),
+    query(schemas.GetSalesSummary, get_sales_summary),
+    query(schemas.GetOrder, get_order),
+    mutation(schemas.BuyItems, buy_items),
+    mutation(schemas.SubmitOrderAction, submit_order_action),
+    mutation(schemas.EraseCustomerData, erase_customer_data),
+    mutation(schemas.MarkOrderRead, mark_order_read),
+    query(schemas.ListOutbox, list_outbox),
 )

@@ -33,12 +33,7 @@ from coopnode.protocol.orders.bodies import (
 )
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.models import sum_by_sku
-from coopnode.protocol.orders.totals import (
-    TaxCategory,
-    compute_total,
-    is_deposit,
-    list_quoted_lines,
-)
+from coopnode.protocol.orders.totals import TaxCategory, compute_total, is_deposit, list_quoted_lines
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 
 PICKUP_METHOD_NAME = "pick-up"

@@ -41,10 +41,7 @@ from coopnode.sales.orders import (
     sending,
 )
 from coopnode.sales.orders.numbering import ORDER_SERIES, advance_counters, allocate_number
-from coopnode.sales.orders.quotes import (
-    SOLD_OUT,
-    QuoteDraft,
-)
+from coopnode.sales.orders.quotes import SOLD_OUT, QuoteDraft
 from coopnode.sales.payments import details_email, providers
 from coopnode.sales.payments import methods as payment_methods
 from coopnode.sales.payments.status import is_entered_by_seller, is_on_account

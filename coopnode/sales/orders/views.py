@@ -40,21 +40,7 @@ from coopnode.sales.invoices import builder
 from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.legal import withdrawals
 from coopnode.sales.orders import descriptions, handlers, loading
-from coopnode.sales.orders.rpc_schemas import (
-    DocumentRef,
-    InvoiceSummary,
-    OrderCommission,
-    OrderCoopFee,
-    OrderEventView,
-    OrderLineView,
-    OrderSummary,
-    OrderView,
-    PaymentAccount,
-    PendingMessageView,
-    RequestedItem,
-    RoutePickup,
-    TaxRateTotal,
-)
+from coopnode.sales.orders import rpc_schemas as schemas
 from coopnode.sales.orders.tax_exemptions import has_tax_added
 from coopnode.sales.payments import providers
 from coopnode.sales.payments import views as payment_views
@@ -67,9 +53,9 @@ from coopnode.storage.tables.orders import OrderRow
 
 def build_order_summary(
     row: OrderRow, catalog: CatalogReader, unread_events: Sequence[str], now_ms: int
-) -> OrderSummary:
+) -> schemas.OrderSummary:
     """Return the summary of an order that is shown in order lists."""
-    return OrderSummary(
+    return schemas.OrderSummary(
         id=row.thread_id.hex(),
         side=row.side,
         status=row.status,
@@ -91,7 +77,7 @@ def build_order_summary(
 
 def build_order_view(
     mailbox: MessageBox, thread_id: bytes, order: OrderState, side: OrderSide, catalog: CatalogReader
-) -> OrderView:
+) -> schemas.OrderView:
     """Return an order in full, as its buyer or seller sees it."""
     seller_id, currency, total = get_party_member_id(order.seller), order.currency, order.total
     counterparty = seller_id if side is OrderSide.BUYER else get_party_member_id(order.buyer)
@@ -101,7 +87,7 @@ def build_order_view(
     delivery_date, delivery_hours = delivery_days.get_delivery_day(order)
     provider = providers.find_order_provider(order) if side is OrderSide.SELLER else None
     deadline = expiry.get_expiry(mailbox.tx, order) if side is OrderSide.SELLER else None
-    return OrderView(
+    return schemas.OrderView(
         id=thread_id.hex(),
         side=side.value,
         status=expiry.get_shown_status(order).value,
@@ -166,11 +152,11 @@ def build_order_view(
     )
 
 
-def _build_pickups(mailbox: MessageBox, order: OrderState, catalog: CatalogReader) -> list[RoutePickup]:
+def _build_pickups(mailbox: MessageBox, order: OrderState, catalog: CatalogReader) -> list[schemas.RoutePickup]:
     """Return the stops of a consolidated delivery in visiting order; [] for any other order."""
     weights_g = dict((order.request or {}).get("stops", ()))
     return [
-        RoutePickup(
+        schemas.RoutePickup(
             row["member"].hex(),
             catalog.get_member_name(row["member"]),
             row["number"],
@@ -191,11 +177,11 @@ def get_order_version(order: OrderState) -> int:
     return sum(event.reason is None and event.kind is not OrderEventKind.COMMENT for event in order.history)
 
 
-def build_pending_message(delivery: OutboxEntry, catalog: CatalogReader) -> PendingMessageView:
+def build_pending_message(delivery: OutboxEntry, catalog: CatalogReader) -> schemas.PendingMessageView:
     """Return the view of a direct message that its recipient has not acknowledged, with its delivery status."""
     name = catalog.get_member_name(delivery.member_id)
     is_cut_off = catalog.version.cut_off_since_ms is not None
-    return PendingMessageView(
+    return schemas.PendingMessageView(
         message_id=delivery.message_id.hex(),
         member=delivery.member_id.hex(),
         member_name=name,
@@ -230,9 +216,9 @@ def build_shipping_option(
     )
 
 
-def build_event_view(mailbox: MessageBox, event: OrderEvent, order: OrderState) -> OrderEventView:
+def build_event_view(mailbox: MessageBox, event: OrderEvent, order: OrderState) -> schemas.OrderEventView:
     """Return the view of one event in an order's history, described in the current locale."""
-    return OrderEventView(
+    return schemas.OrderEventView(
         message_id=event.message.message_id.hex(),
         side="seller" if event.side is OrderSide.SELLER else "buyer",
         action=None if event.kind is None else event.kind.value,
@@ -260,9 +246,9 @@ def _list_allowed_actions(order: OrderState, side: OrderSide) -> list[str]:
     return sorted(kind.value for kind in kinds)
 
 
-def _build_tax_rates(total: OrderTotal, currency: str) -> list[TaxRateTotal]:
+def _build_tax_rates(total: OrderTotal, currency: str) -> list[schemas.TaxRateTotal]:
     return [
-        TaxRateTotal(
+        schemas.TaxRateTotal(
             rate.tax.category.value,
             rate.tax.rate_bp,
             PriceSchema.from_minor(rate.net_minor, currency),
@@ -272,9 +258,9 @@ def _build_tax_rates(total: OrderTotal, currency: str) -> list[TaxRateTotal]:
     ]
 
 
-def _build_line(number: int, line: OrderLine, order: OrderState) -> OrderLineView:
+def _build_line(number: int, line: OrderLine, order: OrderState) -> schemas.OrderLineView:
     quoted, quantity = line.quoted, order.get_billable_quantity(line)
-    return OrderLineView(
+    return schemas.OrderLineView(
         line=number,
         sku=quoted["sku"],
         title=amendment_views.get_line_title(order, number),
@@ -322,16 +308,16 @@ def _build_shipment(shipment: OrderShipment) -> ShipmentSchema:
     )
 
 
-def _build_commission(order: OrderState, catalog: CatalogReader) -> OrderCommission | None:
+def _build_commission(order: OrderState, catalog: CatalogReader) -> schemas.OrderCommission | None:
     recipient = (order.quote or {}).get("commission")
     if recipient is None:
         return None
     member_id = recipient["member"]
     amount = PriceSchema.from_minor(commissions.calculate_commission_minor(order), order.currency)
-    return OrderCommission(member_id.hex(), catalog.get_member_name(member_id), recipient["storefront"], amount)
+    return schemas.OrderCommission(member_id.hex(), catalog.get_member_name(member_id), recipient["storefront"], amount)
 
 
-def _build_coop_fee(order: OrderState, catalog: CatalogReader) -> OrderCoopFee | None:
+def _build_coop_fee(order: OrderState, catalog: CatalogReader) -> schemas.OrderCoopFee | None:
     """Return the co-op's current fee on an order, or None if no fee was quoted."""
     quote = order.quote or {}
     fee_bp = quote.get("fee_bp", 0)
@@ -339,7 +325,7 @@ def _build_coop_fee(order: OrderState, catalog: CatalogReader) -> OrderCoopFee |
         return None
     fee_minor = sales.compute_fee(order.total.goods_net_minor, fee_bp)
     has_other_payer = is_group_buy_share(order) and "fee_payer" in quote
-    return OrderCoopFee(
+    return schemas.OrderCoopFee(
         minor=fee_minor,
         currency=order.currency,
         text=format_minor(fee_minor, order.currency),
@@ -384,27 +370,30 @@ def _build_quote(order: OrderState, now_ms: int) -> QuoteSchema | None:
     )
 
 
-def _list_documents(order: OrderState) -> list[DocumentRef]:
+def _list_documents(order: OrderState) -> list[schemas.DocumentRef]:
     receipts = {("invoice", issued.number) for issued in order.invoices if issued.body.get("receipt")}
     return [
-        DocumentRef(kind.value, number, (kind, number) in receipts) for kind, number in builder.list_documents(order)
+        schemas.DocumentRef(kind.value, number, (kind, number) in receipts)
+        for kind, number in builder.list_documents(order)
     ]
 
 
-def _build_invoice(invoice: OrderInvoice, currency: str) -> InvoiceSummary:
+def _build_invoice(invoice: OrderInvoice, currency: str) -> schemas.InvoiceSummary:
     total = PriceSchema.from_minor(invoice.total.total_minor, currency)
-    account = convert(invoice.body.get("account"), PaymentAccount | None)
-    return InvoiceSummary(invoice.number, invoice.issued_ms, invoice.body.get("due_ms"), total, account)
+    account = convert(invoice.body.get("account"), schemas.PaymentAccount | None)
+    return schemas.InvoiceSummary(invoice.number, invoice.issued_ms, invoice.body.get("due_ms"), total, account)
 
 
-def _list_requested_items(catalog: CatalogReader, seller_id: bytes, order: OrderState) -> list[RequestedItem]:
+def _list_requested_items(catalog: CatalogReader, seller_id: bytes, order: OrderState) -> list[schemas.RequestedItem]:
     """Return what the buyer has asked for. The items of a request for quotation have no SKU until they are quoted."""
     request = order.request or {"items": []}
     if "rfq" not in request:
         return [
-            RequestedItem(sku, (catalog.get_listing(seller_id, sku) or {}).get("title", sku), decode_decimal(quantity))
+            schemas.RequestedItem(
+                sku, (catalog.get_listing(seller_id, sku) or {}).get("title", sku), decode_decimal(quantity)
+            )
             for sku, quantity in request["items"]
         ]
     goods = [line.quoted for line in order.lines if not line.quoted.get("deposit")]
-    quoted = [RequestedItem(line["sku"], line["title"], decode_decimal(line["quantity"])) for line in goods]
-    return quoted or [RequestedItem("", text, 1) for text in request["rfq"]["descriptions"]]
+    quoted = [schemas.RequestedItem(line["sku"], line["title"], decode_decimal(line["quantity"])) for line in goods]
+    return quoted or [schemas.RequestedItem("", text, 1) for text in request["rfq"]["descriptions"]]

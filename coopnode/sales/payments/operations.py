@@ -13,21 +13,14 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.orders.operations import check_version, find_order
 from coopnode.sales.payments import methods, recording
+from coopnode.sales.payments import rpc_schemas as schemas
 from coopnode.sales.payments.providers import PROVIDERS, find_order_provider
-from coopnode.sales.payments.rpc_schemas import (
-    AddPaymentMethod,
-    ListPaymentMethods,
-    PaymentMethodList,
-    RefundCardPayment,
-    RemovePaymentMethod,
-    StripeProblem,
-)
 from coopnode.storage import Transaction
 
 MAX_LISTED_PROBLEMS = 20
 
 
-def add_payment_method(tx: Transaction, context: NodeContext, request: AddPaymentMethod) -> PublishResult:
+def add_payment_method(tx: Transaction, context: NodeContext, request: schemas.AddPaymentMethod) -> PublishResult:
     """Add a payment method, or replace the one with the same name in its place."""
     method, mailbox = methods.validate_payment_method(tx, context, request.method), MessageBox(tx, context)
     if provider := PROVIDERS.find(method.kind):
@@ -39,7 +32,7 @@ def add_payment_method(tx: Transaction, context: NodeContext, request: AddPaymen
     return PublishResult(get_publication_status(tx, context))
 
 
-def remove_payment_method(tx: Transaction, context: NodeContext, request: RemovePaymentMethod) -> PublishResult:
+def remove_payment_method(tx: Transaction, context: NodeContext, request: schemas.RemovePaymentMethod) -> PublishResult:
     """Stop offering a payment method."""
     existing = methods.load_payment_methods(tx)
     remaining = [method for method in existing if method.name.casefold() != request.name.casefold()]
@@ -51,18 +44,20 @@ def remove_payment_method(tx: Transaction, context: NodeContext, request: Remove
     return PublishResult(get_publication_status(tx, context))
 
 
-def list_payment_methods(tx: Transaction, context: NodeContext, _: ListPaymentMethods) -> PaymentMethodList:
+def list_payment_methods(
+    tx: Transaction, context: NodeContext, _: schemas.ListPaymentMethods
+) -> schemas.PaymentMethodList:
     """Return this member's payment methods, and the orders that have a problem with Stripe."""
     configured, public_url = methods.load_payment_methods(tx), context.config.public_url.rstrip("/")
     providers = PROVIDERS.load_all()
     webhook_path = next((provider.get_webhook_path(tx) for provider in providers), "")
     problems = [
-        StripeProblem(row.number or row.thread_id.hex(), message)
+        schemas.StripeProblem(row.number or row.thread_id.hex(), message)
         for provider in providers
         for thread_id, message in provider.list_problems(tx)[:MAX_LISTED_PROBLEMS]
         if (row := tx.orders.get(thread_id, OrderSide.SELLER))
     ]
-    return PaymentMethodList(
+    return schemas.PaymentMethodList(
         get_publication_status(tx, context),
         configured or list(methods.DEFAULT_METHODS),
         not configured,
@@ -71,7 +66,7 @@ def list_payment_methods(tx: Transaction, context: NodeContext, _: ListPaymentMe
     )
 
 
-def refund_card_payment(tx: Transaction, context: NodeContext, request: RefundCardPayment) -> PriceSchema:
+def refund_card_payment(tx: Transaction, context: NodeContext, request: schemas.RefundCardPayment) -> PriceSchema:
     """Queue a refund through Stripe and return its amount."""
     mailbox, thread_id = MessageBox(tx, context), find_order(tx, request.order, OrderSide.SELLER).thread_id
     order = recording.load_sale(mailbox, thread_id)
@@ -97,8 +92,8 @@ def refund_card_payment(tx: Transaction, context: NodeContext, request: RefundCa
 
 
 OPERATIONS = (
-    mutation(AddPaymentMethod, add_payment_method),
-    mutation(RemovePaymentMethod, remove_payment_method),
-    query(ListPaymentMethods, list_payment_methods),
-    mutation(RefundCardPayment, refund_card_payment),
+    mutation(schemas.AddPaymentMethod, add_payment_method),
+    mutation(schemas.RemovePaymentMethod, remove_payment_method),
+    query(schemas.ListPaymentMethods, list_payment_methods),
+    mutation(schemas.RefundCardPayment, refund_card_payment),
 )

@@ -27,27 +27,14 @@ from coopnode.sales.addresses import parse_postcode
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.sales.shipping import delivery_days, schedules
-from coopnode.sales.shipping.rpc_schemas import (
-    BookedDay,
-    DeliveryDaysList,
-    DeliveryDaysView,
-    ListDeliveryDays,
-    ListShippingMethods,
-    RemoveDeliveryDays,
-    RemoveShippingMethod,
-    SetDeliveryDays,
-    SetPickup,
-    SetShippingMethod,
-    ShippingMethodList,
-    ShippingTermsView,
-)
+from coopnode.sales.shipping import rpc_schemas as schemas
 from coopnode.sales.shipping.schedules import DeliverySchedule
 from coopnode.storage import Transaction
 
 MAX_CAPACITY = 1_000_000
 
 
-def set_shipping_method(tx: Transaction, context: NodeContext, request: SetShippingMethod) -> PublishResult:
+def set_shipping_method(tx: Transaction, context: NodeContext, request: schemas.SetShippingMethod) -> PublishResult:
     """Create or replace a shipping method."""
     name = " ".join(request.name.split())
     if not name:
@@ -83,7 +70,9 @@ def _parse_postcode(text: str, countries: Sequence[str]) -> str:
     ).for_field("postcodes")
 
 
-def remove_shipping_method(tx: Transaction, context: NodeContext, request: RemoveShippingMethod) -> PublishResult:
+def remove_shipping_method(
+    tx: Transaction, context: NodeContext, request: schemas.RemoveShippingMethod
+) -> PublishResult:
     """Remove a shipping method."""
     key = shipping_terms.derive_shipping_key(request.name)
     if own_records.get_own_record(tx, context, POLICY, key) is None:
@@ -92,7 +81,7 @@ def remove_shipping_method(tx: Transaction, context: NodeContext, request: Remov
     return _check_can_deliver(tx, context)
 
 
-def set_pickup(tx: Transaction, context: NodeContext, request: SetPickup) -> PublishResult:
+def set_pickup(tx: Transaction, context: NodeContext, request: schemas.SetPickup) -> PublishResult:
     """Turn pickup on or off."""
     key = shipping_terms.NO_PICKUP_KEY
     own_records.publish_records(tx, context, [(POLICY, key, {"kind": key.decode()} if request.is_off else None)])
@@ -106,17 +95,19 @@ def _check_can_deliver(tx: Transaction, context: NodeContext) -> PublishResult:
     return PublishResult(get_publication_status(tx, context))
 
 
-def list_shipping_methods(tx: Transaction, context: NodeContext, request: ListShippingMethods) -> ShippingMethodList:
+def list_shipping_methods(
+    tx: Transaction, context: NodeContext, request: schemas.ListShippingMethods
+) -> schemas.ShippingMethodList:
     """Return this member's shipping methods, including unpublished ones."""
     terms = SellerTerms(tx, context, context.member_id)
-    methods = convert(terms.list_shipping_methods(), list[ShippingTermsView], from_attributes=True)
-    return ShippingMethodList(get_publication_status(tx, context), methods, terms.offers_pickup)
+    methods = convert(terms.list_shipping_methods(), list[schemas.ShippingTermsView], from_attributes=True)
+    return schemas.ShippingMethodList(get_publication_status(tx, context), methods, terms.offers_pickup)
 
 
 # Delivery and pickup days
 
 
-def set_delivery_days(tx: Transaction, context: NodeContext, request: SetDeliveryDays) -> PublishResult:
+def set_delivery_days(tx: Transaction, context: NodeContext, request: schemas.SetDeliveryDays) -> PublishResult:
     """Create or replace a shipping method's schedule. Existing orders keep their days."""
     terms = SellerTerms(tx, context, context.member_id)
     if request.method not in (methods := _list_methods(terms)):
@@ -152,7 +143,7 @@ def set_delivery_days(tx: Transaction, context: NodeContext, request: SetDeliver
     return PublishResult(get_publication_status(tx, context))
 
 
-def remove_delivery_days(tx: Transaction, context: NodeContext, request: RemoveDeliveryDays) -> PublishResult:
+def remove_delivery_days(tx: Transaction, context: NodeContext, request: schemas.RemoveDeliveryDays) -> PublishResult:
     """Offer a shipping method without fixed days again."""
     if request.method not in delivery_days.load_schedules(SellerTerms(tx, context, context.member_id)):
         raise NotFoundError("'{name}' has no fixed days.", name=truncate_input(request.method))
@@ -160,14 +151,16 @@ def remove_delivery_days(tx: Transaction, context: NodeContext, request: RemoveD
     return PublishResult(get_publication_status(tx, context))
 
 
-def list_delivery_days(tx: Transaction, context: NodeContext, request: ListDeliveryDays) -> DeliveryDaysList:
+def list_delivery_days(
+    tx: Transaction, context: NodeContext, request: schemas.ListDeliveryDays
+) -> schemas.DeliveryDaysList:
     """Return the schedules with the orders booked on each coming day."""
     terms, views = SellerTerms(tx, context, context.member_id), []
     for method, schedule in sorted(delivery_days.load_schedules(terms).items()):
         counts = tx.delivery_bookings.count_by_day(method, str(schedule.get_today(terms.now_ms)))
         days = sorted({*schedule.list_open_days(terms.now_ms)[:4], *map(date.fromisoformat, counts)})
         views.append(
-            DeliveryDaysView(
+            schemas.DeliveryDaysView(
                 method=method,
                 weekdays=schedule.weekdays,
                 cutoff_days=schedule.cutoff_days,
@@ -176,11 +169,11 @@ def list_delivery_days(tx: Transaction, context: NodeContext, request: ListDeliv
                 hours=schedule.hours,
                 capacity=schedule.capacity,
                 closed=tuple("..".join(map(str, dict.fromkeys(period))) for period in schedule.closed),
-                days=[BookedDay(str(day), counts.get(str(day), 0), schedule.is_closed(day)) for day in days],
+                days=[schemas.BookedDay(str(day), counts.get(str(day), 0), schedule.is_closed(day)) for day in days],
             )
         )
     zone = context.config.time_zone or get_default_zone(terms)
-    return DeliveryDaysList(get_publication_status(tx, context), views, _list_methods(terms), zone)
+    return schemas.DeliveryDaysList(get_publication_status(tx, context), views, _list_methods(terms), zone)
 
 
 def get_default_zone(terms: SellerTerms) -> str:
@@ -218,11 +211,11 @@ def _parse_periods(texts: Iterable[str]) -> tuple[tuple[date, date], ...]:
 
 
 OPERATIONS = (
-    mutation(SetShippingMethod, set_shipping_method),
-    mutation(RemoveShippingMethod, remove_shipping_method),
-    mutation(SetPickup, set_pickup),
-    query(ListShippingMethods, list_shipping_methods),
-    mutation(SetDeliveryDays, set_delivery_days),
-    mutation(RemoveDeliveryDays, remove_delivery_days),
-    query(ListDeliveryDays, list_delivery_days),
+    mutation(schemas.SetShippingMethod, set_shipping_method),
+    mutation(schemas.RemoveShippingMethod, remove_shipping_method),
+    mutation(schemas.SetPickup, set_pickup),
+    query(schemas.ListShippingMethods, list_shipping_methods),
+    mutation(schemas.SetDeliveryDays, set_delivery_days),
+    mutation(schemas.RemoveDeliveryDays, remove_delivery_days),
+    query(schemas.ListDeliveryDays, list_delivery_days),
 )

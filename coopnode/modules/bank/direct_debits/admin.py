@@ -7,17 +7,7 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.common.schemas import Json
-from coopnode.modules.bank.direct_debits.rpc_schemas import (
-    MIN_NOTICE_DAYS,
-    CollectStatements,
-    CreditorSettings,
-    GetCollectionPlan,
-    GetDirectDebitFile,
-    GetMandate,
-    GrantMandate,
-    RequestMandates,
-    RevokeMandate,
-)
+from coopnode.modules.bank.direct_debits import rpc_schemas as schemas
 from coopnode.sales.payments.pain import MEDIA_TYPE
 from coopnode.treasury import reports
 from coopnode.web.admin.auth import AdminAuth, Form
@@ -46,35 +36,39 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show this member's mandate and, to the treasurer, what can be collected for `period`."""
         is_treasurer = await admin.node.read(reports.is_treasurer, admin.node.context)
         period = form.get("period") or request.query.get("period", "")
-        values: Json = {"own": await admin.execute(request, GetMandate()), "plan": None, "notice_days": MIN_NOTICE_DAYS}
+        values: Json = {
+            "own": await admin.execute(request, schemas.GetMandate()),
+            "plan": None,
+            "notice_days": schemas.MIN_NOTICE_DAYS,
+        }
         if is_treasurer:
-            values["plan"] = await admin.execute(request, GetCollectionPlan(period))
+            values["plan"] = await admin.execute(request, schemas.GetCollectionPlan(period))
         return values
 
     async def collect(request: web.Request, form: Form) -> web.StreamResponse:
         """Collect a month's statements."""
-        collection = parse_form(CollectStatements, form, expected_file_count=read_integer(form, "file_count"))
+        collection = parse_form(schemas.CollectStatements, form, expected_file_count=read_integer(form, "file_count"))
         await admin.execute(request, collection)
         return see_other(PATH, period=collection.period, done=_DIRECT_DEBIT_COLLECT)
 
     async def download_file(request: web.Request) -> web.StreamResponse:
         """Download the direct debit file with the given `id`."""
-        file = await admin.execute(request, GetDirectDebitFile(request.query.get("id", "")))
+        file = await admin.execute(request, schemas.GetDirectDebitFile(request.query.get("id", "")))
         return download_response(file.xml, f"direct-debits-{file.file_id}.xml", MEDIA_TYPE)
 
     page = AdminPage(admin, PATH, "admin/direct_debits.html", load)
-    yield page.route(GetMandate)
-    yield page.action("/grant", GrantMandate, _DIRECT_DEBIT_GRANT, _parse_mandate)
-    yield page.action("/revoke", RevokeMandate, _DIRECT_DEBIT_REVOKE)
-    yield page.action("/setup", RequestMandates, _DIRECT_DEBIT_SETUP, _parse_creditor)
-    yield page.form("/collect", collect, CollectStatements)
-    yield admin.page_route(f"{PATH}/file", download_file, GetDirectDebitFile)
+    yield page.route(schemas.GetMandate)
+    yield page.action("/grant", schemas.GrantMandate, _DIRECT_DEBIT_GRANT, _parse_mandate)
+    yield page.action("/revoke", schemas.RevokeMandate, _DIRECT_DEBIT_REVOKE)
+    yield page.action("/setup", schemas.RequestMandates, _DIRECT_DEBIT_SETUP, _parse_creditor)
+    yield page.form("/collect", collect, schemas.CollectStatements)
+    yield admin.page_route(f"{PATH}/file", download_file, schemas.GetDirectDebitFile)
 
 
-def _parse_mandate(form: Form) -> GrantMandate:
-    return parse_form(GrantMandate, form, creditor_id=form.get("creditor", ""))
+def _parse_mandate(form: Form) -> schemas.GrantMandate:
+    return parse_form(schemas.GrantMandate, form, creditor_id=form.get("creditor", ""))
 
 
-def _parse_creditor(form: Form) -> RequestMandates:
+def _parse_creditor(form: Form) -> schemas.RequestMandates:
     values = (form.get(f"creditor_{name}", "") for name in ("id", "name", "iban", "bic"))
-    return RequestMandates(CreditorSettings(*values))
+    return schemas.RequestMandates(schemas.CreditorSettings(*values))

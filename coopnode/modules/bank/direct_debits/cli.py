@@ -11,19 +11,7 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.common.i18n import format_month
-from coopnode.modules.bank.direct_debits.rpc_schemas import (
-    MIN_NOTICE_DAYS,
-    CollectStatements,
-    CreditorSettings,
-    DirectDebitFile,
-    GetCollectionPlan,
-    GetDirectDebitFile,
-    GetMandate,
-    GrantMandate,
-    OwnMandates,
-    RequestMandates,
-    RevokeMandate,
-)
+from coopnode.modules.bank.direct_debits import rpc_schemas as schemas
 
 
 @click.group("direct-debit")
@@ -43,7 +31,7 @@ def grant_mandate(state: CliContext, /, **fields: str) -> None:
 
     `coopnode direct-debit show` has the CREDITOR_ID and the terms that you agree to.
     """
-    _print_mandates(state.execute_and_broadcast(GrantMandate(**fields)))
+    _print_mandates(state.execute_and_broadcast(schemas.GrantMandate(**fields)))
 
 
 @add_command(direct_debit, "setup", "DE98ZZZ09999999999 --name 'Valley Co-op' --iban DE02120300000000202051")
@@ -56,7 +44,7 @@ def request_mandates(state: CliContext, /, **fields: str) -> None:
 
     Run it again to ask members who have joined since.
     """
-    result = state.execute_and_broadcast(RequestMandates(CreditorSettings(**fields)))
+    result = state.execute_and_broadcast(schemas.RequestMandates(schemas.CreditorSettings(**fields)))
     output.exit_if_json(result)
     output.print_line(f"Saved. Asked {output.pluralize(result.requested_count, 'member')} for a mandate.")
 
@@ -68,7 +56,7 @@ def list_collectable(state: CliContext, period: str) -> None:
 
     PERIOD defaults to the last completed month.
     """
-    plan = state.execute(GetCollectionPlan(period))
+    plan = state.execute(schemas.GetCollectionPlan(period))
     output.exit_if_json(plan)
     rows = [(line.member_name, line.member, line.amount.text, line.description) for line in plan.lines]
     output.print_table(("member", "ID", ">owes", "status"), rows)
@@ -80,7 +68,7 @@ def list_collectable(state: CliContext, period: str) -> None:
 @add_command(direct_debit, "collect", "debits.xml 2026-12")
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
 @click.argument("period", required=False, default="")
-@click.option("--date", default="", help=f"The collection date. Default: in {MIN_NOTICE_DAYS} days.")
+@click.option("--date", default="", help=f"The collection date. Default: in {schemas.MIN_NOTICE_DAYS} days.")
 @click.option(
     "--again", multiple=True, metavar="MEMBER", help="Debit this member again, such as after a returned debit."
 )
@@ -89,8 +77,8 @@ def collect_statements(state: CliContext, file: Path, period: str, *, date: str,
 
     PERIOD defaults to the last completed month. Statements that are in an earlier file are left out.
     """
-    _write_file(state.execute_and_broadcast(CollectStatements(period, date, again)), file)
-    for line in () if output.wants_json() else state.execute(GetCollectionPlan(period)).lines:
+    _write_file(state.execute_and_broadcast(schemas.CollectStatements(period, date, again)), file)
+    for line in () if output.wants_json() else state.execute(schemas.GetCollectionPlan(period)).lines:
         output.print_line(f"{line.member_name}, {line.amount.text}: {line.description}")
 
 
@@ -99,10 +87,10 @@ def collect_statements(state: CliContext, file: Path, period: str, *, date: str,
 @click.argument("file_id")
 def export_file(state: CliContext, file: Path, file_id: str) -> None:
     """Write an earlier pain.008 file again (treasurer only)."""
-    _write_file(state.execute(GetDirectDebitFile(file_id)), file)
+    _write_file(state.execute(schemas.GetDirectDebitFile(file_id)), file)
 
 
-def _write_file(result: DirectDebitFile, file: Path) -> None:
+def _write_file(result: schemas.DirectDebitFile, file: Path) -> None:
     file.touch(0o600)  # it lists the members' accounts
     file.write_text(result.xml, "utf-8")
     if output.wants_json():
@@ -115,7 +103,7 @@ def _write_file(result: DirectDebitFile, file: Path) -> None:
     output.print_note("Upload it to the bank. Once the money has arrived, run `coopnode treasury mark-paid`.")
 
 
-def _print_mandates(result: OwnMandates) -> None:
+def _print_mandates(result: schemas.OwnMandates) -> None:
     output.exit_if_json(result)
     for mandate in result.mandates:
         if mandate.mandate_id:
@@ -136,10 +124,10 @@ def _format_day(time_ms: int) -> str:
     return datetime.fromtimestamp(time_ms // 1_000, UTC).date().isoformat()
 
 
-add_operation(direct_debit, GetMandate, _print_mandates, name="show")
+add_operation(direct_debit, schemas.GetMandate, _print_mandates, name="show")
 add_operation(
     direct_debit,
-    RevokeMandate,
+    schemas.RevokeMandate,
     "Mandate revoked. To stop a debit that is already announced, contact the treasurer or your bank.",
     name="revoke",
     broadcast=True,

@@ -12,15 +12,7 @@ from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.governance.offices import is_office_holder
-from coopnode.modules.bank.direct_debits.rpc_schemas import (
-    MIN_NOTICE_DAYS,
-    DebitNoticeView,
-    GetMandate,
-    GrantMandate,
-    MandateView,
-    OwnMandates,
-    RevokeMandate,
-)
+from coopnode.modules.bank.direct_debits import rpc_schemas as schemas
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.messaging.messages import THREAD_ID_BYTES, DirectMessage, get_party_member_id
 from coopnode.protocol.treasury import mandates
@@ -93,19 +85,19 @@ def parse_sepa_account(name: str, iban: str, bic: str) -> pain.PaymentParty:
     return party
 
 
-def get_own_mandates(tx: Transaction, context: NodeContext, _: GetMandate) -> OwnMandates:
+def get_own_mandates(tx: Transaction, context: NodeContext, _: schemas.GetMandate) -> schemas.OwnMandates:
     """Return the current treasurers' requests, this member's mandate, and the debits announced to them."""
     threads, catalog = list_own_threads(MessageBox(tx, context)), CatalogReader(tx, context)
     requests = _filter_current(tx, context, threads)
     debits = []
     for body in (debit.body for thread in threads for debit in thread.state.debits):
         amount = PriceSchema.from_minor(body["amount_minor"], CURRENCY)
-        debits.append(DebitNoticeView(body["month"], amount, body["due_ms"], body["mandate_id"]))
+        debits.append(schemas.DebitNoticeView(body["month"], amount, body["due_ms"], body["mandate_id"]))
     views = [_build_view(thread, catalog) for thread in threads if thread in requests or thread.state.grant]
-    return OwnMandates(views, sorted(debits, key=lambda debit: -debit.due_ms))
+    return schemas.OwnMandates(views, sorted(debits, key=lambda debit: -debit.due_ms))
 
 
-def grant_mandate(tx: Transaction, context: NodeContext, request: GrantMandate) -> OwnMandates:
+def grant_mandate(tx: Transaction, context: NodeContext, request: schemas.GrantMandate) -> schemas.OwnMandates:
     """Give a mandate in answer to a treasurer's request. Only one treasurer at a time can hold one."""
     mailbox, account = MessageBox(tx, context), parse_sepa_account(request.account_holder, request.iban, request.bic)
     threads = list_own_threads(mailbox)
@@ -137,15 +129,15 @@ def grant_mandate(tx: Transaction, context: NodeContext, request: GrantMandate) 
         "debited_months": months[-mandates.MAX_REPORTED_MONTHS :],
     }
     requests[0].send(mailbox, MandateEventKind.GRANT, fields)
-    return get_own_mandates(tx, context, GetMandate())
+    return get_own_mandates(tx, context, schemas.GetMandate())
 
 
-def revoke_mandate(tx: Transaction, context: NodeContext, _: RevokeMandate) -> OwnMandates:
+def revoke_mandate(tx: Transaction, context: NodeContext, _: schemas.RevokeMandate) -> schemas.OwnMandates:
     """Revoke this member's mandate."""
     mailbox = MessageBox(tx, context)
     if not _revoke(mailbox, list_own_threads(mailbox)):
         raise NodeError("You have not given a direct debit mandate.")
-    return get_own_mandates(tx, context, GetMandate())
+    return get_own_mandates(tx, context, schemas.GetMandate())
 
 
 def _revoke(mailbox: MessageBox, threads: list[MandateThread]) -> int:
@@ -172,9 +164,9 @@ def _filter_current(tx: Transaction, context: NodeContext, threads: list[Mandate
     return [thread for thread in threads if is_office_holder(terms, thread.treasurer_id, context.env.now_ms())]
 
 
-def _build_view(thread: MandateThread, catalog: CatalogReader) -> MandateView:
+def _build_view(thread: MandateThread, catalog: CatalogReader) -> schemas.MandateView:
     request, grant = thread.state.request.body, thread.state.grant
-    return MandateView(
+    return schemas.MandateView(
         treasurer=thread.treasurer_id.hex(),
         treasurer_name=catalog.get_member_name(thread.treasurer_id),
         creditor_name=request["creditor_name"],
@@ -186,7 +178,7 @@ def _build_view(thread: MandateThread, catalog: CatalogReader) -> MandateView:
             "with the bank.",
             creditor=request["creditor_name"],
             creditor_id=request["creditor_id"],
-            days=MIN_NOTICE_DAYS,
+            days=schemas.MIN_NOTICE_DAYS,
         ),
         mandate_id=thread.state.mandate_id,
         account_holder=grant.body["name"] if grant else "",
@@ -214,7 +206,7 @@ def index_thread(mailbox: MessageBox, first: DirectMessage) -> None:
 
 
 OPERATIONS = (
-    query(GetMandate, get_own_mandates),
-    mutation(GrantMandate, grant_mandate),
-    mutation(RevokeMandate, revoke_mandate),
+    query(schemas.GetMandate, get_own_mandates),
+    mutation(schemas.GrantMandate, grant_mandate),
+    mutation(schemas.RevokeMandate, revoke_mandate),
 )

@@ -25,10 +25,7 @@ from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import ACCOUNT_SAVED, flash
 from coopnode.web.rendering.headers import download_response
-from coopnode.web.request_bodies import (
-    MAX_BODY_BYTES,
-    read_posted_form,
-)
+from coopnode.web.request_bodies import MAX_BODY_BYTES, read_posted_form
 from coopnode.web.shop.account.saved_pages import parse_address, to_address_fields
 from coopnode.web.shop.account.session import ACCOUNT_PATH, SIGN_IN_PATH, BuyerAuth
 

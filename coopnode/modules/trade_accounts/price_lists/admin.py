@@ -12,25 +12,13 @@ from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.inventory.importers import code_tables
 from coopnode.modules.trade_accounts.price_lists import files
-from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
-    PAGE_SIZE,
-    AddPriceListLine,
-    CheckPriceList,
-    ExportPriceList,
-    GetPriceList,
-    ImportPriceList,
-    ListPriceLists,
-    RemovePriceList,
-    SetPriceListCustomers,
-)
+from coopnode.modules.trade_accounts.price_lists import rpc_schemas as schemas
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors, read_currency
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import REMOVED, flash
 from coopnode.web.rendering.headers import download_response
-from coopnode.web.request_bodies import (
-    read_posted_form,
-)
+from coopnode.web.request_bodies import read_posted_form
 from coopnode.web.services.uploads import read_upload
 
 PATH = "/admin/price-lists"
@@ -52,7 +40,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render_overview(request, {}, None)
 
     async def render_overview(request: web.Request, form: Form, error: NodeError | None) -> web.StreamResponse:
-        values = {"overview": await admin.execute(request, ListPriceLists())}
+        values = {"overview": await admin.execute(request, schemas.ListPriceLists())}
         return await render(request, "admin/price_lists.html", values, form, error)
 
     async def show_price_list(request: web.Request) -> web.StreamResponse:
@@ -65,11 +53,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         page = int(text) if re.fullmatch("[1-9][0-9]{0,5}", text := request.query.get("page", "")) else 1
         code = request.query.get("code", "")
         values = {
-            "shown": await admin.execute(request, GetPriceList(name, (page - 1) * PAGE_SIZE, code)),
-            "candidates": (await admin.execute(request, ListPriceLists())).candidates,
-            "check": await admin.execute(request, CheckPriceList(name)) if check else None,
+            "shown": await admin.execute(request, schemas.GetPriceList(name, (page - 1) * schemas.PAGE_SIZE, code)),
+            "candidates": (await admin.execute(request, schemas.ListPriceLists())).candidates,
+            "check": await admin.execute(request, schemas.CheckPriceList(name)) if check else None,
             "page": page,
-            "page_size": PAGE_SIZE,
+            "page_size": schemas.PAGE_SIZE,
             "code": code,
             "imported": None,
         } | values
@@ -90,14 +78,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         name, customers = " ".join(form.get("name", "").split()), form.get("customers", "").split()
         try:
             file = (await read_posted_form(request)).get_file("file")
-            if any(row.name == name for row in (await admin.execute(request, ListPriceLists())).price_lists):
+            if any(row.name == name for row in (await admin.execute(request, schemas.ListPriceLists())).price_lists):
                 if isinstance(file, web.FileField):
                     file.file.close()
                 raise InvalidInputError("A price list named '{name}' exists already. Open it to change it.", name=name)
             if isinstance(file, web.FileField):
                 return await import_file(request, form, file, customers)
             currency, tax_included = read_currency(form), _TAX_BASES.get(form.get("tax_basis", ""))
-            await admin.execute(request, ImportPriceList(name, [], currency, tax_included, customers))
+            await admin.execute(request, schemas.ImportPriceList(name, [], currency, tax_included, customers))
         except NodeError as error:
             return await render_overview(request, form, error)
         return see_other(LIST_PATH, name=name)
@@ -108,7 +96,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         parsed = await read_upload(file, lambda path: files.read_price_list(path, form.get("currency", "")))
         tax_included = parsed.resolve_tax_basis(_TAX_BASES.get(form.get("tax_basis", "")))
         view = await admin.execute(
-            request, ImportPriceList(form.get("name", ""), parsed.lines, parsed.currency, tax_included, customers)
+            request,
+            schemas.ImportPriceList(form.get("name", ""), parsed.lines, parsed.currency, tax_included, customers),
         )
         return await render_list(request, view.name, {}, None, check=True, imported=parsed)
 
@@ -121,15 +110,19 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     raise InvalidInputError("Choose a file first.")
                 return await import_file(request, form, file, None)
             if action == "customers":
-                await admin.execute(request, GetPriceList(name))  # or a list that was removed meanwhile would come back
-                await admin.execute(request, SetPriceListCustomers(name, form.get("customers", "").split()))
+                await admin.execute(
+                    request, schemas.GetPriceList(name)
+                )  # or a list that was removed meanwhile would come back
+                await admin.execute(request, schemas.SetPriceListCustomers(name, form.get("customers", "").split()))
             elif action == "add":
                 await admin.execute(
-                    request, AddPriceListLine(name, {field: form.get(field, "") for field in _LINE_FIELDS})
+                    request, schemas.AddPriceListLine(name, {field: form.get(field, "") for field in _LINE_FIELDS})
                 )
             else:
                 line = _parse_number(form["line"]) if "line" in form else None
-                await admin.execute(request, RemovePriceList(name, line, _parse_number(form.get("updated_at_ms", ""))))
+                await admin.execute(
+                    request, schemas.RemovePriceList(name, line, _parse_number(form.get("updated_at_ms", "")))
+                )
                 if line is None:
                     return see_other(PATH, done=REMOVED)
         except NodeError as error:
@@ -139,13 +132,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def download_price_list(request: web.Request) -> web.StreamResponse:
         """Download the list `name` as CSV. With `seller`, it is one that this member has received."""
         seller = request.query.get("seller", "")
-        exported = await admin.execute(request, ExportPriceList(request.query.get("name", ""), seller))
+        exported = await admin.execute(request, schemas.ExportPriceList(request.query.get("name", ""), seller))
         return download_response(exported.csv, "price-list.csv", "text/csv")
 
-    yield admin.page_route(PATH, show_price_lists, ListPriceLists)
-    yield admin.page_route(LIST_PATH, show_price_list, GetPriceList)
-    yield admin.page_route(f"{PATH}/export", download_price_list, ExportPriceList)
-    yield admin.form_route(PATH, create_price_list, ImportPriceList, max_bytes=MAX_UPLOAD_BYTES)
+    yield admin.page_route(PATH, show_price_lists, schemas.ListPriceLists)
+    yield admin.page_route(LIST_PATH, show_price_list, schemas.GetPriceList)
+    yield admin.page_route(f"{PATH}/export", download_price_list, schemas.ExportPriceList)
+    yield admin.form_route(PATH, create_price_list, schemas.ImportPriceList, max_bytes=MAX_UPLOAD_BYTES)
     yield admin.form_route(
         PATH + "/{action:import|customers|add|remove}",
         change_price_list,

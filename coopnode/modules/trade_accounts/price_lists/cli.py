@@ -11,20 +11,7 @@ from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError
-from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
-    AddPriceListLine,
-    CheckPriceList,
-    ExportPriceList,
-    GetPriceList,
-    ImportPriceList,
-    ListPriceLists,
-    PriceListCheck,
-    PriceListOverview,
-    PriceListPage,
-    PriceListView,
-    RemovePriceList,
-    SetPriceListCustomers,
-)
+from coopnode.modules.trade_accounts.price_lists import rpc_schemas as schemas
 
 PROBLEM_LABELS = {
     "unknown_sku": "not in your catalog",
@@ -66,7 +53,7 @@ def import_price_list(
     from coopnode.inventory.importers.code_tables import InvalidRowsError
     from coopnode.modules.trade_accounts.price_lists import files
 
-    name, overview = " ".join((name or file.stem).split()), state.execute(ListPriceLists())
+    name, overview = " ".join((name or file.stem).split()), state.execute(schemas.ListPriceLists())
     previous = next((row for row in overview.price_lists if row.name == name), None)
     try:
         parsed = files.read_price_list(file, currency.upper() or (previous or overview).currency)
@@ -76,10 +63,12 @@ def import_price_list(
         raise
     if (tax_included := parsed.resolve_tax_basis(tax_included)) is None and previous is not None:
         tax_included = previous.tax_included
-    view = state.execute(ImportPriceList(name, parsed.lines, parsed.currency, tax_included, list(customers) or None))
+    view = state.execute(
+        schemas.ImportPriceList(name, parsed.lines, parsed.currency, tax_included, list(customers) or None)
+    )
     if parsed.ignored_columns:
         output.print_note(f"Columns that were not used: {', '.join(parsed.ignored_columns)}.")
-    _print_problems(state.execute(CheckPriceList(name)))
+    _print_problems(state.execute(schemas.CheckPriceList(name)))
     _print_saved(view)
 
 
@@ -88,7 +77,7 @@ def import_price_list(
 @customer_option
 def set_customers(state: CliContext, name: str, *, customers: tuple[str, ...]) -> None:
     """Replace the customers of a list, or create an empty list."""
-    _print_saved(state.execute(SetPriceListCustomers(name, list(customers))))
+    _print_saved(state.execute(schemas.SetPriceListCustomers(name, list(customers))))
 
 
 @add_command(price_list, "add", "Neighbors --sku '*' --percent 10")
@@ -106,14 +95,14 @@ def set_customers(state: CliContext, name: str, *, customers: tuple[str, ...]) -
 def add_line(state: CliContext, /, name: str, *, applies_to_tiers: bool, **cells: str) -> None:
     """Add a line to a price list, or replace one with the same conditions."""
     cells["applies_to_tiers"] = "yes" if applies_to_tiers else ""
-    _print_saved(state.execute(AddPriceListLine(name, cells)))
+    _print_saved(state.execute(schemas.AddPriceListLine(name, cells)))
 
 
 @add_command(price_list, "check", "Canteens")
 @click.argument("name")
 def check_price_list(state: CliContext, name: str) -> None:
     """Find contract prices that have no effect on your current catalog."""
-    check = state.execute(CheckPriceList(name))
+    check = state.execute(schemas.CheckPriceList(name))
     output.exit_if_json(check)
     if check.problems:
         _print_problems(check)
@@ -127,7 +116,7 @@ def check_price_list(state: CliContext, name: str) -> None:
 @click.option("--seller", default="", help="Member ID of the seller, for a list that you have received.")
 def export_price_list(state: CliContext, name: str, file: Path, *, seller: str) -> None:
     """Write a price list to a CSV file, which `import` reads back."""
-    exported = state.execute(ExportPriceList(name, seller))
+    exported = state.execute(schemas.ExportPriceList(name, seller))
     try:
         file.write_bytes(exported.csv.encode())
     except OSError as error:
@@ -141,12 +130,12 @@ def export_price_list(state: CliContext, name: str, file: Path, *, seller: str) 
 @click.option("--line", type=int, help="Remove only this line, as numbered by `show`.")
 def remove_price_list(state: CliContext, name: str, *, line: int | None) -> None:
     """Remove a price list, and withdraw it from its customers."""
-    overview = state.execute(RemovePriceList(name, line))
+    overview = state.execute(schemas.RemovePriceList(name, line))
     output.exit_if_json(overview)
     output.print_line(f"Removed '{name}'." if line is None else f"Removed line {line} of '{name}'.")
 
 
-def _print_price_lists(overview: PriceListOverview) -> None:
+def _print_price_lists(overview: schemas.PriceListOverview) -> None:
     rows = ((row.name, row.line_count, _format_customers(row)) for row in overview.price_lists)
     output.print_table(
         ("price list", ">lines", "for"), rows, empty="No price lists yet. Add one with `coopnode price-list import`."
@@ -157,7 +146,7 @@ def _print_price_lists(overview: PriceListOverview) -> None:
         output.print_table(("received from", "price list", ">lines", "seller ID"), received)
 
 
-def _print_price_list(page: PriceListPage) -> None:
+def _print_price_list(page: schemas.PriceListPage) -> None:
     output.print_line(_describe(page.price_list))
     if page.lines:
         columns = [column for column in page.lines[0][1] if any(cells[column] for _, cells in page.lines)]
@@ -165,27 +154,27 @@ def _print_price_list(page: PriceListPage) -> None:
         output.print_table((">line", *columns), rows)
 
 
-def _print_saved(view: PriceListView) -> None:
+def _print_saved(view: schemas.PriceListView) -> None:
     output.exit_if_json(view)
     output.print_line(f"Saved {_describe(view)}")
 
 
-def _describe(view: PriceListView) -> str:
+def _describe(view: schemas.PriceListView) -> str:
     basis = {None: "", True: " including tax", False: " excluding tax"}[view.tax_included]
     lines = output.pluralize(view.line_count, "line")
     return f"'{view.name}': {lines} in {view.currency}{basis}, for {_format_customers(view)}."
 
 
-def _format_customers(view: PriceListView) -> str:
+def _format_customers(view: schemas.PriceListView) -> str:
     group = [output.pluralize(view.group_size, "trade account")] if view.group_size else []
     return ", ".join([*(customer.name for customer in view.customers), *group]) or "nobody yet"
 
 
-def _print_problems(check: PriceListCheck) -> None:
+def _print_problems(check: schemas.PriceListCheck) -> None:
     for problem in check.problems:
         products, examples = output.pluralize(problem.count, "product"), ", ".join(problem.examples)
         output.print_note(f"No effect for {products} {PROBLEM_LABELS[problem.reason]}, such as {examples}.")
 
 
-add_operation(price_list, ListPriceLists, _print_price_lists)
-add_operation(price_list, GetPriceList, _print_price_list, "Canteens --code flour-25")
+add_operation(price_list, schemas.ListPriceLists, _print_price_lists)
+add_operation(price_list, schemas.GetPriceList, _print_price_list, "Canteens --code flour-25")

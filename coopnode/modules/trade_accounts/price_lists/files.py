@@ -32,11 +32,7 @@ from coopnode.inventory.importers.code_tables import (
 )
 from coopnode.inventory.importers.column_names import describe_price_column
 from coopnode.inventory.importers.models import BadRow
-from coopnode.inventory.importers.tables import (
-    TableRow,
-    TableSource,
-    format_columns,
-)
+from coopnode.inventory.importers.tables import TableRow, TableSource, format_columns
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListRow
 from coopnode.protocol.decimals import PRICE_PLACES, decode_decimal, encode_decimal, round_to_places
 from coopnode.protocol.durations import DAY_MS

@@ -7,35 +7,12 @@ from collections.abc import Iterable, Sequence
 from hashlib import sha256
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.errors import (
-    InvalidInputError,
-    NodeError,
-    NotFoundError,
-    parsing_input,
-    truncate_input,
-)
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, parsing_input, truncate_input
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, parse_member_id, query
 from coopnode.modules.trade_accounts.price_lists import contracts, files, handlers
-from coopnode.modules.trade_accounts.price_lists.rpc_schemas import (
-    PAGE_SIZE,
-    AddPriceListLine,
-    CheckPriceList,
-    ExportPriceList,
-    GetPriceList,
-    ImportPriceList,
-    ListPriceLists,
-    PriceListCheck,
-    PriceListCustomer,
-    PriceListFile,
-    PriceListOverview,
-    PriceListPage,
-    PriceListProblem,
-    PriceListView,
-    RemovePriceList,
-    SetPriceListCustomers,
-)
+from coopnode.modules.trade_accounts.price_lists import rpc_schemas as schemas
 from coopnode.modules.trade_accounts.price_lists.tables import PriceListRow, PriceListTable
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -55,7 +32,7 @@ from coopnode.storage import Transaction
 _MAX_EXAMPLES = 5
 
 
-def import_list(tx: Transaction, context: NodeContext, request: ImportPriceList) -> PriceListView:
+def import_list(tx: Transaction, context: NodeContext, request: schemas.ImportPriceList) -> schemas.PriceListView:
     """Create a price list or replace its lines. Raises InvalidInputError."""
     row = _save_lines(tx, context, request.name, request.currency, request.tax_included, request.lines)
     if request.customers is not None:
@@ -63,7 +40,9 @@ def import_list(tx: Transaction, context: NodeContext, request: ImportPriceList)
     return _send_list(tx, context, row)
 
 
-def set_customers(tx: Transaction, context: NodeContext, request: SetPriceListCustomers) -> PriceListView:
+def set_customers(
+    tx: Transaction, context: NodeContext, request: schemas.SetPriceListCustomers
+) -> schemas.PriceListView:
     """Replace the customers that a list names. Raises InvalidInputError."""
     row = tx.table(PriceListTable).get(context.member_id, " ".join(request.name.split()))
     row = row or _save_lines(tx, context, request.name, context.config.currency, None, [])
@@ -71,7 +50,7 @@ def set_customers(tx: Transaction, context: NodeContext, request: SetPriceListCu
     return _send_list(tx, context, row)
 
 
-def add_line(tx: Transaction, context: NodeContext, request: AddPriceListLine) -> PriceListView:
+def add_line(tx: Transaction, context: NodeContext, request: schemas.AddPriceListLine) -> schemas.PriceListView:
     """Add or replace one line. Raises NotFoundError or InvalidInputError."""
     row = _require_list(tx, context, request.name)
     with parsing_input("cells"):
@@ -82,7 +61,7 @@ def add_line(tx: Transaction, context: NodeContext, request: AddPriceListLine) -
     )
 
 
-def remove_list(tx: Transaction, context: NodeContext, request: RemovePriceList) -> PriceListOverview:
+def remove_list(tx: Transaction, context: NodeContext, request: schemas.RemovePriceList) -> schemas.PriceListOverview:
     """Remove a list or one of its lines. Raises NodeError."""
     row, mailbox = _require_list(tx, context, request.name), MessageBox(tx, context)
     if request.updated_at_ms not in (None, row.version):
@@ -96,23 +75,24 @@ def remove_list(tx: Transaction, context: NodeContext, request: RemovePriceList)
     else:
         raise NotFoundError("This price list has no line {number}.", number=request.line)
     handlers.send_changes(mailbox, row.name)
-    return list_lists(tx, context, ListPriceLists())
+    return list_lists(tx, context, schemas.ListPriceLists())
 
 
-def list_lists(tx: Transaction, context: NodeContext, request: ListPriceLists) -> PriceListOverview:
+def list_lists(tx: Transaction, context: NodeContext, request: schemas.ListPriceLists) -> schemas.PriceListOverview:
     """Return this member's lists, and those that it has received for itself."""
     own_id, names = context.member_id, _load_customer_names(tx, context)
-    return PriceListOverview(
+    return schemas.PriceListOverview(
         build_views(tx, context, tx.table(PriceListTable).list_by_seller(own_id), as_seller=True),
         build_views(tx, context, contracts.list_customer_lists(tx, own_id, own_id), as_seller=False),
         sorted(
-            (PriceListCustomer(key.hex(), name) for key, name in names.items()), key=lambda row: row.name.casefold()
+            (schemas.PriceListCustomer(key.hex(), name) for key, name in names.items()),
+            key=lambda row: row.name.casefold(),
         ),
         context.config.currency,
     )
 
 
-def show_list(tx: Transaction, context: NodeContext, request: GetPriceList) -> PriceListPage:
+def show_list(tx: Transaction, context: NodeContext, request: schemas.GetPriceList) -> schemas.PriceListPage:
     """Return a page of a list's lines. Raises NotFoundError."""
     row, table, code = _require_list(tx, context, request.name), tx.table(PriceListTable), request.code.strip()
     if code:
@@ -120,14 +100,14 @@ def show_list(tx: Transaction, context: NodeContext, request: GetPriceList) -> P
         lines = {position: line for sku in skus for position, line in table.find_lines(row.list_id, sku).items()}
     else:
         offset = max(0, request.offset)
-        lines = dict(enumerate(table.list_lines(row.list_id, offset, PAGE_SIZE), offset))
-    return PriceListPage(
+        lines = dict(enumerate(table.list_lines(row.list_id, offset, schemas.PAGE_SIZE), offset))
+    return schemas.PriceListPage(
         build_views(tx, context, [row], as_seller=True)[0],
         [(position + 1, files.format_cells(line, row.currency)) for position, line in sorted(lines.items())],
     )
 
 
-def check_list(tx: Transaction, context: NodeContext, request: CheckPriceList) -> PriceListCheck:
+def check_list(tx: Transaction, context: NodeContext, request: schemas.CheckPriceList) -> schemas.PriceListCheck:
     """Compare a list with this member's catalog. Raises NotFoundError."""
     row = _require_list(tx, context, request.name)
     lines_by_sku: defaultdict[str, list[PriceLine]] = defaultdict(list)
@@ -141,8 +121,8 @@ def check_list(tx: Transaction, context: NodeContext, request: CheckPriceList) -
         if reason := _find_problem(row, lines_by_sku[sku], listing):
             skus_by_reason[reason].append(sku)
     groups = sorted(skus_by_reason.items())
-    problems = [PriceListProblem(reason, len(skus), sorted(skus)[:_MAX_EXAMPLES]) for reason, skus in groups]
-    return PriceListCheck(problems)
+    problems = [schemas.PriceListProblem(reason, len(skus), sorted(skus)[:_MAX_EXAMPLES]) for reason, skus in groups]
+    return schemas.PriceListCheck(problems)
 
 
 def _find_problem(row: PriceListRow, lines: Iterable[PriceLine], listing: ListingRecord | None) -> str:
@@ -157,7 +137,7 @@ def _find_problem(row: PriceListRow, lines: Iterable[PriceLine], listing: Listin
     return "above_regular" if highest * listing.get("base_quantity", 1) > listing["price_minor"] else ""
 
 
-def export_list(tx: Transaction, context: NodeContext, request: ExportPriceList) -> PriceListFile:
+def export_list(tx: Transaction, context: NodeContext, request: schemas.ExportPriceList) -> schemas.PriceListFile:
     """Return one of this member's lists, or one that applies to it, as CSV. Raises NotFoundError."""
     if request.seller and (seller := parse_member_id(request.seller)) != context.member_id:
         return export_customer_list(tx, context, context.member_id, seller, request.name)
@@ -166,7 +146,7 @@ def export_list(tx: Transaction, context: NodeContext, request: ExportPriceList)
 
 def export_customer_list(
     tx: Transaction, context: NodeContext, customer_id: bytes, seller: bytes, name: str
-) -> PriceListFile:
+) -> schemas.PriceListFile:
     """Return a list as CSV if it applies to the customer. Raises NotFoundError otherwise."""
     for row in contracts.list_customer_lists(tx, context.member_id, customer_id):
         if (row.seller, row.name) == (seller, name):
@@ -174,19 +154,19 @@ def export_customer_list(
     raise NotFoundError("There is no price list named '{name}'.", name=truncate_input(name))
 
 
-def _export(tx: Transaction, row: PriceListRow) -> PriceListFile:
-    return PriceListFile(files.write_csv(row, tx.table(PriceListTable).list_lines(row.list_id)), row.line_count)
+def _export(tx: Transaction, row: PriceListRow) -> schemas.PriceListFile:
+    return schemas.PriceListFile(files.write_csv(row, tx.table(PriceListTable).list_lines(row.list_id)), row.line_count)
 
 
 def build_views(
     tx: Transaction, context: NodeContext, rows: Iterable[PriceListRow], *, as_seller: bool
-) -> list[PriceListView]:
+) -> list[schemas.PriceListView]:
     """Describe price lists. Only their seller sees who the customers are."""
     catalog, names = CatalogReader(tx, context), _load_customer_names(tx, context) if as_seller else {}
     accounts = tx.table(TradeAccountTable).list_by_seller(context.member_id) if as_seller else ()
     group_sizes = Counter(account.price_list for account in accounts if account.status == AccountStatus.APPROVED)
     return [
-        PriceListView(
+        schemas.PriceListView(
             row.name,
             catalog.get_named_member(row.seller),
             row.currency,
@@ -194,7 +174,7 @@ def build_views(
             row.line_count,
             row.version if as_seller else min(row.version, context.env.now_ms()),
             [
-                PriceListCustomer(customer_id.hex(), names[customer_id])
+                schemas.PriceListCustomer(customer_id.hex(), names[customer_id])
                 for customer_id in (tx.table(PriceListTable).list_customers(row.list_id) if as_seller else ())
                 if customer_id in names
             ],
@@ -240,7 +220,7 @@ def _save_lines(
     return tx.table(PriceListTable).save(context.member_id, name, version, currency, tax_included, lines)
 
 
-def _send_list(tx: Transaction, context: NodeContext, row: PriceListRow) -> PriceListView:
+def _send_list(tx: Transaction, context: NodeContext, row: PriceListRow) -> schemas.PriceListView:
     mailbox = MessageBox(tx, context)
     handlers.send_changes(mailbox, row.name)
     return build_views(tx, context, [row], as_seller=True)[0]
@@ -277,12 +257,12 @@ def _parse_customers(tx: Transaction, context: NodeContext, texts: Iterable[str]
 
 
 OPERATIONS = (
-    mutation(ImportPriceList, import_list),
-    mutation(SetPriceListCustomers, set_customers),
-    mutation(AddPriceListLine, add_line),
-    mutation(RemovePriceList, remove_list),
-    query(ListPriceLists, list_lists),
-    query(GetPriceList, show_list),
-    query(CheckPriceList, check_list),
-    query(ExportPriceList, export_list),
+    mutation(schemas.ImportPriceList, import_list),
+    mutation(schemas.SetPriceListCustomers, set_customers),
+    mutation(schemas.AddPriceListLine, add_line),
+    mutation(schemas.RemovePriceList, remove_list),
+    query(schemas.ListPriceLists, list_lists),
+    query(schemas.GetPriceList, show_list),
+    query(schemas.CheckPriceList, check_list),
+    query(schemas.ExportPriceList, export_list),
 )
