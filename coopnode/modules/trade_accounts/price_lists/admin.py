@@ -55,12 +55,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         values = {
             "shown": await admin.execute(request, schemas.GetPriceList(name, (page - 1) * schemas.PAGE_SIZE, code)),
             "candidates": (await admin.execute(request, schemas.ListPriceLists())).candidates,
-            "check": await admin.execute(request, schemas.CheckPriceList(name)) if check else None,
+            "check": None,
             "page": page,
             "page_size": schemas.PAGE_SIZE,
             "code": code,
             "imported": None,
         } | values
+        if check:
+            report = await admin.execute(request, schemas.CheckPriceList(name))
+            values["check"] = report
         return await render(request, "admin/price_list.html", values, form, error)
 
     async def render(
