@@ -1,11 +1,12 @@
-"""RPC operations for the discounts that members give each other.
+"""RPC operations for the discounts that members give each other, and for discount codes.
 
-All members can read these discounts. Confidential ones are price lists; see `sales.customer_accounts`.
+All members can read member discounts. Confidential ones are price lists; see `sales.customer_accounts`.
 """
 
 from __future__ import annotations
 
 import re
+from base64 import b32encode
 from typing import Any
 
 from coopnode.catalog.publication_status import get_publication_status
@@ -14,40 +15,34 @@ from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
-from coopnode.common.inputs import parse_last_day_ms, parse_percentage
+from coopnode.common.inputs import format_period, parse_last_day_ms, parse_percentage, parse_period_ms
+from coopnode.common.money import parse_price_input
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.core.rpc import mutation, query
 from coopnode.protocol.catalog import discounts, records
-from coopnode.protocol.catalog.discounts import (
-    CRITERION,
-    DISCOUNT,
-    MAX_DISCOUNT_RULES,
-    MUTUAL,
-    DiscountRule,
-)
+from coopnode.protocol.catalog.discounts import CRITERION, DISCOUNT, MAX_DISCOUNT_RULES, MUTUAL, DiscountRule
+from coopnode.protocol.crypto.discount_codes import derive_code_key, normalize_code
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.limits import MAX_KEY_BYTES
 from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.discounts.rpc_schemas import DiscountList, DiscountView, ListDiscounts, RemoveDiscount, SetDiscount
+from coopnode.sales.discounts import codes
+from coopnode.sales.discounts import rpc_schemas as schemas
 from coopnode.storage import Transaction
 
 _QUANTITY_PATTERN = re.compile(r"[1-9][0-9]{0,8}", re.ASCII)
+MAX_CODES = 200
+"""Keeps the collection small enough for every member's node to store."""
 
 
-def set_discount(tx: Transaction, context: NodeContext, request: SetDiscount) -> PublishResult:
+def set_discount(tx: Transaction, context: NodeContext, request: schemas.SetDiscount) -> PublishResult:
     """Create or replace a named discount from user input. Raises InvalidInputError."""
     audience = request.audience
-    record = omit_empty(
-        {
-            "name": " ".join(request.name.split()),
-            "audience": audience,
-            **_parse_amount(request, context.config.currency),
-            "criterion": request.criterion if audience == CRITERION else None,
-            **_parse_conditions(request),
-        }
-    )
+    record = {"name": " ".join(request.name.split()), "audience": audience}
+    record |= _parse_amount(request, context.config.currency)
+    criterion = request.criterion if audience == CRITERION else None
+    record = omit_empty({**record, "criterion": criterion, **_parse_conditions(request)})
     _validate_discount(context, record)
     key, existing = _make_key(request.name), _load_own_discounts(tx, context)
     if key not in existing and len(existing) >= MAX_DISCOUNT_RULES:
@@ -57,7 +52,7 @@ def set_discount(tx: Transaction, context: NodeContext, request: SetDiscount) ->
     return _save_discount(tx, context, key, record)
 
 
-def remove_discount(tx: Transaction, context: NodeContext, request: RemoveDiscount) -> PublishResult:
+def remove_discount(tx: Transaction, context: NodeContext, request: schemas.RemoveDiscount) -> PublishResult:
     """Delete a discount."""
     key = _make_key(request.name)
     if key not in _load_own_discounts(tx, context):
@@ -65,7 +60,7 @@ def remove_discount(tx: Transaction, context: NodeContext, request: RemoveDiscou
     return _save_discount(tx, context, key, None)
 
 
-def list_discounts(tx: Transaction, context: NodeContext, request: ListDiscounts) -> DiscountList:
+def list_discounts(tx: Transaction, context: NodeContext, request: schemas.ListDiscounts) -> schemas.DiscountList:
     """Return this member's discounts and the other members' discounts that apply to them."""
     catalog, now_ms = CatalogReader(tx, context), context.env.now_ms()
     membership, available = context.membership, []
@@ -80,10 +75,10 @@ def list_discounts(tx: Transaction, context: NodeContext, request: ListDiscounts
     own_discounts = [
         _build_view(context.member_id, rule, catalog, now_ms) for rule in _load_own_discounts(tx, context).values()
     ]
-    return DiscountList(get_publication_status(tx, context), own_discounts, available)
+    return schemas.DiscountList(get_publication_status(tx, context), own_discounts, available)
 
 
-def _parse_amount(request: SetDiscount, default_currency: str) -> DiscountRule:
+def _parse_amount(request: schemas.SetDiscount, default_currency: str) -> DiscountRule:
     """Parse the percentage or fixed unit price. Raises InvalidInputError."""
     percent, price = request.percent.strip().rstrip("%"), request.price.strip()
     if bool(percent) == bool(price):
@@ -96,7 +91,7 @@ def _parse_amount(request: SetDiscount, default_currency: str) -> DiscountRule:
     return {"discount_bp": discount_bp}
 
 
-def _parse_conditions(request: SetDiscount) -> DiscountRule:
+def _parse_conditions(request: schemas.SetDiscount) -> DiscountRule:
     """Parse the discount's scope and end date. Raises InvalidInputError."""
     min_quantity, last_day = request.min_quantity.strip(), request.until.strip()
     if min_quantity and not _QUANTITY_PATTERN.fullmatch(min_quantity):
@@ -143,8 +138,8 @@ def _validate_discount(context: NodeContext, rule: DiscountRule) -> None:
         raise InvalidInputError("The discount end date is in the past. Choose a later date.")
 
 
-def _build_view(seller: bytes, rule: DiscountRule, catalog: CatalogReader, now_ms: int) -> DiscountView:
-    return DiscountView(
+def _build_view(seller: bytes, rule: DiscountRule, catalog: CatalogReader, now_ms: int) -> schemas.DiscountView:
+    return schemas.DiscountView(
         name=rule["name"],
         seller=catalog.get_named_member(seller),
         audience=rule["audience"],
@@ -163,8 +158,68 @@ def _build_view(seller: bytes, rule: DiscountRule, catalog: CatalogReader, now_m
     )
 
 
+# This member's discount codes
+
+
+def set_discount_code(
+    tx: Transaction, context: NodeContext, request: schemas.SetDiscountCode
+) -> schemas.DiscountCodeView:
+    """Create or replace a discount code. Raises InvalidInputError."""
+    code = normalize_code(request.code) or b32encode(context.env.random_bytes(10))[:10].decode()
+    if not re.match(codes.CODE_PATTERN, code):
+        raise InvalidInputError("Use up to 40 letters from A to Z, digits and hyphens.").for_field("code")
+    if (existing := codes.load_code(tx, code)) and not request.replace:
+        raise InvalidInputError("This code exists already. Edit it, or choose another.").for_field("code")
+    if not existing and len(codes.list_codes(tx)) >= MAX_CODES:
+        raise InvalidInputError("You already have the maximum of {limit} discounts. Remove one first.", limit=MAX_CODES)
+    currency = context.config.currency
+    discount_bp = parse_percentage(request.percent or "0", "percent")
+    amount_minor = parse_price_input(request.amount or "0", currency, "amount")
+    if bool(discount_bp) == bool(amount_minor):
+        raise InvalidInputError("Enter either a percentage or an amount.").for_field("percent")
+    if request.max_uses is not None and not 1 <= request.max_uses <= 10**9:
+        raise InvalidInputError("Enter a number from 1 to {maximum}.", maximum=10**9).for_field("max_uses")
+    period_ms = parse_period_ms(request.first_day, request.last_day, context.config.zone, context.env.now_ms())
+    minimum_minor = parse_price_input(request.minimum or "0", currency, "minimum")
+    terms = codes.CodeTerms(code, discount_bp, amount_minor, minimum_minor, currency, *period_ms)
+    own = codes.OwnCode(derive_code_key(code, context.member_id), terms, request.max_uses)
+    codes.save_code(tx, context, own)
+    return _build_code_view(tx, context, own)
+
+
+def remove_discount_code(
+    tx: Transaction, context: NodeContext, request: schemas.RemoveDiscountCode
+) -> schemas.DiscountCodeView:
+    """Withdraw a discount code. Raises NotFoundError."""
+    if (own := codes.load_code(tx, normalize_code(request.code))) is None:
+        raise NotFoundError("There is no discount named '{name}'.", name=truncate_input(request.code))
+    codes.delete_code(tx, context, own)
+    return _build_code_view(tx, context, own)
+
+
+def list_discount_codes(
+    tx: Transaction, context: NodeContext, _: schemas.ListDiscountCodes
+) -> schemas.DiscountCodeList:
+    """Return this member's discount codes."""
+    return schemas.DiscountCodeList([_build_code_view(tx, context, own) for own in codes.list_codes(tx)])
+
+
+def _build_code_view(tx: Transaction, context: NodeContext, own: codes.OwnCode) -> schemas.DiscountCodeView:
+    terms = own.terms
+    amount, minimum = (
+        PriceSchema.from_minor(minor, terms.currency) if minor else None
+        for minor in (terms.amount_minor, terms.minimum_minor)
+    )
+    days = format_period(terms.from_ms, terms.until_ms, context.config.zone)
+    use_count = tx.orders.count_discount_uses(terms.code)
+    return schemas.DiscountCodeView(terms.code, terms.discount_bp, amount, minimum, *days, own.max_uses, use_count)
+
+
 OPERATIONS = (
-    mutation(SetDiscount, set_discount),
-    mutation(RemoveDiscount, remove_discount),
-    query(ListDiscounts, list_discounts),
+    mutation(schemas.SetDiscount, set_discount),
+    mutation(schemas.RemoveDiscount, remove_discount),
+    query(schemas.ListDiscounts, list_discounts),
+    mutation(schemas.SetDiscountCode, set_discount_code),
+    mutation(schemas.RemoveDiscountCode, remove_discount_code),
+    query(schemas.ListDiscountCodes, list_discount_codes),
 )

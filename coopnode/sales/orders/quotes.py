@@ -33,12 +33,7 @@ from coopnode.protocol.orders.bodies import (
 )
 from coopnode.protocol.orders.events import ShippingKind
 from coopnode.protocol.orders.models import sum_by_sku
-from coopnode.protocol.orders.totals import (
-    TaxCategory,
-    compute_total,
-    is_deposit,
-    list_quoted_lines,
-)
+from coopnode.protocol.orders.totals import TaxCategory, compute_total, is_deposit, list_quoted_lines
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 
 PICKUP_METHOD_NAME = "pick-up"
@@ -135,13 +130,8 @@ def compute_quote(
                     line["commission_bp"] = rate_bp
                 lines += [line, *deposit]
     commission = referral if any("commission_bp" in quoted for quoted in lines) else None
-    return QuoteDraft(
-        currency,
-        tuple(lines),
-        tuple(unavailable),
-        tuple(list_shipping_methods(terms, request, lines, currency)),
-        commission,
-    )
+    methods = list_shipping_methods(terms, request, lines, currency)
+    return QuoteDraft(currency, tuple(lines), tuple(unavailable), tuple(methods), commission)
 
 
 def _fit_quantity(

@@ -25,10 +25,7 @@ from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import ACCOUNT_SAVED, flash
 from coopnode.web.rendering.headers import download_response
-from coopnode.web.request_bodies import (
-    MAX_BODY_BYTES,
-    read_posted_form,
-)
+from coopnode.web.request_bodies import MAX_BODY_BYTES, read_posted_form
 from coopnode.web.shop.account.saved_pages import parse_address, to_address_fields
 from coopnode.web.shop.account.session import ACCOUNT_PATH, SIGN_IN_PATH, BuyerAuth
 
@@ -135,10 +132,8 @@ def create_cost_center_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     """Return the routes of the list of cost centers."""
 
     def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, request: web.Request) -> Json:
-        centers, name = (
-            tx.table(CompanyTable).list_cost_centers(access.company.account_id),
-            request.query.get("edit", ""),
-        )
+        centers = tx.table(CompanyTable).list_cost_centers(access.company.account_id)
+        name = request.query.get("edit", "")
         budget = "" if (minor := centers.get(name)) is None else format_amount(minor, access.company.currency)
         return {"cost_centers": centers, "form": {"name": name, "budget": budget}}
 

@@ -1,4 +1,4 @@
-"""Export orders as CSV, with one row for each order line and one for shipping at each tax rate."""
+"""Export orders as a pick list, or as CSV with one row for each order line and one for shipping at each tax rate."""
 
 from __future__ import annotations
 
@@ -16,19 +16,17 @@ from coopnode.common.text import escape_csv_formula
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import query
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.decimals import PRICE_PLACES, round_to_places
+from coopnode.protocol.decimals import PRICE_PLACES, decode_decimal, round_to_places
 from coopnode.protocol.orders.models import OrderState
-from coopnode.protocol.orders.totals import TaxCategory, TaxRate, is_tax_included
-from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.protocol.orders.totals import TaxCategory, TaxRate, is_deposit, is_tax_included
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.orders import rpc_schemas as schemas
+from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.orders.operations import MAX_ORDER_ROWS, build_order_filter, load_order
-from coopnode.sales.orders.rpc_schemas import (
-    ExportOrders,
-    ListOrders,
-    OrderCsvBatch,
-)
 from coopnode.sales.payments.status import mark_overdue
+from coopnode.sales.shipping.delivery_days import get_delivery_day
 from coopnode.storage import Transaction
-from coopnode.storage.tables.orders import OrderRow
+from coopnode.storage.tables.orders import OrderFilter, OrderRow
 
 UTF8_BOM = "\ufeff"
 """Without it, Excel decodes the file with the legacy system encoding."""
@@ -43,10 +41,10 @@ SHIPPING_SKU, DISCOUNT_SKU = "shipping", "discount"
 """Placeholder SKUs for the rows that are not goods."""
 
 
-def export_orders(tx: Transaction, context: NodeContext, request: ExportOrders) -> OrderCsvBatch:
+def export_orders(tx: Transaction, context: NodeContext, request: schemas.ExportOrders) -> schemas.OrderCsvBatch:
     """Export one batch of orders as CSV, oldest first."""
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
-    filters = convert(request, ListOrders, from_attributes=True)
+    filters = convert(request, schemas.ListOrders, from_attributes=True)
     order_filter = build_order_filter(tx, catalog, filters, context.env.now_ms())
     limit = max(0, min(request.limit, MAX_ORDER_ROWS))
     order_rows = tx.orders.search(order_filter, limit, max(0, request.offset), sort="date")
@@ -64,7 +62,7 @@ def export_orders(tx: Transaction, context: NodeContext, request: ExportOrders) 
             (*cells, numbers, purchase_order, payment)
             for cells in _iter_csv_rows(order_row, order, catalog, context.config.zone)
         )
-    return OrderCsvBatch(len(order_rows), output.getvalue())
+    return schemas.OrderCsvBatch(len(order_rows), output.getvalue())
 
 
 def _iter_csv_rows(
@@ -72,13 +70,8 @@ def _iter_csv_rows(
 ) -> Iterator[tuple[str, ...]]:
     date = datetime.fromtimestamp(order_row.created_at_ms / 1_000, zone).strftime("%Y-%m-%d")
     member = catalog.get_member_name(order_row.member_id)
-    order_cells = (
-        order_row.number,
-        date,
-        order_row.display_status,
-        escape_csv_formula(order_row.customer or member),
-        escape_csv_formula(member),
-    )
+    names = map(escape_csv_formula, (order_row.customer or member, member))
+    order_cells = (order_row.number, date, order_row.display_status, *names)
 
     is_sold, total = order.status not in _UNSOLD_STATUSES, order.total
     for line, priced in zip(order.lines, total.lines, strict=True):
@@ -113,4 +106,35 @@ def _format_tax(tax: TaxRate, tax_included: bool) -> tuple[str, str]:
     return format_tax_rate(tax.rate_bp), "yes" if tax_included else "no"
 
 
-OPERATIONS = (query(ExportOrders, export_orders),)
+# The pick list: what a seller has to take from the shelves for all accepted orders.
+
+
+def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPickList) -> schemas.PickList:
+    """Return the quantity of each product still to be shipped, with the orders that need it, oldest first."""
+    mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
+    order_filter = OrderFilter(OrderSide.SELLER, statuses=(OrderStatus.ACCEPTED.value,))
+    rows = tx.orders.search(order_filter, MAX_ORDER_ROWS, sort="date")
+    items: dict[str, schemas.PickListItem] = {}
+    order_count, dates = 0, set()
+    for row in rows:
+        order = reduce_thread(mailbox.load_thread(row.thread_id))
+        if order is None or "stops" in (order.request or {}):
+            continue
+        day, _hours = get_delivery_day(order)
+        dates.add(day)
+        if request.date not in ("", day):
+            continue
+        order_count += 1
+        buyer = row.customer or catalog.get_member_name(row.member_id)
+        for line in order.lines:
+            if line.unfulfilled > 0 and not is_deposit(line.quoted):
+                sku = line.quoted["sku"]
+                item = items.setdefault(sku, schemas.PickListItem(sku, line.quoted["title"], 0, []))
+                item.quantity = decode_decimal(item.quantity + line.unfulfilled)
+                item.orders.append(schemas.PickListOrder(row.thread_id.hex(), row.number, buyer, line.unfulfilled, day))
+    return schemas.PickList(
+        order_count, sorted(items.values(), key=lambda item: (item.title.casefold(), item.sku)), sorted(dates - {""})
+    )
+
+
+OPERATIONS = (query(schemas.ExportOrders, export_orders), query(schemas.GetPickList, get_pick_list))
