@@ -77,7 +77,7 @@ class ServiceDefinition(Struct, frozen=True):
                 "[Service]",
                 "Type=notify",
                 f"ExecStart={self._render_exec_start()}",
-                "ExecReload=/bin/kill -USR2 $MAINPID",
+                "ExecReload=/bin/sh -c 'kill -USR2 $$MAINPID'",  # a minimal Debian has no /bin/kill
                 *([f"User={self.account}"] if self.account else []),
                 *self._render_passphrase_options(),
                 "# Restart after any exit except `coopnode stop`",
