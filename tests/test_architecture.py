@@ -203,6 +203,12 @@ def test_modules_use_the_same_file_names() -> None:
         assert (ROOT / "tests/unit/modules" / name).is_dir()
 
 
+def test_modules_without_a_switch_never_need_to_be_active() -> None:
+    for name, module in get_modules().items():
+        needs = (module.hooks, module.panels, module.messages, module.is_opt_in, "service" in module.providers)
+        assert module.has_switch or not any(needs), name
+
+
 def test_manifests_list_exactly_the_implemented_hooks() -> None:
     sources = {path: path.read_text("utf-8") for path in (ROOT / "coopnode").rglob("*.py")}
     declared = re.findall(r"@Hook\ndef (\w+)", "".join(sources.values()))

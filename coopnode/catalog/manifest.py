@@ -4,6 +4,6 @@ from coopnode.common.features import Manifest
 
 MANIFEST = Manifest(
     "coopnode.catalog",
-    operations={"categories.operations": ["category"], "places.gazetteer": ["place"]},
+    operations={"categories.operations": ["category"]},
     jobs={"skipped_records": ["record"]},
 )

@@ -49,9 +49,6 @@ MANIFEST = Manifest(
         "treasury": Command(
             "commands.treasury:treasury", "Governance", "View the co-op's fees, contributions and spending."
         ),
-        "verify": Command(
-            "commands.verify:verify", "Governance", "Verify a proof without trusting the node that sent it."
-        ),
         "peers": Command("commands.status:peers", "Network", "List the connected peers."),
         "sync": Command("commands.sync:sync", "Network", "Catch up with connected peers and wait until in sync."),
         "outbox": Command(
@@ -66,7 +63,6 @@ MANIFEST = Manifest(
             "commands.feature:feature", "Administration", "List optional features, and switch them on or off."
         ),
         "user": Command("commands.user:user", "Administration", "Manage who can log in, and read the audit log."),
-        "token": Command("commands.token:token", "Administration", "Manage tokens for the admin API."),
         "webhook": Command(
             "commands.webhook:webhook", "Administration", "Send orders and notifications to other systems."
         ),
@@ -74,18 +70,11 @@ MANIFEST = Manifest(
         "doctor": Command(
             "commands.doctor:doctor", "Administration", "Check this node for problems and suggest fixes."
         ),
-        "https": Command(
-            "commands.https:https", "Administration", "Serve HTTPS with a free certificate that renews itself."
-        ),
-        "service": Command("commands.service:service", "Administration", "Run this node as a systemd service."),
         "backup": Command(
             "commands.backup:backup", "Administration", "Back up this node to a single file, even while it runs."
         ),
         "restore": Command("commands.backup:restore", "Administration", "Restore a backup into a data directory."),
         "key": Command("commands.key:key", "Administration", "Rotate, encrypt and inspect this member's keys."),
         "notify": Command("commands.status:notify", "Administration", "Send a test email."),
-        "place": Command(
-            "commands.place:place", "Administration", "Manage the towns and postal codes that buyers can enter."
-        ),
     },
 )

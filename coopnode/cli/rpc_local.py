@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -23,16 +24,21 @@ from coopnode.common.config import update_setting
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
+from coopnode.common.features import Providers
 from coopnode.common.rpc import ResultT, RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
-from coopnode.core.context import open_context
+from coopnode.core.context import NodeContext, open_context
 from coopnode.governance.members.rpc_schemas import JoinCoop, JoinResult, RecoveredIdentity, RecoverKeys
 from coopnode.inventory import periodic_tasks as inventory_tasks
 from coopnode.node import registry, upgrade_backup
-from coopnode.node.succession import handover
-from coopnode.node.succession.rpc_schemas import JoinSuccessor, PlannedSuccession
 from coopnode.p2p.join import fetch_chain
 from coopnode.storage import Transaction
+from coopnode.storage.tables.predecessors import SCHEDULED_KEY
+
+HANDOVERS = Providers[Callable[[NodeContext], NodeContext]]("handover")
+"""Carries out a scheduled move to another co-op, and returns the new context."""
+OFFLINE_OPERATIONS = Providers[Callable[[NodeContext, Any], object]]("offline_operations")
+"""By the name of an operation that needs more than a transaction, how to run it without a node."""
 
 
 class LocalRpcClient:
@@ -47,7 +53,8 @@ class LocalRpcClient:
         if upgrade_notice:
             output.print_note(upgrade_notice)
         try:
-            self.context = handover.complete_handover(self.context)
+            if self.context.database.read(lambda tx: tx.meta.get(SCHEDULED_KEY)):
+                self.context = HANDOVERS.require("succession")(self.context)
             # As at node startup: publish pending changes now if no peer needs to be consulted.
             self.context.write_offline(self.context.process_pending)
             inventory_tasks.catch_up(self.context)
@@ -60,11 +67,13 @@ class LocalRpcClient:
         local_operations: dict[type[RpcRequest[Any]], Callable[[Any], Any]] = {
             SearchListings: self._search,
             JoinCoop: self._join_coop,
-            JoinSuccessor: self._join_successor,
             RecoverKeys: self._recover_keys,
         }
         run: Callable[[Any], Any] = local_operations.get(type(request)) or self._run_in_transaction
-        operation, actor = registry.find_operation(get_operation_name(type(request))), Actor.for_terminal()
+        name = get_operation_name(type(request))
+        if provider := OFFLINE_OPERATIONS.find(name):
+            run = partial(provider, self.context)
+        operation, actor = registry.find_operation(name), Actor.for_terminal()
         try:
             with actor.perform(request, is_read_only=operation is None or operation.is_read_only):
                 result: ResultT = run(request)
@@ -77,12 +86,6 @@ class LocalRpcClient:
         from coopnode.governance.members import founding
 
         return asyncio.run(founding.join_coop(self.context, request))
-
-    def _join_successor(self, request: JoinSuccessor) -> PlannedSuccession:
-        from coopnode.node.succession import operations as succession
-
-        fetched = asyncio.run(succession.fetch_successor(self.context, request))
-        return self.context.write(succession.join_successor, self.context, *fetched)
 
     def _recover_keys(self, request: RecoverKeys) -> RecoveredIdentity:
         from coopnode.governance.members import keys

@@ -1,4 +1,4 @@
-"""Client for the admin API. Its request and response types are in `coopnode.integrations.schemas`.
+"""Client for the admin API. Its request and response types are in `coopnode.modules.admin_api.schemas`.
 
 client = AdminClient("http://127.0.0.1:8420", token)
 client.adjust_stock({"flour": -2}, idempotency_key="receipt-1042")
@@ -16,11 +16,11 @@ import msgspec
 from coopnode.client.transport import HttpTransport
 from coopnode.common.rpc import ResultT, RpcRequest
 from coopnode.common.schemas import ApiRequest
-from coopnode.integrations import schemas
-from coopnode.integrations.schemas import AdminOrder, AdminProduct, StockLevel
+from coopnode.integrations.schemas import AdminOrder
+from coopnode.modules.admin_api import endpoints, schemas
+from coopnode.modules.admin_api.endpoints import AdminEndpoint
+from coopnode.modules.admin_api.schemas import AdminProduct, StockLevel
 from coopnode.protocol.decimals import Quantity
-from coopnode.web.api.admin import endpoints
-from coopnode.web.api.admin.endpoints import AdminEndpoint
 from coopnode.web.api.endpoints import ResponseT
 
 PageT = TypeVar("PageT", bound=schemas.CursorPage)

@@ -14,6 +14,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, TypeVar
 
+from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 
 if TYPE_CHECKING:
@@ -25,6 +26,7 @@ NamesByFile = Mapping[str, Sequence[str]]
 """What each file defines. Files are named relative to the feature's package, as in "price_lists.operations"."""
 IndexedField = Literal["operations", "messages", "jobs", "hooks"]
 _ROOT = Path(__file__).parents[1]
+_UNTITLED = Message("-")
 
 
 class Command(NamedTuple):
@@ -102,8 +104,8 @@ class Manifest:
 class Module(Manifest):
     """The manifest of an optional feature. `storage.module_states` says when it is enabled and active."""
 
-    title: Message
-    description: Message
+    title: Message = _UNTITLED
+    description: Message = _UNTITLED
     is_opt_in: bool = False
     """Whether its public paths exist only while it is enabled, so that only the operator can bring it into use."""
     entry_routes: Sequence[str] = ()
@@ -132,6 +134,11 @@ class Module(Manifest):
     entry_panels: Sequence[str] = ()
     """The slots that it always fills, with the links and fields through which it is first used."""
 
+    @property
+    def has_switch(self) -> bool:
+        """Whether it is on the Features page. An untitled one is not: it has no hooks, and its menu always shows."""
+        return self.title is not _UNTITLED
+
 
 class Providers(Generic[T]):
     """Named implementations of one kind, such as storage engines. They work whether or not their module is active."""
@@ -150,6 +157,12 @@ class Providers(Generic[T]):
                 provider: T = manifest.load(target)
                 return provider
         return None
+
+    def require(self, name: str) -> T:
+        """Import and return a provider. Raises NodeError if none of that name is installed."""
+        if (provider := self.find(name)) is None:
+            raise NodeError("This installation has no module for '{name}'. Reinstall coopnode.", name=name)
+        return provider
 
     def load_all(self) -> list[T]:
         """Import and return all installed providers."""

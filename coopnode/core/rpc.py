@@ -52,7 +52,7 @@ class RpcOperation:
             raise NodeError("No node is running in {path}. Start it with `coopnode run`.", path=context.data_dir.path)
         if not request.is_binary:
             _validate_storable(request)
-        if not self.is_read_only and (module := find_owner(self.request_type)):
+        if not self.is_read_only and (module := find_owner(self.request_type)) and module.has_switch:
             tx.modules.enable(module)
         return self.handler(tx, context, request)
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from coopnode.catalog.places.rpc_schemas import ImportPlaces
 from coopnode.common.i18n import LANGUAGES
 from coopnode.demo.images import store_illustration
 from coopnode.demo.processes import DemoNode
 from coopnode.demo.shops import POSTAL_AREAS
+from coopnode.modules.places.rpc_schemas import ImportPlaces
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.protocol.catalog.legal_texts import LegalTextKind
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings

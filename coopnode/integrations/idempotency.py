@@ -15,6 +15,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.storage import Transaction
 from coopnode.storage.tables.api_tokens import IdempotencyRecord
 
+IDEMPOTENCY_KEY_PATTERN = "^[!-~]{1,255}$"
 KEY_LIFETIME_MS = 7 * 24 * 3_600_000
 """Long enough for a till that was switched off over a weekend."""
 
@@ -28,9 +29,7 @@ class RequestFingerprint(Struct, frozen=True):
 
 def compute_fingerprint(token_secret: str, key: str, request: bytes) -> RequestFingerprint:
     """Hash an idempotency key and the canonical form of its request. Raises InvalidInputError."""
-    from coopnode.integrations import schemas
-
-    if not re.fullmatch(schemas.IDEMPOTENCY_KEY_PATTERN, key):
+    if not re.fullmatch(IDEMPOTENCY_KEY_PATTERN, key):
         raise InvalidInputError("The Idempotency-Key must be 1 to 255 ASCII characters without spaces, such as a UUID.")
     key_hash = hmac.digest(token_secret.encode(), key.encode(), "sha256")
     return RequestFingerprint(key_hash, hmac.digest(token_secret.encode(), key_hash + request, "sha256"))

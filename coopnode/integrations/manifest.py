@@ -2,4 +2,4 @@
 
 from coopnode.common.features import Manifest
 
-MANIFEST = Manifest("coopnode.integrations", operations={"tokens": ["token"], "webhooks": ["webhook"]})
+MANIFEST = Manifest("coopnode.integrations", operations={"webhooks": ["webhook"]})

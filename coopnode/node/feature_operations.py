@@ -18,8 +18,8 @@ MAX_NAMED_OBLIGATIONS = 20
 
 
 def list_features(tx: Transaction, _context: NodeContext, _request: ListFeatures) -> FeatureList:
-    """Return the installed modules, importing none."""
-    return FeatureList([_build_view(tx, get_modules()[name]) for name in sorted(get_modules())])
+    """Return the installed modules that have a switch, importing none."""
+    return FeatureList([_build_view(tx, module) for _, module in sorted(get_modules().items()) if module.has_switch])
 
 
 def enable_feature(tx: Transaction, _context: NodeContext, request: EnableFeature) -> FeatureView:
@@ -59,7 +59,7 @@ def _list_obligations(tx: Transaction, context: NodeContext, module: Module) -> 
 
 def _require_module(name: str) -> Module:
     module = get_modules().get(name.replace("-", "_"))
-    if module is None:
+    if module is None or not module.has_switch:
         raise NotFoundError(
             "There is no feature named '{name}'. `coopnode feature list` shows them all.", name=truncate_input(name)
         )

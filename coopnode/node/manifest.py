@@ -6,7 +6,6 @@ MANIFEST = Manifest(
     "coopnode.node",
     operations={
         "operations": ["backup", "profile", "publish", "status", "takeover"],
-        "succession.operations": ["coop"],
         "network_operations": ["coop", "https"],
         "feature_operations": ["feature"],
         "job_operations": ["job"],

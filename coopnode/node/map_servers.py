@@ -16,7 +16,7 @@ import msgspec
 from yarl import URL
 
 from coopnode import __version__
-from coopnode.catalog.places.geocoding import DEGREE_E7, FoundPlace
+from coopnode.catalog.geocoding import DEGREE_E7, FoundPlace
 from coopnode.common.environment import Environment
 from coopnode.p2p.peer_client import read_limited_body
 

@@ -25,6 +25,7 @@ from coopnode.accounts.actors import Actor
 from coopnode.catalog.change_feed import ChangeFeed
 from coopnode.catalog.queries import CatalogCache
 from coopnode.catalog.search.indexer import SearchIndexer
+from coopnode.common.config import HTTPS_AUTO
 from coopnode.common.inline_work import InlineRunner
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.common.rpc import RpcRequest, get_operation_name
@@ -37,8 +38,8 @@ from coopnode.core.supervision import TaskWork, cancel_tasks, contain_errors, id
 from coopnode.inventory import image_gc
 from coopnode.inventory.periodic_tasks import run_inventory_tasks
 from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
+from coopnode.node.https.certificates import CERTIFICATES, NodeCertificates
 from coopnode.node.https.domains import ServedDomains
-from coopnode.node.https.manager import CertificateManager
 from coopnode.node.job_runner import JobRunner
 from coopnode.node.map_servers import Geocoder
 from coopnode.node.module_services import ModuleServices
@@ -123,7 +124,8 @@ class NodeRuntime:
         self.clock_monitor = peer_clocks.ClockMonitor(self, self.gossiper)
         self.geocoder = Geocoder(context.env)
         self.jobs = JobRunner(self, get_job_kind)
-        self.certificates = CertificateManager(context.data_dir, context.config, context.env, tasks=context.tasks)
+        manager_type = CERTIFICATES.require("https") if context.config.https == HTTPS_AUTO else NodeCertificates
+        self.certificates = manager_type(context.data_dir, context.config, context.env, tasks=context.tasks)
         self.catalog_cache = CatalogCache(lambda: self.indexer.index.unranked_count)
         self.services = ModuleServices(self)
         self.domains = ServedDomains(self.services, self.certificates, is_hosted=bool(context.config.hosting_url))

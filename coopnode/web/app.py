@@ -38,7 +38,7 @@ from coopnode.web.middleware.peer_only import peer_only_middleware
 from coopnode.web.middleware.plain_http import MONITORING_PATHS, create_plain_http_middleware
 from coopnode.web.middleware.rate_limit import get_client_address
 from coopnode.web.monitoring import endpoints
-from coopnode.web.monitoring.metrics import MetricsCollector
+from coopnode.web.monitoring.metrics import METRICS_KEY, MetricsCollector
 from coopnode.web.monitoring.readiness import READINESS_KEY, ReadinessChecker
 from coopnode.web.monitoring.request_metrics import RequestMetrics
 from coopnode.web.request_bodies import (
@@ -57,7 +57,6 @@ if TYPE_CHECKING:
     from coopnode.web.control_operations import ControlOperations
 
 SUBSCRIBER_CHECK_INTERVAL_S = 5.0
-METRICS_KEY = web.AppKey("metrics", MetricsCollector)
 TUNNEL_APP_KEY = web.AppKey("tunnel_app", web.Application)
 TUNNEL_SERVER_KEY = web.AppKey("tunnel_server", tunnel_server.TunnelServer)
 
@@ -99,7 +98,7 @@ def create_app(node: NodeRuntime) -> web.Application:
     app.cleanup_ctx.append(partial(request_metrics.lag_monitor_context, node.context.tasks))
     app[METRICS_KEY], app[TUNNEL_APP_KEY], app[fair_queue.SEARCH_LIMIT_KEY] = metrics, tunnel_app, search_limit
     app.router.add_get(CHANNEL_PATH, _create_channel_handler(node))
-    app.router.add_routes(endpoints.create_routes(node, readiness, metrics))
+    app.router.add_routes(endpoints.create_routes(readiness))
     route_groups.add_route_groups(app, tunnel_app, services)
     return app
 

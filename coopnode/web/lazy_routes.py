@@ -32,6 +32,8 @@ class LazyRoutes(web.AbstractResource):
         self._prefixes = re.compile("|".join(map(re.escape, prefixes)).replace(r"\*", "[^/]+").replace(r"\$", "$"))
         roots = (root for root in ("/admin", "/api") if all(re.match(f"{root}[/$]", path) for path in prefixes))
         self._section = next(roots, "/")
+        if len(prefixes) == 1 and re.fullmatch(r"[^*]+[/$]", prefixes[0]):
+            self._section = prefixes[0][:-1]
         self._create_routes, self._condition = create_routes, condition
         self._router: web.UrlDispatcher | None = None
 

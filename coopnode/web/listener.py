@@ -24,7 +24,7 @@ from coopnode.common.config import HTTPS_AUTO, NodeConfig
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
-from coopnode.node.https.manager import CertificateManager
+from coopnode.node.https.certificates import NodeCertificates
 from coopnode.web.middleware import socket_filter
 from coopnode.web.middleware.connection_limits import CONNECTION_LIMITER_KEY
 from coopnode.web.middleware.connection_pacing import AcceptQueue
@@ -126,7 +126,7 @@ class PublicListener:
         self._serving_sockets: list[socket.socket] = []
         """The runner's copies of the same sockets."""
 
-    async def open_from_config(self, context: NodeContext, certificates: CertificateManager) -> str:
+    async def open_from_config(self, context: NodeContext, certificates: NodeCertificates) -> str:
         """Listen on the configured address, and on the HTTP and HTTPS ports if HTTPS is on. Returns the main URL.
 
         If the configured port is 0, the port from the last run is reused when free, so that peers can still find this
@@ -166,7 +166,7 @@ class PublicListener:
         url_host = f"[{address[0]}]" if ":" in str(address[0]) else address[0]
         return f"http://{url_host}:{address[1]}"
 
-    async def _open_https(self, config: NodeConfig, certificates: CertificateManager) -> None:
+    async def _open_https(self, config: NodeConfig, certificates: NodeCertificates) -> None:
         """Open the HTTP and HTTPS ports. A failure is only reported, since the node can still dial its peers."""
         assert self._runner.server is not None
         max_handshakes = self._runner.app[CONNECTION_LIMITER_KEY].max_total // 4

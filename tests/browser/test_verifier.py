@@ -10,11 +10,11 @@ from typing import Any
 import pytest
 from playwright.async_api import Browser, Page, Route, expect
 
+from coopnode.modules.verifier import page as verifier
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, TESTIMONIAL
 from coopnode.protocol.goal_rooms import testimonial as room_testimonial
 from coopnode.protocol.messaging.messages import make_party_id
-from coopnode.web import verifier
 from tests.browser.conftest import INSECURE_HOST
 from tests.unit.protocol.offer_cases import OfferCase, offer_cases
 from tests.unit.web.harness import LocalCoop, Record, RunningNode, listing_record, running_node, stock_record

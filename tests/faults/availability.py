@@ -25,7 +25,7 @@ from typing import Any
 
 import aiohttp
 
-from coopnode.node.systemd import RESTART_DELAY_S
+from coopnode.modules.systemd.units import RESTART_DELAY_S
 from tests.e2e.shop_process import ShopProcess, wait_until, write_stock_csv
 from tests.e2e.socket_activation import SocketActivatedShop
 from tests.faults.suite import GuaranteeResult, SuiteBudget

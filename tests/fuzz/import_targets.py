@@ -17,26 +17,27 @@ from unittest.mock import patch
 from xml.etree.ElementTree import Element, SubElement
 
 from coopnode.common.errors import ParseError
-from coopnode.inventory.importers import archives, spreadsheets
+from coopnode.inventory.importers import archives
 from coopnode.inventory.importers import reader as import_reader
 from coopnode.inventory.importers.archives import ArchiveSource
 from coopnode.inventory.importers.column_mapping import suggest_mapping, validate_mapping
 from coopnode.inventory.importers.csv_reader import open_csv
 from coopnode.inventory.importers.file_type import ImportSource
 from coopnode.inventory.importers.formats.ndjson import NdjsonSource
-from coopnode.inventory.importers.html_tables import open_html_table
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.json_reader import open_json
 from coopnode.inventory.importers.models import BadRow, ImportFormat, ReadContext, RowResult
 from coopnode.inventory.importers.patches import encode_rows
 from coopnode.inventory.importers.reader import FORMATS
-from coopnode.inventory.importers.record_files import RecordSource, open_records
 from coopnode.inventory.importers.tables import RawRow, TableHeader, TableSource, UnknownColumnsError
-from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, open_xml
 from coopnode.modules.feeds import connectors
 from coopnode.modules.feeds.connector_protocol import FeedRequest, FeedResponse, with_retries
 from coopnode.modules.feeds.http_client import FeedHttpClient
 from coopnode.modules.feeds.models import build_feed_config
+from coopnode.modules.formats.readers import spreadsheets
+from coopnode.modules.formats.readers.html_tables import open_html_table
+from coopnode.modules.formats.readers.json_reader import open_json
+from coopnode.modules.formats.readers.record_files import RecordSource, open_records
+from coopnode.modules.formats.readers.xml_reader import XmlRecord, XmlSource, open_xml
 from coopnode.protocol.limits import KIB
 from tests.fuzz import spreadsheet_worker
 from tests.fuzz.input_targets import EXPECTED_ERRORS, ROOT, decode_text, make_seeds, write_scratch_file

@@ -14,7 +14,7 @@ import sys
 from functools import cache
 from pathlib import Path
 
-from coopnode.inventory.importers import spreadsheet_worker
+from coopnode.modules.formats.readers import spreadsheet_worker
 from coopnode.protocol.limits import KIB
 
 MAX_MEMORY_BYTES = 96 * KIB * KIB

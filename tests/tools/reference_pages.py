@@ -16,8 +16,8 @@ import click
 from coopnode import __version__
 from coopnode.cli import main
 from coopnode.common.config import SETTINGS
-from coopnode.web.api.openapi import build_openapi
-from coopnode.web.api.reference import escape_html, format_table, render_markdown
+from coopnode.modules.api_docs.openapi import build_openapi
+from coopnode.modules.api_docs.reference import escape_html, format_table, render_markdown
 from coopnode.web.app import create_app
 
 

@@ -96,7 +96,6 @@ ERROR_SOURCES = (
     "coopnode/governance/public_views.py",
     "coopnode/governance/service.py",
     "coopnode/integrations/names.py",
-    "coopnode/integrations/tokens.py",
     "coopnode/integrations/webhooks.py",
     "coopnode/inventory",
     "coopnode/catalog/member_names.py",
@@ -107,7 +106,6 @@ ERROR_SOURCES = (
     "coopnode/node/scheduled_backups.py",
     "coopnode/node/settings.py",
     "coopnode/node/setup",
-    "coopnode/node/succession",
     "coopnode/p2p/join.py",
     "coopnode/sales",
     "coopnode/treasury",
@@ -116,12 +114,11 @@ ERROR_SOURCES = (
     "coopnode/web/middleware",
     "coopnode/web/rendering",
     "coopnode/web/services",
-    "coopnode/web/setup",
     "coopnode/web/shop",
     "coopnode/web/static_files.py",
 )
 """Modules whose errors can appear on a web page. Errors are raised in English and translated on display."""
-TERMINAL_ONLY = re.compile(r"/modules/(hub/|simulator/|.*/(cli|api)[/.])")
+TERMINAL_ONLY = re.compile(r"/modules/(admin_api/handlers|hub/|simulator/|.*/(cli|api)[/.])")
 """The files of modules whose errors appear on no page."""
 TRANSLATED_LANGUAGES = [name for name in LANGUAGES if name != ENGLISH]
 MessageId = str | tuple[str, str]

@@ -17,10 +17,10 @@ from hashlib import sha256
 from pathlib import Path
 from typing import NamedTuple
 
-from coopnode.catalog.search.change_poller import get_changes_since
 from coopnode.catalog.search.index import INDEX_FORMAT
 from coopnode.catalog.search.stock_bitmap import MemberStockSet, StockBitmap
 from coopnode.catalog.skipped_records import SkippedRecords
+from coopnode.p2p.sync.deltas import get_changes_since
 from coopnode.protocol.catalog import head, records
 from coopnode.protocol.catalog.head import StreamId, StreamVersion
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, STOCK

@@ -6,10 +6,11 @@ import click
 from msgspec.structs import asdict
 
 from coopnode.cli import output
-from coopnode.cli.commands import members, successor
+from coopnode.cli.commands import members
 from coopnode.cli.context import CliContext, add_command, json_option, pass_state, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.common.errors import NodeError
+from coopnode.common.features import Providers
 from coopnode.governance.members import rpc_schemas
 from coopnode.governance.procedure.rpc_schemas import ResignOffice
 from coopnode.node.rpc_schemas import SnapshotDatabase
@@ -132,7 +133,7 @@ for command in (
     members.attest_member,
     members.leave_coop,
     members.reconvene,
-    successor.successor,
+    *Providers[click.Command]("coop_commands").load_all(),
 ):
     coop.add_command(command)
 

@@ -8,6 +8,7 @@ import socket
 import sys
 import threading
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
@@ -27,6 +28,7 @@ from coopnode.cli.context import (
 from coopnode.cli.rpc_client import connect
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
+from coopnode.common.features import Providers
 from coopnode.common.garbage_collector import loading_modules
 from coopnode.node.control_client import SocketRpcClient
 from coopnode.node.rpc_schemas import RestartNode, StopNode
@@ -37,6 +39,9 @@ if TYPE_CHECKING:
     from coopnode.web.listener import PublicListener
 
 STOP_TIMEOUT_S = 60.0
+SETUP = Providers[Callable[[DataDirectory, "NodeConfig", str | None, Callable[[], None]], "PublicListener | None"]](
+    "setup"
+)
 
 
 @click.command()
@@ -129,21 +134,12 @@ def _prepare_start(data_dir: DataDirectory) -> str | None:
 
 def _run_setup(data_dir: DataDirectory, config: NodeConfig) -> PublicListener | None:
     """Serve the setup wizard until it is finished or stopped."""
-    import asyncio
-
-    from coopnode.common.environment import Environment
-    from coopnode.node.setup.builder import NodeBuilder
-    from coopnode.web.setup.server import serve_setup
 
     def report_ready() -> None:
         print_setup_links(data_dir)
         _notify_ready()
 
-    data_dir.check_accessible()
-    data_dir.create()
-    with data_dir.lock():
-        builder = NodeBuilder(data_dir, Environment(), read_passphrase_from_env() or None)
-        return asyncio.run(serve_setup(builder, config, report_ready))
+    return SETUP.require("wizard")(data_dir, config, read_passphrase_from_env() or None, report_ready)
 
 
 def print_setup_links(data_dir: DataDirectory) -> bool:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import replace
 from pathlib import Path
 
 from coopnode.common.errors import InvalidInputError
@@ -13,7 +12,6 @@ from coopnode.common.i18n import Message
 from coopnode.inventory.importers.column_names import normalize_name
 from coopnode.inventory.importers.file_type import open_source
 from coopnode.inventory.importers.models import BadRow
-from coopnode.inventory.importers.spreadsheets import SpreadsheetTable
 from coopnode.inventory.importers.tables import (
     HeaderPredicate,
     TableSource,
@@ -47,10 +45,7 @@ def open_table(path: Path, is_known_header: HeaderPredicate) -> Iterator[TableSo
         source = open_source(path, is_known_header)
         if not isinstance(source, TableSource):
             raise InvalidInputError("{name} is not a table. Save it as CSV.", name=path.name)
-        if isinstance(source, SpreadsheetTable):  # one whole sheet, because nobody is asked about additions or gaps
-            source.sheets[first := min(source.used)].hidden_rows.clear()
-            source = replace(source, used={first: source.parsed_header})
-        yield source
+        yield source.select_first_sheet()  # nobody is asked about additions or gaps
     except UnreadableFileError as error:
         raise InvalidInputError(error.message) from error
 

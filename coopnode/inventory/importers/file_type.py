@@ -3,24 +3,18 @@
 from __future__ import annotations
 
 import codecs
+from collections.abc import Callable
 from pathlib import Path
-from typing import NoReturn
+from typing import NoReturn, Protocol
 
+from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers import archives
 from coopnode.inventory.importers.archives import ArchiveSource
 from coopnode.inventory.importers.csv_reader import count_lines, open_csv
 from coopnode.inventory.importers.formats.ndjson import NdjsonSource
-from coopnode.inventory.importers.html_tables import open_html_table
-from coopnode.inventory.importers.json_reader import JsonSource, open_json
-from coopnode.inventory.importers.record_files import RecordSource, open_records
-from coopnode.inventory.importers.spreadsheets import open_sheet
 from coopnode.inventory.importers.tables import HeaderPredicate, TableSource, UnreadableFileError
 from coopnode.inventory.importers.unsupported_formats import reject_unsupported_document
-from coopnode.inventory.importers.xml_reader import XmlSource, open_xml
-
-ImportSource = TableSource | XmlSource | JsonSource | NdjsonSource | ArchiveSource | RecordSource
-"""An opened import file. Each has a `path`, and `names` (columns, elements or keys) that identify its format."""
 
 _HEAD_BYTES = 65_536
 _SPREADSHEET_MAGIC = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
@@ -33,6 +27,24 @@ _UNSUPPORTED_MAGIC: tuple[tuple[bytes, Message], ...] = (
     (b"\x89PNG", Message("is an image, not a product list")),
     (b"\xff\xd8\xff", Message("is an image, not a product list")),
 )
+
+
+class ImportSource(Protocol):
+    """An opened import file."""
+
+    @property
+    def path(self) -> Path:
+        """Where it is."""
+
+    @property
+    def names(self) -> frozenset[str]:
+        """The columns, elements or keys that identify its format."""
+
+
+_TABLE_READERS = Providers[Callable[[Path, HeaderPredicate], TableSource]]("table_readers")
+_MARKUP_READERS = Providers[Callable[[Path, bytes, HeaderPredicate], TableSource | None]]("markup_readers")
+_DOCUMENT_READERS = Providers[Callable[[Path], ImportSource]]("document_readers")
+_RECORD_READERS = Providers[Callable[[Path, bytes], ImportSource | None]]("record_readers")
 
 
 def open_source(path: Path, is_known_header: HeaderPredicate, *, allow_archive: bool = True) -> ImportSource:
@@ -56,16 +68,19 @@ def open_source(path: Path, is_known_header: HeaderPredicate, *, allow_archive: 
         if archives.is_archive(path, head):
             return _open_archive(path, head, is_known_header, allow_archive=allow_archive)
         if head.startswith(_SPREADSHEET_MAGIC):
-            return open_sheet(path, is_known_header)
+            return _TABLE_READERS.require("spreadsheet")(path, is_known_header)
         if not start.startswith(b'{"sku"'):
             reject_unsupported_document(path, start)
         if start.startswith(b"<"):
-            return open_html_table(path, head, is_known_header) or open_xml(path)
+            return _MARKUP_READERS.require("html")(path, head, is_known_header) or _DOCUMENT_READERS.require("xml")(
+                path
+            )
         if start.startswith(b'{"sku"'):
             return NdjsonSource(path)
         if start.startswith((b"{", b"[")):
-            return open_json(path)
-        return open_records(path, head) or open_csv(path, head, is_known_header)
+            return _DOCUMENT_READERS.require("json")(path)
+        records = (open_records(path, head) for open_records in _RECORD_READERS.load_all())
+        return next(filter(None, records), None) or open_csv(path, head, is_known_header)
     except FileNotFoundError as error:
         raise UnreadableFileError("File {path} does not exist. Check the path.", path=path) from error
     except OSError as error:

@@ -174,6 +174,10 @@ class TableSource(ABC):
                 return Message("contains a NUL character; the file may be damaged")
         return None
 
+    def select_first_sheet(self) -> TableSource:
+        """Return one whole sheet, if the file has sheets."""
+        return self
+
 
 def find_header(rows: Sequence[tuple[int, list[str]]], is_known_header: HeaderPredicate) -> TableHeader | None:
     """Return the first recognized header in `rows`, or else the widest row of words above the first amounts."""

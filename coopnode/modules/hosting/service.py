@@ -144,7 +144,7 @@ class HostingService(ModuleService[NodeRuntime]):
         frees_space = decoded_path.endswith(("/remove", "/bulk/delete"))
         if request.method == "POST" and decoded_path.startswith(_UPLOAD_PATHS) and not frees_space:
             await asyncio.to_thread(self._disk_quota.check, tenant, self.node.context.env.monotonic_ms())
-        from coopnode.web.admin import tenant_export
+        from coopnode.modules.hosting import tenant_export
 
         try:
             async with (

@@ -19,7 +19,8 @@ from coopnode.governance.members.rpc_schemas import JoinCoop, RecoverySheet
 from coopnode.modules.hosting import applications
 from coopnode.modules.hosting.service import HostingService
 from coopnode.modules.hosting.tenants import HostedTenant, TenantRegistry
-from coopnode.node.setup.builder import NodeBuilder
+from coopnode.modules.setup_wizard import wizard
+from coopnode.modules.setup_wizard.builder import NodeBuilder
 from coopnode.node.setup.draft import SetupDraft
 from coopnode.protocol.governance.invitation import format_invitation, parse_invitation
 from coopnode.web.admin import joining
@@ -29,7 +30,6 @@ from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
 from coopnode.web.services.container import WebServices
-from coopnode.web.setup import wizard
 
 PATH = "/join/{token:[0-9a-f]{32}}"
 

@@ -13,7 +13,7 @@ from coopnode.common.data_dir import write_durably
 from coopnode.common.i18n import Message
 from coopnode.core.supervision import contain_errors, idle
 from coopnode.node.https import addresses
-from coopnode.node.https.manager import CertificateManager
+from coopnode.node.https.certificates import NodeCertificates
 from coopnode.node.https.models import CertificateState, DomainState, DomainStatus
 from coopnode.node.module_services import ModuleServices
 
@@ -23,7 +23,7 @@ UPDATE_INTERVAL_S = 3.0
 class ServedDomains:
     """Follows `ModuleService.list_domains`. A domain belongs to the first service that lists it."""
 
-    def __init__(self, services: ModuleServices, certificates: CertificateManager, *, is_hosted: bool) -> None:
+    def __init__(self, services: ModuleServices, certificates: NodeCertificates, *, is_hosted: bool) -> None:
         self._services, self._certificates, self._is_hosted = services, certificates, is_hosted
         self._reports: dict[Path, dict[str, DomainStatus]] = {}
 

@@ -13,8 +13,8 @@ from coopnode.common.config import HTTPS_AUTO
 from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import cancel_tasks, idle
-from coopnode.p2p.reachability.port_mapper import PortMapper
-from coopnode.p2p.reachability.service import derive_pcp_nonce, has_public_address
+from coopnode.p2p.reachability.router import PORT_MAPPERS, ForwardedPort
+from coopnode.p2p.reachability.service import has_public_address
 
 CHALLENGE_PORT, DEFAULT_HTTPS_PORT = 80, 443
 """An authority always validates HTTP-01 challenges on port 80 (RFC 8555, 8.3)."""
@@ -29,12 +29,12 @@ class RouterPorts:
     def __init__(self, context: NodeContext, on_address: Callable[[IPv4Address], None]) -> None:
         self._on_address, self._supervisor = on_address, context.tasks
         config = context.config
-        self._mappers: list[PortMapper] = []
+        self._mappers: list[ForwardedPort] = []
         self._tasks: list[asyncio.Task[None]] = []
         if config.https == HTTPS_AUTO and config.port_mapping == "on" and not has_public_address(socket.AF_INET):
             public_port = urlsplit(config.public_url).port or DEFAULT_HTTPS_PORT
             self._mappers = [
-                PortMapper(port, derive_pcp_nonce(context), context.env, required_port=external_port)
+                PORT_MAPPERS.require("port_mapping")(context, port, external_port)
                 for port, external_port in ((config.http_port, CHALLENGE_PORT), (config.https_port, public_port))
             ]
         self._first_requests: list[asyncio.Task[float]] = []
@@ -60,7 +60,7 @@ class RouterPorts:
         if not keep_mappings:
             await asyncio.gather(*(mapper.close() for mapper in self._mappers))
 
-    async def _keep_mapped(self, mapper: PortMapper, first_request: asyncio.Task[float]) -> None:
+    async def _keep_mapped(self, mapper: ForwardedPort, first_request: asyncio.Task[float]) -> None:
         has_failed = first_request.done() and first_request.exception() is not None
         delay_s = await (mapper.refresh() if has_failed else first_request)
         while True:

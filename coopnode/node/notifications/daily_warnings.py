@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from coopnode.common.i18n import _, format_datetime
 from coopnode.core.context import NodeContext
-from coopnode.node.https.manager import CertificateManager
+from coopnode.node.https.certificates import NodeCertificates
 from coopnode.node.https.models import CertificateState
 from coopnode.node.notifications.channels import OutgoingNotification
 from coopnode.node.scheduled_backups import BackupScheduler
@@ -14,7 +14,7 @@ from coopnode.storage.tables.notifications import DeliveryChannel
 
 
 def get_certificate_warnings(
-    certificates: CertificateManager, tx: Transaction, context: NodeContext, url: str, channel: DeliveryChannel
+    certificates: NodeCertificates, tx: Transaction, context: NodeContext, url: str, channel: DeliveryChannel
 ) -> list[OutgoingNotification]:
     """Return today's warning if there is a problem and the warning has not been sent."""
     status, notification_id = certificates.status, f"{context.env.now_ms() // DAY_MS}.certificate"

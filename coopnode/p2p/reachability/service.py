@@ -8,7 +8,6 @@ checked, so a co-op on one machine or one LAN sends no dial-backs.
 from __future__ import annotations
 
 import asyncio
-import hashlib
 import logging
 import socket
 from collections.abc import Awaitable, Callable, Sequence
@@ -18,7 +17,6 @@ from urllib.parse import urlsplit
 from msgspec import Struct
 
 from coopnode.common.i18n import Message
-from coopnode.core.context import NodeContext
 from coopnode.core.supervision import contain_errors, idle
 from coopnode.p2p.address_policy import (
     AddressKind,
@@ -33,9 +31,7 @@ from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.gossip_service import GossipService
 from coopnode.p2p.host import PeerHost
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
-from coopnode.p2p.reachability.gateway import get_source_address
-from coopnode.p2p.reachability.pcp import NONCE_BYTES
-from coopnode.p2p.reachability.port_mapper import POLL_INTERVAL_S, PortMapper
+from coopnode.p2p.reachability.router import POLL_INTERVAL_S, PORT_MAPPERS, ForwardedPort, get_source_address
 from coopnode.p2p.reachability.status import ReachabilityStatus
 from coopnode.protocol.p2p.dial_back import DialBackOutcome, DialBackVerdict, tally_outcomes
 from coopnode.storage import StorageUnavailableError
@@ -93,7 +89,7 @@ class ReachabilityService:
         self._announced_urls: list[str] = []
         self._invitation_urls: Sequence[str] = ()
         self._checks: dict[str, UrlCheck] = {}
-        self._mapper: PortMapper | None = None
+        self._mapper: ForwardedPort | None = None
         self._router_address: IPv4Address | None = None
         self._has_searched = asyncio.Event()
         """Set once the first search for addresses has ended."""
@@ -242,7 +238,7 @@ class ReachabilityService:
     async def _search_addresses(self) -> None:
         """Keep the discovered URLs current. Returns at once if the settings leave nothing to discover."""
         if self._context.config.uses_port_mapping:
-            self._mapper = PortMapper(self._port, derive_pcp_nonce(self._context), self._context.env)
+            self._mapper = PORT_MAPPERS.require("port_mapping")(self._context, self._port, None)
         while self._should_search:
             delay_s, urls = POLL_INTERVAL_S, self._find_public_urls()
             if self._mapper is not None and not has_public_address(socket.AF_INET):
@@ -345,11 +341,6 @@ class ReachabilityService:
                 url=url,
             )
         return Message("Other members cannot reach this node at {url}. Check the firewall and the router.", url=url)
-
-
-def derive_pcp_nonce(context: NodeContext) -> bytes:
-    """Return this node's PCP nonce. It survives a crash, so the next run can take over the mappings."""
-    return hashlib.sha256(b"coopnode/pcp-nonce" + context.keys.signing_seed).digest()[:NONCE_BYTES]
 
 
 def has_public_address(family: socket.AddressFamily) -> bool:

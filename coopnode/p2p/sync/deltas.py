@@ -15,8 +15,9 @@ from collections.abc import Container
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.p2p.sync.retention import get_wanted_collections
 from coopnode.protocol.catalog import chunks
+from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.chunks import DeltaSummary
-from coopnode.protocol.catalog.head import SignedHead, StreamId
+from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY
 from coopnode.protocol.encoding import decode, encode, inflate
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -24,6 +25,7 @@ from coopnode.protocol.limits import MAX_DELTA_BYTES, MIB
 from coopnode.protocol.p2p.catalog_sync import TrieSync
 from coopnode.protocol.p2p.messages import TrieRequest
 from coopnode.storage import Transaction
+from coopnode.storage.tables.catalogs import StreamState
 from coopnode.storage.trie.collections import CollectionChanges
 
 MAX_INFLATED_DELTA_BYTES = 16 * MIB
@@ -151,3 +153,23 @@ def apply_partial_deltas(tx: Transaction, walk: TrieSync, current: SignedHead, s
     tx.catalogs.discard_staged(stream_state)
     tx.catalogs.delete_deltas(stream_state)  # the stored deltas no longer reach the current head
     return changed, tx.catalogs.set_head(stream_state, walk.head.signed.to_bytes())
+
+
+def get_changes_since(
+    tx: Transaction, stream_state: StreamState, before: StreamVersion
+) -> dict[str, CollectionChanges] | None:
+    """Return a catalog's changes since version *before*, or None if the stored deltas do not reach back to it."""
+    assert stream_state.head is not None
+    current = catalog_head.decode_head(stream_state.head).version
+    deltas = (
+        tx.catalogs.get_delta_chain(stream_state, current.epoch, before.rev) if before.epoch == current.epoch else []
+    )
+    if not deltas or deltas[-1][0] != current.rev:
+        return None
+    changed: dict[str, CollectionChanges] = {}
+    for _, packed in deltas:
+        for name, ops in chunks.decode_delta(inflate_segment(decode(packed, 2 * MAX_DELTA_BYTES))).items():
+            put = {key: value for key, value in ops.items() if value is not None}
+            removed = [key for key, value in ops.items() if value is None]
+            changed.setdefault(name, CollectionChanges()).merge(CollectionChanges(put=put, removed=removed))
+    return changed

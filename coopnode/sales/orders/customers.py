@@ -13,8 +13,8 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
+from coopnode.catalog import geocoding
 from coopnode.catalog.models import SearchLocation
-from coopnode.catalog.places import gazetteer
 from coopnode.catalog.search.seller_ranking_factors import compute_distance_m
 from coopnode.catalog.shipping_terms import normalize_postcode
 from coopnode.common.email_addresses import parse_email
@@ -168,7 +168,7 @@ def is_within_radius(mailbox: MessageBox, order: OrderState, address: PostalAddr
     if method is None or not method.within_m or address is None or "place" not in profile:
         return True
     home = profile["place"]["lat_e7"], profile["place"]["lon_e7"]
-    if place := gazetteer.find_place(mailbox.tx, f"{address.postcode} {address.city}", home):
+    if place := geocoding.find_imported_place(mailbox.tx, f"{address.postcode} {address.city}", home):
         return (
             compute_distance_m(SearchLocation(place.lat_e7, place.lon_e7), home) or 0
         ) <= method.within_m + RADIUS_TOLERANCE_M

@@ -24,6 +24,9 @@ COOP_TABLES = (
 )
 """Tables whose rows have a meaning only in the co-op in which they were written."""
 
+SCHEDULED_KEY = "scheduled_succession"
+"""Key in `meta`: the successor's co-op ID and genesis bundle, and the invitation unless this member founded it."""
+
 
 class PredecessorTable(Table):
     """Access to the `predecessor_files` and `predecessor_members` tables."""

@@ -1,4 +1,4 @@
-"""Admin pages for API tokens and webhooks.
+"""Admin pages for webhooks.
 
 A new secret is shown in the response to its form, never after a redirect, so that it is not stored anywhere.
 """
@@ -18,22 +18,13 @@ from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import REMOVED, flash
 
-TOKENS_PATH, WEBHOOKS_PATH = "/admin/tokens", "/admin/webhooks"
+WEBHOOKS_PATH = "/admin/webhooks"
 _WEBHOOK_QUEUED = flash("webhook_queued", "Queued. Reload this page to see the result in the delivery log.")
 _WEBHOOK_SAVED = flash("webhook_saved", "Webhook saved.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
-    """Return the routes for tokens and webhooks."""
-
-    async def load_tokens(request: web.Request, _form: Form) -> PageValues:
-        """List the API tokens, with a form to create one."""
-        return {"tokens": (await admin.execute(request, rpc_schemas.ListApiTokens())).tokens, "issued": None}
-
-    async def add_token(request: web.Request, form: Form) -> web.StreamResponse:
-        """Create an API token and show it."""
-        issued = await admin.execute(request, parse_form(rpc_schemas.AddApiToken, form))
-        return await tokens.render(request, issued=issued)
+    """Return the routes for webhooks."""
 
     async def load_webhooks(request: web.Request, form: Form) -> PageValues:
         """List the webhooks and their latest deliveries, with a form to add one or to change the one in `edit`."""
@@ -61,10 +52,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         issued = await admin.execute(request, parse_form(rpc_schemas.RotateWebhookSecret, form))
         return await webhooks.render(request, issued=issued)
 
-    tokens = AdminPage(admin, TOKENS_PATH, "admin/tokens.html", load_tokens, inputs=rpc_schemas.AddApiToken)
-    yield tokens.route(rpc_schemas.ListApiTokens)
-    yield tokens.form("", add_token, rpc_schemas.AddApiToken)
-    yield tokens.button("/revoke", rpc_schemas.RevokeApiToken, REMOVED)
     webhooks = AdminPage(admin, WEBHOOKS_PATH, "admin/webhooks.html", load_webhooks, inputs=rpc_schemas.AddWebhook)
     yield webhooks.route(rpc_schemas.ListWebhooks)
     yield webhooks.form("", save_webhook, rpc_schemas.AddWebhook)

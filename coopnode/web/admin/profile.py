@@ -10,8 +10,8 @@ import msgspec
 from aiohttp import web
 
 from coopnode.catalog import opening_hours
+from coopnode.catalog.geocoding import DEGREE_E7, parse_coordinates
 from coopnode.catalog.opening_hours import DAYS
-from coopnode.catalog.places.geocoding import DEGREE_E7, parse_coordinates
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import CoordinatesSchema
 from coopnode.common.errors import InvalidInputError

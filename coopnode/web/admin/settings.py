@@ -18,7 +18,7 @@ from coopnode.common.setting_definitions import SettingSection, SettingValue
 from coopnode.node.backups.status import build_backup_report
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.address_test import run_address_test
-from coopnode.node.https.manager import check_acme_installed
+from coopnode.node.https.certificates import CERTIFICATES
 from coopnode.node.notifications.channels import send_test_notification
 from coopnode.node.rpc_schemas import SnapshotDatabase
 from coopnode.node.runtime import NodeRuntime
@@ -119,11 +119,8 @@ class SettingsPage(Struct, frozen=True):
         return {}
 
     async def _fetch_terms_url(self) -> str:
-        check_acme_installed()
-        from coopnode.node.https.acme_client import fetch_terms_url  # an optional dependency
-
         context = self.admin.node.context
-        return await asyncio.to_thread(fetch_terms_url, context.config.acme_directory_url, context.env)
+        return await asyncio.to_thread(CERTIFICATES.require("https").fetch_terms_url, context.config, context.env)
 
     def _accept_terms(self, terms_url: str, form: Form) -> None:
         node = self.admin.node

@@ -155,12 +155,6 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             etag_suffix=snapshot.etag_suffix,
         )
 
-    async def get_openapi_document(_: web.Request) -> web.Response:
-        """Return the OpenAPI document."""
-        from coopnode.web.api import openapi
-
-        return web.Response(body=openapi.encode_openapi(coopnode.__version__), content_type="application/json")
-
     yield from bind_operation(endpoints.LISTINGS, search_listings)
     yield from bind_operation(endpoints.LISTING, get_listing)
     yield from bind_operation(endpoints.PROVED_LISTINGS, search_with_proofs)
@@ -168,7 +162,6 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     yield from bind_operation(endpoints.MEMBERS, list_members)
     yield from bind_operation(endpoints.MEMBER, get_member)
     yield from bind_operation(endpoints.STATUS, get_status)
-    yield from bind_operation(endpoints.OPENAPI_DOCUMENT, get_openapi_document)
 
 
 async def respond_from_snapshot(

@@ -1,67 +1,30 @@
-"""Liveness, readiness and Prometheus metrics endpoints.
-
-The probes are public, cheap and reveal nothing sensitive. Metrics are limited to direct connections from localhost and
-the `metrics_allowed_networks` addresses. Proxied requests are rejected because forwarding headers can be forged.
-"""
+"""The liveness and readiness probes, which are public, cheap and reveal nothing sensitive."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from ipaddress import ip_network
+from collections.abc import Iterator
 
-from aiohttp import HttpVersion11, hdrs, web
+from aiohttp import hdrs, web
 
-from coopnode.common import metrics as metrics_module
-from coopnode.node.runtime import NodeRuntime
-from coopnode.web.middleware import csrf
-from coopnode.web.middleware.rate_limit import parse_client_address
-from coopnode.web.monitoring.metrics import MetricsCollector
 from coopnode.web.monitoring.readiness import ReadinessChecker
 
-PROXY_HEADERS = ("X-Forwarded-For", "X-Real-IP", hdrs.FORWARDED, hdrs.VIA)
-"""Headers that indicate a proxy."""
 
-
-def create_routes(
-    node: NodeRuntime, readiness: ReadinessChecker, collector: MetricsCollector
-) -> Iterator[web.RouteDef]:
+def create_routes(readiness: ReadinessChecker) -> Iterator[web.RouteDef]:
     """Return the monitoring routes."""
 
     async def healthz(_: web.Request) -> web.Response:
         """Liveness probe: the process responds and can use its database."""
-        return _text_response("ok") if readiness.is_alive else _text_response("This node has failed.", 503)
+        return text_response("ok") if readiness.is_alive else text_response("This node has failed.", 503)
 
     async def readyz(_: web.Request) -> web.Response:
         """Readiness probe: report whether the node is ready, or why not."""
         reasons = await readiness.get_unready_reasons()
-        return _text_response(" ".join(reasons), 503) if reasons else _text_response("ready")
-
-    async def metrics(request: web.Request) -> web.Response:
-        """Return the metrics in Prometheus text format."""
-        if not can_read_metrics(request, node.context.config.metrics_allowed_networks):
-            return _text_response(
-                "Metrics are available only from localhost and the addresses in 'metrics_allowed_networks'.", 403
-            )
-        text = metrics_module.render_metrics(await collector.get_series())
-        headers = {hdrs.CONTENT_TYPE: metrics_module.CONTENT_TYPE, hdrs.CACHE_CONTROL: "no-store"}
-        return web.Response(body=text.encode(), headers=headers)
+        return text_response(" ".join(reasons), 503) if reasons else text_response("ready")
 
     yield web.get("/healthz", healthz)
     yield web.get("/readyz", readyz)
-    yield web.get("/metrics", metrics)
 
 
-def can_read_metrics(request: web.Request, allowed_networks: Sequence[str]) -> bool:
-    """Return whether the request comes directly from localhost or an allowed network."""
-    # By default nginx adds no proxy headers, but it uses HTTP/1.0 upstream.
-    if request.version < HttpVersion11 or any(name in request.headers for name in PROXY_HEADERS):
-        return False
-    if (address := parse_client_address(request.remote or "")) is None:
-        return False
-    # Check the Host header too: proxies often preserve it, and it defeats DNS rebinding in a local browser.
-    is_local = address.is_loopback and csrf.is_ip_or_localhost(request)
-    return is_local or any(address in ip_network(subnet) for subnet in allowed_networks)
-
-
-def _text_response(text: str, status: int = 200) -> web.Response:
+def text_response(text: str, status: int = 200) -> web.Response:
+    """Return one line of text that is never cached."""
     return web.Response(text=f"{text}\n", status=status, headers={hdrs.CACHE_CONTROL: "no-store"})

@@ -13,7 +13,7 @@ from itertools import count
 
 from msgspec import Struct
 
-from coopnode.catalog.places.geocoding import DEGREE_E7
+from coopnode.catalog.geocoding import DEGREE_E7
 
 WIDTH, HEIGHT = 768, 360
 TILE_PX = 256

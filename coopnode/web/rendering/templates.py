@@ -142,7 +142,10 @@ def _list_module_pages(tx: Transaction, section: str) -> list[tuple[str, str, st
         for module in get_modules().values()
         for entry in module.menu
         if entry.section == section
-        and (tx.modules.is_active(module) if entry.is_for_others_records else tx.modules.is_enabled(module))
+        and (
+            not module.has_switch
+            or (tx.modules.is_active if entry.is_for_others_records else tx.modules.is_enabled)(module)
+        )
     ]
 
 
@@ -160,6 +163,7 @@ def _create_jinja_environment() -> jinja2.Environment:
         jinja_env.filters.update(module.FILTERS)
     jinja_env.tests["quota"] = lambda name: name.startswith("quota_")
     jinja_env.tests["has_image"] = filters.get_image_path
+    jinja_env.tests["installed"] = lambda name: name in get_modules()
     jinja_env.tests["stale"] = filters.is_stale
     jinja_env.tests["web"] = lambda text: text.startswith(("https://", "http://"))
     jinja_env.globals.update(

@@ -6,9 +6,9 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
+from coopnode.catalog import geocoding
+from coopnode.catalog.geocoding import FoundPlace
 from coopnode.catalog.models import SearchLocation
-from coopnode.catalog.places import gazetteer, geocoding
-from coopnode.catalog.places.geocoding import FoundPlace
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.shipping_terms import list_shipping_terms
 from coopnode.common.config import NodeConfig
@@ -60,7 +60,7 @@ async def look_up_location(node: NodeRuntime, text: str, client: str | None) -> 
             point = _get_point(catalog, parse_member_id(text))
             return point and FoundPlace(*point), None
         home = _get_home(catalog, node.context.member_id)
-        return gazetteer.find_place(tx, text, home), home
+        return geocoding.find_imported_place(tx, text, home), home
 
     place, home = await node.read(search_locally)
     error: NodeError = InvalidInputError(

@@ -12,6 +12,7 @@ from urllib.parse import quote_plus, urlencode
 
 from msgspec import Struct
 
+from coopnode.catalog import geocoding
 from coopnode.catalog.badges import format_criterion
 from coopnode.catalog.categories.tree import CategoryTree, parse_category_id
 from coopnode.catalog.models import (
@@ -22,7 +23,6 @@ from coopnode.catalog.models import (
     SearchSort,
     parse_attributes,
 )
-from coopnode.catalog.places import geocoding
 from coopnode.catalog.search.documents import attribute_term
 from coopnode.catalog.search.result_counts import group_attributes
 from coopnode.catalog.search.tokenizer import normalize_code

@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 
 if (process.argv[2] === "fallback") Object.defineProperty(globalThis, "crypto", { value: undefined });
-const load = (name) => import(`../../../coopnode/web/verifier/static/${name}.mjs`);
+const load = (name) => import(`../../../coopnode/modules/verifier/static/${name}.mjs`);
 const [
   { fromHex },
   { verifyOfferProof },

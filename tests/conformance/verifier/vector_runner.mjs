@@ -2,7 +2,7 @@
 //
 // Relies only on the vector format in protocol/vectors/README.md: an operation, its input and the expected output.
 
-const VERIFIER_URL = new URL("../../../coopnode/web/verifier/static/", import.meta.url);
+const VERIFIER_URL = new URL("../../../coopnode/modules/verifier/static/", import.meta.url);
 const load = (name) => import(new URL(`${name}.mjs`, VERIFIER_URL));
 const [bytes, encoding, keys, identity, records, trie, head, blocks, stateProofs] = await Promise.all(
   ["bytes", "encoding", "keys", "identity", "records", "trie", "head", "blocks", "state_proofs"].map(load),

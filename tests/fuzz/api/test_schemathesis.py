@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.web.api.admin.endpoints import ADMIN_ENDPOINTS
+from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS
 from coopnode.web.api.endpoints import list_endpoints
 from tests.fuzz.api.runner import EXCLUDED_OPERATIONS, fuzz_admin_api, run_schemathesis
 

@@ -1477,7 +1477,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/integrations/tokens.py",
+        "coopnode/modules/admin_api/tokens.py",
         (
             "if scope not in token.scopes.split()]",
             "if False]",
@@ -1490,7 +1490,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/web/api/admin/server.py",
+        "coopnode/modules/admin_api/api.py",
         (
             "    token = tokens.authorize(tx, request.secret, request.endpoint.scopes, context.env.now_ms())",
             "    token = tx.api_tokens.list_all()[0]",
@@ -1587,7 +1587,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/p2p/reachability/port_mapper.py",
+        "coopnode/modules/port_mapping/port_mapper.py",
         (
             "if problem := _find_problem(mapping, self._required_port):",
             "if problem := None:",
@@ -1595,7 +1595,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/p2p/reachability/gateway.py",
+        "coopnode/modules/port_mapping/gateway.py",
         (
             "sender == str(route.gateway) and ",
             "",
@@ -1603,7 +1603,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/p2p/reachability/upnp.py",
+        "coopnode/modules/port_mapping/upnp.py",
         (
             "except Exception as error:",
             "except OSError as error:",
@@ -1667,7 +1667,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/node/https/store.py",
+        "coopnode/modules/https/store.py",
         (
             "            self._write(candidate, pem)",
             "            self._write(candidate, pem)\n            self._write(self.certificate_path, pem)",
@@ -1675,7 +1675,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/node/https/manager.py",
+        "coopnode/modules/https/manager.py",
         (
             "retry.host == self._host and",
             "False and",
@@ -1945,7 +1945,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/web/verifier/__init__.py",
+        "coopnode/modules/verifier/page.py",
         (
             "script-src '{_csp_hash(script)}'",
             "script-src 'unsafe-inline'",

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from coopnode.catalog.places import geocoding
+from coopnode.catalog import geocoding
 
 
 @pytest.mark.parametrize(

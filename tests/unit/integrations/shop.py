@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from coopnode.integrations.rpc_schemas import AddApiToken
+from coopnode.modules.admin_api.rpc_schemas import AddApiToken
 from tests.unit.modules.hub.postgres.test_transfer import dump_tables
 from tests.unit.sales.order_environment import OrderEnvironment, create_environment
 from tests.unit.web.api.test_governance import serve_member

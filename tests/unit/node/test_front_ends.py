@@ -19,10 +19,11 @@ from coopnode.common.features import Manifest
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.core.rpc import mutation
-from coopnode.integrations.rpc_schemas import ListApiTokens, RevokeApiToken
+from coopnode.modules.admin_api import api as server
+from coopnode.modules.admin_api import endpoints
+from coopnode.modules.admin_api.rpc_schemas import ListApiTokens, RevokeApiToken
+from coopnode.modules.api_docs import openapi
 from coopnode.sales.taxes.rpc_schemas import ListTaxRates, SetTaxRate, TaxRateRow
-from coopnode.web.api import openapi
-from coopnode.web.api.admin import endpoints, server
 from coopnode.web.control_operations import ControlOperations
 from coopnode.web.shutdown import ShutdownController
 from tests.unit.integrations.shop import serve_shop

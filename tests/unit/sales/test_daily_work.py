@@ -14,7 +14,6 @@ import msgspec
 import pytest
 from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
-from coopnode.catalog.places.rpc_schemas import ImportPlaces
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
@@ -29,6 +28,7 @@ from coopnode.inventory.rpc_schemas import (
     SaveProduct,
     SetSalePrice,
 )
+from coopnode.modules.places.rpc_schemas import ImportPlaces
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.amendments.rpc_schemas import AmendOrder

@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.integrations.rpc_schemas import AddApiToken, AddWebhook
+from coopnode.integrations.rpc_schemas import AddWebhook
+from coopnode.modules.admin_api.rpc_schemas import AddApiToken
 from coopnode.node import runtime
 from coopnode.sales.orders.rpc_schemas import GetOrder, ListOrders
 from coopnode.storage import Transaction

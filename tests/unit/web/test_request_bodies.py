@@ -15,9 +15,9 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.features import get_modules
 from coopnode.common.text import parse_json
 from coopnode.inventory.importers.tables import UnreadableFileError
-from coopnode.inventory.importers.xml_reader import XmlRecord, open_xml
 from coopnode.modules.bank.csv_reader import CsvLayout
 from coopnode.modules.bank.reader import read_statements
+from coopnode.modules.formats.readers.xml_reader import XmlRecord, open_xml
 from coopnode.sales.cart import quick_order
 from tests.faults.hostile.anonymous_client import AttackReport, HostileClient
 from tests.faults.hostile.http_mutations import FORM, JSON, MULTIPART, XML, HttpInput, nest_in_mime

@@ -35,7 +35,7 @@ from coopnode.inventory.importers.price_tiers import (
     split_periods,
 )
 from coopnode.inventory.importers.sku_index import CompactIndex
-from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, find_all_texts, find_text
+from coopnode.modules.formats.readers.xml_reader import XmlRecord, XmlSource, find_all_texts, find_text
 from coopnode.protocol.catalog.listings import ListingRecord
 
 REQUIRED_FIELDS = ("BMECAT", "ARTICLE or PRODUCT", "SUPPLIER_AID or SUPPLIER_PID", "DESCRIPTION_SHORT")

@@ -26,9 +26,9 @@ from coopnode.inventory.importers.models import (
     parse_rows,
 )
 from coopnode.inventory.importers.price_tiers import PricePeriod, build_order_limits, build_pricing, split_periods
-from coopnode.inventory.importers.record_files import LineRecord, RecordSource, describe_damage
 from coopnode.inventory.importers.sizes import parse_size
 from coopnode.inventory.importers.unsupported_formats import describe_unsupported
+from coopnode.modules.formats.readers.record_files import LineRecord, RecordSource, describe_damage
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import encode_decimal
 

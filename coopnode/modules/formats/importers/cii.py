@@ -22,7 +22,6 @@ from coopnode.inventory.importers.models import (
     parse_rows,
 )
 from coopnode.inventory.importers.price_tiers import build_pricing
-from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, find_text
 from coopnode.modules.formats.importers.line_items import (
     ItemPaths,
     convert_base_quantity,
@@ -32,6 +31,7 @@ from coopnode.modules.formats.importers.line_items import (
     parse_unit,
     require_item,
 )
+from coopnode.modules.formats.readers.xml_reader import XmlRecord, XmlSource, find_text
 from coopnode.protocol.catalog.listings import ListingRecord
 
 REQUIRED_FIELDS = ("IncludedSupplyChainTradeLineItem", "SpecifiedTradeProduct", "Name", "SellerAssignedID")

@@ -30,8 +30,8 @@ from coopnode.inventory.importers.models import (
     parse_rows,
 )
 from coopnode.inventory.importers.price_tiers import build_pricing, describe_unread_terms
-from coopnode.inventory.importers.record_files import LineRecord, RecordSource
 from coopnode.inventory.importers.unsupported_formats import describe_unsupported
+from coopnode.modules.formats.readers.record_files import LineRecord, RecordSource
 from coopnode.protocol.catalog.listings import ListingRecord
 
 _ENCODING = "cp850"

@@ -17,7 +17,6 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number, parse_quantity
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.json_reader import JsonSource
 from coopnode.inventory.importers.models import (
     PRICE_FIELDS,
     BadRow,
@@ -28,6 +27,7 @@ from coopnode.inventory.importers.models import (
     RowResult,
 )
 from coopnode.inventory.importers.price_tiers import build_pricing, prices_include_tax
+from coopnode.modules.formats.readers.json_reader import JsonSource
 from coopnode.protocol.catalog.listings import ListingRecord
 
 REQUIRED_FIELDS = ("@context", "@graph", "dfc-b:SuppliedProduct")

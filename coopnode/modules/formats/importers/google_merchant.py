@@ -29,7 +29,7 @@ from coopnode.inventory.importers.models import (
 from coopnode.inventory.importers.price_tiers import PricePeriod, prices_include_tax, split_periods
 from coopnode.inventory.importers.sizes import parse_size
 from coopnode.inventory.importers.tables import TableRow, TableSource
-from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, find_text
+from coopnode.modules.formats.readers.xml_reader import XmlRecord, XmlSource, find_text
 from coopnode.protocol.catalog.listings import ListingRecord
 
 REQUIRED_FIELDS = ("id", "title", "price", "availability")

@@ -17,7 +17,7 @@ from coopnode.common.money import parse_number
 from coopnode.common.units import UNITS_BY_CODE, BaseUnit
 from coopnode.inventory.importers import fields
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.xml_reader import find_all_texts, find_text
+from coopnode.modules.formats.readers.xml_reader import find_all_texts, find_text
 from coopnode.protocol.catalog.listings import ListingRecord
 
 

@@ -34,9 +34,9 @@ from coopnode.inventory.importers.price_tiers import (
     describe_unread_terms,
     split_periods,
 )
-from coopnode.inventory.importers.record_files import RecordSource, describe_damage
 from coopnode.inventory.importers.unsupported_formats import describe_unsupported
 from coopnode.modules.formats.importers.line_items import parse_tax
+from coopnode.modules.formats.readers.record_files import RecordSource, describe_damage
 from coopnode.protocol.catalog.listings import ListingRecord
 
 _PRICE_QUALIFIERS = ("AAA", "AAB")

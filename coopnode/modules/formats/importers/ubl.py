@@ -27,7 +27,6 @@ from coopnode.inventory.importers.models import (
     parse_rows,
 )
 from coopnode.inventory.importers.price_tiers import PricePeriod, build_order_limits, build_pricing, split_periods
-from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, find_all_texts, find_text
 from coopnode.modules.formats.importers.line_items import (
     ItemPaths,
     convert_base_quantity,
@@ -37,6 +36,7 @@ from coopnode.modules.formats.importers.line_items import (
     parse_unit,
     require_item,
 )
+from coopnode.modules.formats.readers.xml_reader import XmlRecord, XmlSource, find_all_texts, find_text
 from coopnode.protocol.catalog.listings import ListingRecord
 
 REQUIRED_FIELDS = ("CatalogueLine or OrderLine", "Item", "Name", "SellersItemIdentification")

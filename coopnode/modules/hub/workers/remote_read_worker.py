@@ -20,7 +20,6 @@ from typing import Any, TypeVar, cast
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 
-from coopnode.catalog.search.change_poller import ChangePoller, StreamChange
 from coopnode.catalog.search.index import CorruptIndexError
 from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory
@@ -30,6 +29,7 @@ from coopnode.common.garbage_collector import reduce_collections
 from coopnode.core.context import NodeContext
 from coopnode.core.keystore import MemberKeys
 from coopnode.modules.hub.postgres.database import ReadOnlyPostgresDatabase, check_version, open_reader_database
+from coopnode.modules.hub.workers.change_poller import ChangePoller, StreamChange
 from coopnode.modules.hub.workers.proxy_to_node import NodeProxy
 from coopnode.modules.hub.workers.service import WORKER_INFO_META_KEY, WORKER_ROUTES
 from coopnode.node.runtime import NodeRuntime

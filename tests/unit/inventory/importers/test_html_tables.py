@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.inventory.importers import html_tables
 from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel, RowResult
 from coopnode.inventory.importers.tables import UnreadableFileError
+from coopnode.modules.formats.readers import html_tables
 from tests.support.import_files import read_listings
 
 PAGE = """<html xmlns:x="urn:schemas-microsoft-com:office:excel"><head><meta charset="utf-8"></head><body><table>

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.inventory.importers import json_reader
-from coopnode.inventory.importers.json_reader import open_json
 from coopnode.inventory.importers.tables import UnreadableFileError
+from coopnode.modules.formats.readers import json_reader
+from coopnode.modules.formats.readers.json_reader import open_json
 from tests.support.import_files import read_listings
 from tests.unit.inventory.importers.sample_files import EXAMPLES, write_file
 

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.inventory.importers.html_tables import open_html_table
-from coopnode.inventory.importers.json_reader import open_json
 from coopnode.inventory.importers.tables import RawRow, UnreadableFileError
+from coopnode.modules.formats.readers.html_tables import open_html_table
+from coopnode.modules.formats.readers.json_reader import open_json
 
 
 @pytest.mark.parametrize("character", ["a", '"', "\\"])

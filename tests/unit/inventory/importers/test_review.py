@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from coopnode.inventory.importers import plan, runner
-from coopnode.inventory.importers.spreadsheet_worker import format_cell
 from coopnode.inventory.importers.tables import UnknownColumnsError
+from coopnode.modules.formats.readers.spreadsheet_worker import format_cell
 from coopnode.storage.tables.inventory import InventoryTable
 from tests.support.import_files import read_listings
 from tests.support.members import InMemoryCoop

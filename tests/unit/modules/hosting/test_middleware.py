@@ -13,14 +13,14 @@ import pytest
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NotFoundError
 from coopnode.core import keystore
-from coopnode.integrations.rpc_schemas import AddApiToken
 from coopnode.inventory.rpc_schemas import ListInventory
+from coopnode.modules.admin_api.rpc_schemas import AddApiToken
 from coopnode.modules.hosting import service as tenant_proxy
+from coopnode.modules.hosting import tenant_export
 from coopnode.modules.hosting.supervisor import TenantSupervisor
 from coopnode.modules.hosting.tenants import HostedTenant
 from coopnode.modules.storefronts.rpc_schemas import SetStorefront
 from coopnode.node.archives import archive_encryption
-from coopnode.web.admin import tenant_export
 from coopnode.web.middleware import admin_sessions, login_throttle, rate_limit
 from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import log_in_admin

@@ -38,12 +38,12 @@ async def test_menu_follows_the_features(node: RunningNode, member: AdminSession
         await member.get(path)
     assert await list_enabled(node) == ["assistants"]
     for name, module in get_modules().items():
-        assert (await member.post_form("/admin/features/enable", name=name)).status == 303
+        assert ((await member.post_form("/admin/features/enable", name=name)).status == 303) is module.has_switch
         settings = (await member.get("/admin/settings")).text
         for entry in module.menu:
             assert f'href="{entry.path}"' in settings
             assert (await member.get(entry.path)).status == 200
-        assert (await member.post_form("/admin/features/disable", name=name)).status == 303
+        assert ((await member.post_form("/admin/features/disable", name=name)).status == 303) is module.has_switch
     assert await list_destinations(member) == base
 
 

@@ -7,9 +7,10 @@ import re
 import pytest
 from msgspec.structs import replace
 
-from coopnode.integrations.rpc_schemas import ListApiTokens, ListWebhooks
+from coopnode.integrations.rpc_schemas import ListWebhooks
+from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS
+from coopnode.modules.admin_api.rpc_schemas import ListApiTokens
 from coopnode.storage.tables.jobs import JobStatus
-from coopnode.web.api.admin.endpoints import ADMIN_ENDPOINTS
 from coopnode.web.api.endpoints import list_endpoints
 from tests.support.webhooks import WebhookInbox, inbox
 from tests.unit.integrations.test_webhooks import wait_for_attempts

@@ -141,7 +141,7 @@ async def test_https_needs_the_authoritys_terms_accepted(
     member: AdminSession, node: RunningNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     terms = "https://ca.example/terms"
-    monkeypatch.setattr("coopnode.node.https.acme_client.fetch_terms_url", lambda *_: terms)
+    monkeypatch.setattr("coopnode.modules.https.acme_client.fetch_terms_url", lambda *_: terms)
     fields = {"public_url": "https://shop.example", "https": "auto"}
     assert f'href="{terms}"' in (await member.post_form("/admin/settings/address", **fields)).text
     assert read_file(node)["https"] == "off"

@@ -19,7 +19,7 @@ from coopnode.node import map_servers
 from coopnode.web.rendering import maps
 from coopnode.web.rendering.maps import MapMarker
 from tests.support.network import run_canary
-from tests.unit.catalog.test_gazetteer import PLACES_FILE
+from tests.unit.modules.places.test_gazetteer import PLACES_FILE
 from tests.unit.modules.shopping.builders import create_default_coop
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.harness import RunningNode, running_node

@@ -17,8 +17,8 @@ from coopnode.client.admin import AdminClient
 from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
-from coopnode.integrations.rpc_schemas import AddApiToken
 from coopnode.inventory.rpc_schemas import SetStock
+from coopnode.modules.admin_api.rpc_schemas import AddApiToken
 from coopnode.modules.hub.workers.service import WORKER_INFO_META_KEY
 from coopnode.storage import StorageError, database
 from coopnode.web.middleware import connection_limits

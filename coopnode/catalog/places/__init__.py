@@ -1,1 +1,0 @@
-"""Finding towns and postal codes."""

@@ -1,0 +1,398 @@
+"""Translates each admin API request into RPC operations, the same ones that the CLI and the admin pages call."""
+
+from __future__ import annotations
+
+import base64
+import tempfile
+from collections.abc import Callable, Mapping, Sequence
+from decimal import Decimal
+from functools import partial
+from pathlib import Path
+from typing import Any, TypeVar
+
+import msgspec
+
+from coopnode.accounts.actors import Actor, PermissionDeniedError
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
+from coopnode.common.image_processing import add_uploaded_image
+from coopnode.common.rpc import RpcRequest, get_operation_name
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.integrations.orders import find_sale, load_admin_order
+from coopnode.integrations.schemas import AdminOrder
+from coopnode.inventory.importers import runner
+from coopnode.inventory.importers.pipeline import acquire_import_lock
+from coopnode.inventory.importers.tables import UnreadableFileError
+from coopnode.inventory.operations import get_inventory_item, list_inventory
+from coopnode.inventory.rpc_schemas import (
+    AddListing,
+    ChangeStock,
+    GetInventoryItem,
+    InventoryItem,
+    ListInventory,
+    RemoveListing,
+    SetStock,
+    StockChange,
+)
+from coopnode.modules.admin_api import endpoints, schemas, tokens
+from coopnode.modules.admin_api.endpoints import AdminEndpoint
+from coopnode.modules.admin_api.schemas import AdminProduct, StockLevel
+from coopnode.node import registry
+from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.decimals import QUANTITY_PLACES, Quantity, decode_decimal, encode_decimal
+from coopnode.protocol.limits import MAX_QUANTITY_MILLI
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.invoices.models import DocumentKind
+from coopnode.sales.invoices.rpc_schemas import BillingDetails, ExportOrderDocument, IssueInvoice, OrderDocumentFile
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders import seller_automation
+from coopnode.sales.orders.rpc_schemas import CorrectCustomer, CreateOrder, ListOrders, SubmitOrderAction
+from coopnode.sales.payments.rpc_schemas import RefundCardPayment
+from coopnode.sales.schemas import PostalAddress
+from coopnode.storage import Transaction
+
+T = TypeVar("T")
+_LISTING_FIELDS = frozenset(schemas.ListingFields.__struct_fields__)
+_MAX_QUANTITY = MAX_QUANTITY_MILLI // 1_000
+
+
+class ApiCall(msgspec.Struct, frozen=True):
+    """One request, within its transaction."""
+
+    tx: Transaction
+    context: NodeContext
+    actor: Actor
+    path: Mapping[str, str]
+    """The path parameters."""
+
+    def execute(self, request: RpcRequest[T]) -> T:
+        """Run an RPC operation in this transaction. Raises NodeError if the token lacks its permission."""
+        operation = registry.get_operation(get_operation_name(type(request)))
+        try:
+            with self.actor.perform(request, is_read_only=operation.is_read_only):
+                result: T = operation.run(self.tx, self.context, request)
+        except PermissionDeniedError as error:
+            raise tokens.missing_scopes_error(error.args) from None
+        return result
+
+    @property
+    def order_id(self) -> str:
+        """The ID of the sale that the path names. Raises NotFoundError."""
+        return find_sale(self.tx, self.path["order"]).thread_id.hex()
+
+
+# Products and stock
+
+
+def _list_products(call: ApiCall, query: schemas.AdminProductListRequest) -> schemas.AdminProductPage:
+    items, cursor = _list_inventory(call, query)
+    return schemas.AdminProductPage(products=[_load_product(call, item.sku) for item in items], next_cursor=cursor)
+
+
+def _list_inventory(call: ApiCall, query: schemas.AdminProductListRequest) -> tuple[list[InventoryItem], str | None]:
+    after_sku = _decode_cursor(query.cursor, str, "")
+    page = list_inventory(
+        call.tx, call.context, ListInventory(limit=query.limit + 1, text=query.q, after_sku=after_sku)
+    )
+    return _paginate(page.listings, query.limit, lambda item: item.sku)
+
+
+def _load_product(call: ApiCall, sku: str) -> AdminProduct:
+    item = call.execute(GetInventoryItem(sku))
+    listing = {name: value for name, value in item.listing.items() if name in _LISTING_FIELDS}
+    return AdminProduct(
+        **msgspec.structs.asdict(_to_stock_level(item)),
+        listing=msgspec.convert(listing, schemas.ListingFields),
+        is_published=item.is_published,
+        images=[image.hex() for image in item.listing.get("images", ())],
+    )
+
+
+def _save_product(call: ApiCall, body: schemas.ListingFields, *, replace: bool) -> AdminProduct:
+    sku = call.path["sku"]
+    try:
+        listing = call.execute(GetInventoryItem(sku)).listing
+    except NotFoundError:
+        if not replace:
+            raise
+        listing = {}
+    image_urls = listing.get("image_urls")
+    if replace:  # keep what the API cannot express, such as uploaded images
+        listing = {name: value for name, value in listing.items() if name not in _LISTING_FIELDS}
+    listing |= msgspec.json.decode(msgspec.json.encode(body))  # the protocol takes lists, not tuples
+    if listing.get("image_urls") != image_urls:  # drop the alternative texts of the previous URLs
+        listing["image_alts"] = listing.get("image_alts", [])[: len(listing.get("images", ()))]
+    call.execute(AddListing(sku, {name: value for name, value in listing.items() if value not in (None, [], {})}))
+    return _load_product(call, sku)
+
+
+def _add_image(call: ApiCall, body: schemas.ImageInput) -> AdminProduct:
+    """The server has already stored the image, and replaced its content with its hash."""
+    call.execute(
+        AddListing(body.sku, add_uploaded_image(call.execute(GetInventoryItem(body.sku)).listing, body.content))
+    )
+    return _load_product(call, body.sku)
+
+
+def _list_stock(call: ApiCall, query: schemas.AdminProductListRequest) -> schemas.StockLevelPage:
+    items, cursor = _list_inventory(call, query)
+    return schemas.StockLevelPage(levels=[_to_stock_level(item) for item in items], next_cursor=cursor)
+
+
+def _load_stock(call: ApiCall, sku: str) -> StockLevel:
+    return _to_stock_level(get_inventory_item(call.tx, call.context, GetInventoryItem(sku)))
+
+
+def _to_stock_level(item: InventoryItem) -> StockLevel:
+    quantity = None if item.quantity is None else decode_decimal(item.quantity)
+    return StockLevel(sku=item.sku, quantity=quantity, available=item.available)
+
+
+def _set_stock(call: ApiCall, body: schemas.StockInput) -> StockLevel:
+    call.execute(SetStock(call.path["sku"], _to_milli(body.quantity), body.available))
+    return _load_stock(call, call.path["sku"])
+
+
+def _change_stock(call: ApiCall, body: schemas.StockBatchInput) -> schemas.StockBatchResult:
+    if any(change.delta is not None for change in body.changes):  # the quantity to add it to must be current
+        seller_automation.require_synced(call.context)
+    changes = [
+        StockChange(change.sku, _to_milli(change.quantity), change.available, _to_milli(change.delta))
+        for change in body.changes
+    ]
+    result = call.execute(ChangeStock(changes, body.stop_at_zero))
+    return schemas.StockBatchResult(levels=[_load_stock(call, level.sku) for level in result.levels])
+
+
+def _import_products(call: ApiCall, body: schemas.ImportInput) -> schemas.ImportResult:
+    data_dir, currency = call.context.data_dir, call.context.config.currency
+    options = runner.ImportOptions(
+        currency,
+        is_complete=body.complete,
+        dry_run=body.dry_run,
+        ignored_columns=body.ignored_columns,
+        allow_free=body.allow_free,
+    )
+    with acquire_import_lock(data_dir), tempfile.TemporaryDirectory(prefix="coopnode-") as directory:
+        file = Path(directory) / "API upload"
+        file.write_bytes(body.content.encode())
+        try:
+            outcome = runner.run_import(call.execute, data_dir, file, options, lambda _: body.confirm)
+        except UnreadableFileError as error:
+            raise InvalidInputError(error.message) from error
+    preview, warnings = outcome.preview, [question.translate() for question in outcome.questions]
+    if preview is None:
+        problems = "; ".join(row.translate() for row in outcome.report.bad_rows)
+        raise InvalidInputError("Nothing was changed. Invalid rows: {problems}.", problems=problems)
+    if warnings and not (body.confirm or body.dry_run):
+        raise NodeError(
+            "{warnings} Nothing was changed. To import the file as it is, set 'confirm'.",
+            warnings=" ".join(warnings),
+            code="confirmation_required",
+        )
+    return schemas.ImportResult(
+        created=preview.new,
+        changed=preview.changed,
+        withdrawn=preview.withdrawn,
+        unchanged=preview.unchanged,
+        unknown_skus=preview.unknown_skus,
+        unread_columns=outcome.report.unread_columns,
+        warnings=warnings,
+        remarks=[remark.translate() for remark in outcome.report.remarks],
+        samples=[
+            schemas.ImportedSample(
+                sku=sample.sku,
+                title=sample.title,
+                terms=[term.translate() for term in sample.terms],
+                cells=sample.cells,
+            )
+            for sample in outcome.samples
+        ],
+    )
+
+
+def _undo_import(call: ApiCall, _: object) -> schemas.UndoneImport:
+    with acquire_import_lock(call.context.data_dir):
+        last = runner.undo_import(call.execute).last
+    assert last is not None
+    return schemas.UndoneImport(file_name=last.file_name, imported_at_ms=last.imported_at_ms)
+
+
+def _to_milli(quantity: Quantity | None) -> int | None:
+    return None if quantity is None else int(_check_quantity(quantity) * 1_000)
+
+
+def _check_quantity(quantity: Quantity) -> Decimal:
+    """Raise InvalidInputError unless a quantity is finite, within the limit and needs no rounding."""
+    number = Decimal(quantity)
+    if not number.is_finite() or number.copy_abs() > _MAX_QUANTITY or round(number, QUANTITY_PLACES) != number:
+        raise InvalidInputError(
+            "The quantity {value} is too large or has more than three decimals.", value=truncate_input(quantity)
+        )
+    return round(number, QUANTITY_PLACES)
+
+
+# Orders
+
+
+def _list_orders(call: ApiCall, query: schemas.AdminOrderListRequest) -> schemas.AdminOrderPage:
+    tx, context = call.tx, call.context
+    order_filter = order_operations.build_order_filter(
+        tx,
+        CatalogReader(tx, context),
+        ListOrders(status=query.status, query=query.q, customer=query.customer),
+        context.env.now_ms(),
+    )
+    start = query.updated_since_ms, b""
+    position = max(start, _decode_cursor(query.cursor, tuple[schemas.Natural, bytes], start))
+    rows, cursor = _paginate(
+        tx.orders.list_changed(order_filter, *position, query.limit + 1),
+        query.limit,
+        lambda row: (row.updated_at_ms, row.thread_id),
+    )
+    return schemas.AdminOrderPage(orders=[load_admin_order(tx, context, row) for row in rows], next_cursor=cursor)
+
+
+def get_order(call: ApiCall, _: object = None) -> AdminOrder:
+    """Return the order that the path names."""
+    return load_admin_order(call.tx, call.context, find_sale(call.tx, call.path["order"]))
+
+
+def _create_order(call: ApiCall, body: schemas.NewOrderInput) -> AdminOrder:
+    order = call.execute(CreateOrder(**msgspec.structs.asdict(body)))
+    return load_admin_order(call.tx, call.context, find_sale(call.tx, order.id))
+
+
+def _correct_customer(call: ApiCall, body: schemas.CustomerCorrectionInput) -> AdminOrder:
+    call.execute(CorrectCustomer(call.order_id, body.customer, body.remove))
+    return get_order(call)
+
+
+def _submit_event(kind: OrderEventKind, call: ApiCall, body: schemas.OrderActionInput, **defaults: Any) -> AdminOrder:
+    """Send the order event whose fields are those of *body*."""
+    data = defaults | _to_event_fields(body)
+    flags = data.pop("keep_price", False), data.pop("ship_unpaid", False)
+    call.execute(SubmitOrderAction(call.order_id, kind, data, OrderSide.SELLER, body.expected_version, *flags))
+    return get_order(call)
+
+
+def _to_event_fields(body: schemas.OrderActionInput, *excluded: str) -> Json:
+    fields = {
+        name: value
+        for name, value in msgspec.structs.asdict(body).items()
+        if value is not None and name not in ("expected_version", *excluded)
+    }
+    if "lines" in fields:
+        fields["lines"] = [[line.line, encode_decimal(_check_quantity(line.quantity))] for line in fields["lines"]]
+    return fields
+
+
+def _update_shipment(call: ApiCall, body: schemas.ShipmentUpdateInput) -> AdminOrder:
+    for shipment in get_order(call).shipments:
+        if str(shipment.number) == call.path["shipment"]:
+            return _submit_event(OrderEventKind.SHIPMENT, call, body, shipment=shipment.number, status=shipment.status)
+    raise NotFoundError("This order has no shipment '{number}'.", number=truncate_input(call.path["shipment"]))
+
+
+def _refund_card(call: ApiCall, body: schemas.AmountInput) -> AdminOrder:
+    call.execute(RefundCardPayment(call.order_id, body.amount_minor, body.expected_version))
+    return get_order(call)
+
+
+# Invoices
+
+
+def _list_invoices(call: ApiCall, query: schemas.InvoiceListRequest) -> schemas.AdminInvoicePage:
+    start = query.issued_since_ms, "", ""
+    position = max(start, _decode_cursor(query.cursor, tuple[schemas.Natural, str, str], start))
+    rows, cursor = _paginate(
+        call.tx.issued_invoices.list_after(*position, query.limit + 1),
+        query.limit,
+        lambda row: (row.issued_ms, row.number, row.kind),
+    )
+    invoices = [
+        schemas.AdminInvoice(
+            kind="invoice" if row.kind == OrderEventKind.INVOICE else "credit_note",
+            number=row.number,
+            order=row.thread_id.hex(),
+            order_number=row.order_number,
+            issued_ms=row.issued_ms,
+            due_ms=row.due_ms,
+            total=PriceSchema.from_minor(row.total_minor, row.currency),
+        )
+        for row in rows
+    ]
+    return schemas.AdminInvoicePage(invoices=invoices, next_cursor=cursor)
+
+
+def _issue_invoice(call: ApiCall, body: schemas.InvoiceInput) -> AdminOrder:
+    order = order_operations.load_order(MessageBox(call.tx, call.context), bytes.fromhex(call.order_id))
+    order_operations.check_version(order, body.expected_version)
+    billing = None
+    if body.billing_address or body.vat_id:
+        billing = BillingDetails(body.billing_address or PostalAddress(), body.vat_id or "")
+    call.execute(IssueInvoice(call.order_id, _to_event_fields(body, "billing_address", "vat_id"), billing))
+    return get_order(call)
+
+
+def _download_invoice(call: ApiCall, query: schemas.InvoiceFileRequest) -> OrderDocumentFile:
+    kind = DocumentKind.INVOICE if query.kind == "invoice" else DocumentKind.CREDIT_NOTE
+    return call.execute(ExportOrderDocument(call.order_id, kind, call.path["number"], OrderSide.SELLER, query.format))
+
+
+# Cursors
+
+
+def _paginate(rows: Sequence[T], limit: int, get_position: Callable[[T], object]) -> tuple[list[T], str | None]:
+    """Split up to *limit* + 1 rows into a page and the cursor of the next one."""
+    if len(rows) <= limit:
+        return list(rows), None
+    position = msgspec.json.encode(get_position(rows[limit - 1]))
+    return list(rows[:limit]), base64.urlsafe_b64encode(position).decode().rstrip("=")
+
+
+def _decode_cursor(cursor: str, position_type: type[T], start: T) -> T:
+    try:
+        return msgspec.json.decode(base64.urlsafe_b64decode(cursor + "=="), type=position_type) if cursor else start
+    except (ValueError, msgspec.DecodeError):
+        raise InvalidInputError("The cursor is invalid. Use 'next_cursor' of the previous page.") from None
+
+
+HANDLERS: Mapping[AdminEndpoint[Any], Callable[[ApiCall, Any], msgspec.Struct]] = {
+    endpoints.LIST_PRODUCTS: _list_products,
+    endpoints.GET_PRODUCT: lambda call, _: _load_product(call, call.path["sku"]),
+    endpoints.PUT_PRODUCT: partial(_save_product, replace=True),
+    endpoints.UPDATE_PRODUCT: partial(_save_product, replace=False),
+    endpoints.DELETE_PRODUCT: lambda call, _: schemas.DeletedProduct(
+        sku=call.execute(RemoveListing(call.path["sku"])).sku
+    ),
+    endpoints.ADD_IMAGE: _add_image,
+    endpoints.LIST_STOCK: _list_stock,
+    endpoints.GET_STOCK: lambda call, _: _load_stock(call, call.path["sku"]),
+    endpoints.SET_STOCK: _set_stock,
+    endpoints.CHANGE_STOCK: _change_stock,
+    endpoints.IMPORT_PRODUCTS: _import_products,
+    endpoints.UNDO_IMPORT: _undo_import,
+    endpoints.LIST_ORDERS: _list_orders,
+    endpoints.GET_ORDER: get_order,
+    endpoints.CREATE_ORDER: _create_order,
+    endpoints.CORRECT_CUSTOMER: _correct_customer,
+    endpoints.ACCEPT_ORDER: partial(_submit_event, OrderEventKind.ACCEPT),
+    endpoints.REJECT_ORDER: partial(_submit_event, OrderEventKind.REJECT),
+    endpoints.CANCEL_ORDER: partial(_submit_event, OrderEventKind.CANCEL),
+    endpoints.LIST_SHIPMENTS: lambda call, _: schemas.ShipmentList(shipments=get_order(call).shipments),
+    endpoints.CREATE_SHIPMENT: partial(_submit_event, OrderEventKind.SHIPMENT),
+    endpoints.UPDATE_SHIPMENT: _update_shipment,
+    endpoints.RECEIVE_RETURN: partial(_submit_event, OrderEventKind.RECEIVE_RETURN),
+    endpoints.GET_PAYMENTS: lambda call, _: get_order(call).payment,
+    endpoints.RECORD_PAYMENT: partial(_submit_event, OrderEventKind.CONFIRM_PAYMENT),
+    endpoints.RECORD_REFUND: partial(_submit_event, OrderEventKind.REFUND),
+    endpoints.REFUND_CARD: _refund_card,
+    endpoints.LIST_INVOICES: _list_invoices,
+    endpoints.ISSUE_INVOICE: _issue_invoice,
+    endpoints.DOWNLOAD_INVOICE: _download_invoice,
+}
+"""Each takes the parsed query string or body."""

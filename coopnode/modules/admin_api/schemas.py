@@ -1,0 +1,410 @@
+"""Requests and responses of the admin API."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from typing import Annotated, Literal
+
+from msgspec import UNSET, Meta, UnsetType, field
+
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.schemas import (
+    MAX_LIMIT,
+    MAX_QUERY_CHARS,
+    ApiRequest,
+    ApiResponse,
+    HexHash,
+    TimestampMs,
+    describe_field,
+)
+from coopnode.integrations.schemas import AdminOrder
+from coopnode.protocol.decimals import Quantity
+from coopnode.sales.orders.rpc_schemas import (
+    CustomerDetails,
+    RemovableDetail,
+)
+from coopnode.sales.schemas import (
+    OrderId,
+    OrderItemInput,
+    PostalAddress,
+    ShipmentSchema,
+    Sku,
+)
+
+MAX_STOCK_CHANGES = 1_000
+_MAX_INTEGER = 2**53
+Natural = Annotated[int, Meta(ge=0, le=_MAX_INTEGER)]
+_QuantityInput = Annotated[int | Decimal, describe_field('Units of sale, with up to three decimals: 2 or "0.35".')]
+_Text = Annotated[str, describe_field("A message to the customer.")]
+_DocumentKind = Literal["invoice", "credit_note"]
+_ShipmentStatus = Annotated[
+    Literal["ready", "shipped", "delivered"], describe_field("ready: for pickup. delivered: according to the carrier.")
+]
+
+
+class AdminInput(ApiRequest, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
+    """Base class for request bodies. Unknown fields are errors, so that a misspelled amount is not ignored."""
+
+
+class CursorRequest(ApiRequest, frozen=True, kw_only=True):
+    """Pagination parameters."""
+
+    limit: Annotated[int, Meta(ge=1, le=MAX_LIMIT, description="Maximum number of results.")] = 25
+    cursor: Annotated[str, Meta(max_length=500, description="`next_cursor` of the previous page.")] = ""
+
+
+class CursorPage(ApiResponse, frozen=True, kw_only=True):
+    """One page of a list."""
+
+    next_cursor: Annotated[str | None, describe_field("Repeat the request with this `cursor`; null on the last page.")]
+
+
+# Products and stock
+
+
+class ListingFields(AdminInput, frozen=True, kw_only=True):
+    """A product's fields, as defined in protocol/spec/catalog.md. A title is required; null removes a field."""
+
+    title: str | UnsetType = UNSET
+    text: Annotated[str | None, describe_field("Description.")] | UnsetType = UNSET
+    price_minor: Annotated[int | None, describe_field("In minor units, such as cents.")] | UnsetType = UNSET
+    currency: Annotated[str | None, describe_field("ISO 4217 code.")] | UnsetType = UNSET
+    price_tiers: Annotated[list[tuple[int, int]] | None, describe_field("(quantity, price_minor)")] | UnsetType = UNSET
+    base_quantity: Annotated[int | None, describe_field("How many units the price is for.")] | UnsetType = UNSET
+    deposit_minor: int | UnsetType | None = UNSET
+    tax_bp: Annotated[int | str | None, describe_field('1900 is 19 %; "887.5" is 8.875 %.')] | UnsetType = UNSET
+    tax_included: bool | UnsetType | None = UNSET
+    tax_class: str | UnsetType | None = UNSET
+    tax_category: Annotated[str | None, describe_field("E: exempt. O: outside the scope of tax.")] | UnsetType = UNSET
+    exemption_reason: str | UnsetType | None = UNSET
+    gtin: Annotated[str | None, describe_field("Barcode number.")] | UnsetType = UNSET
+    mpn: str | UnsetType | None = UNSET
+    brand: str | UnsetType | None = UNSET
+    category: Annotated[list[str] | None, describe_field("From general to specific.")] | UnsetType = UNSET
+    tags: list[str] | UnsetType | None = UNSET
+    attributes: dict[str, str] | UnsetType | None = UNSET
+    variant_of: Annotated[str | None, describe_field("Shared by the variants of one product.")] | UnsetType = UNSET
+    unit: Annotated[str | None, describe_field("UN/ECE Recommendation 20, such as KGM.")] | UnsetType = UNSET
+    pack_milli: Annotated[int | None, describe_field("Content in thousandths of `unit`.")] | UnsetType = UNSET
+    min_quantity: int | UnsetType | None = UNSET
+    quantity_step: int | str | UnsetType | None = UNSET
+    weight_g: int | UnsetType | None = UNSET
+    fulfillment: str | UnsetType | None = UNSET
+    weight_tolerance_bp: int | UnsetType | None = UNSET
+    manufacturer: Annotated[str | None, describe_field("Name, postal and electronic address.")] | UnsetType = UNSET
+    responsible_person: (
+        Annotated[str | None, describe_field("The same, of a representative in the EU.")] | UnsetType
+    ) = UNSET
+    safety_information: str | UnsetType | None = UNSET
+    ingredients: str | UnsetType | None = UNSET
+    allergens: Annotated[list[str] | None, describe_field("Such as gluten, milk and nuts.")] | UnsetType = UNSET
+    allergen_traces: list[str] | UnsetType | None = UNSET
+    language: str | UnsetType | None = UNSET
+    url: str | UnsetType | None = UNSET
+    image_urls: list[str] | UnsetType | None = UNSET
+
+
+class StockLevel(ApiResponse, frozen=True, kw_only=True):
+    """A product's stock. Accepted orders have been deducted."""
+
+    sku: str
+    quantity: Annotated[Quantity | None, describe_field("Null if the quantity is not tracked.")]
+    available: Annotated[bool | None, describe_field("Null if no stock has been entered.")]
+
+
+class AdminProduct(StockLevel, frozen=True, kw_only=True):
+    """One of your products with its stock."""
+
+    listing: ListingFields
+    is_published: Annotated[bool, describe_field("False if it was taken out of the shop in the admin pages.")]
+    images: Annotated[list[HexHash], describe_field("The images uploaded in the admin pages. The API keeps them.")]
+
+
+class DeletedProduct(ApiResponse, frozen=True, kw_only=True):
+    """A product that was deleted."""
+
+    sku: str
+
+
+class AdminProductListRequest(CursorRequest, frozen=True, kw_only=True):
+    """Filters for products."""
+
+    q: Annotated[str, Meta(max_length=MAX_QUERY_CHARS, description="Part of the SKU or title.")] = ""
+
+
+class AdminProductPage(CursorPage, frozen=True, kw_only=True):
+    """Products in SKU order."""
+
+    products: list[AdminProduct]
+
+
+class StockLevelPage(CursorPage, frozen=True, kw_only=True):
+    """Stock levels in SKU order."""
+
+    levels: list[StockLevel]
+
+
+class StockInput(AdminInput, frozen=True, kw_only=True):
+    """A new stock level. Give exactly one field."""
+
+    quantity: _QuantityInput | None = None
+    available: Annotated[bool | None, describe_field("For a product whose quantity is not tracked.")] = None
+
+
+class StockChangeInput(StockInput, frozen=True, kw_only=True):
+    """A change to one product's stock. Give exactly one of `quantity`, `available` and `delta`."""
+
+    sku: Sku
+    delta: Annotated[int | Decimal | None, describe_field("Added to the quantity; negative for a sale.")] = None
+
+
+class StockBatchInput(AdminInput, frozen=True, kw_only=True):
+    """Stock changes that are applied in order: all of them, or none."""
+
+    changes: Annotated[list[StockChangeInput], Meta(min_length=1, max_length=MAX_STOCK_CHANGES)]
+    stop_at_zero: Annotated[bool, describe_field("Set a quantity that would be negative to 0 instead of failing.")] = (
+        False
+    )
+
+
+class StockBatchResult(ApiResponse, frozen=True, kw_only=True):
+    """The resulting stock of each product in a batch."""
+
+    levels: list[StockLevel]
+
+
+class ImportInput(AdminInput, frozen=True, kw_only=True):
+    """A product file in any supported text format, such as CSV."""
+
+    content: str
+    complete: Annotated[bool, describe_field("The file is the complete range: withdraw the other products.")] = False
+    dry_run: Annotated[bool, describe_field("Only report what would change.")] = False
+    ignored_columns: Annotated[tuple[str, ...], describe_field("Unread columns that need no confirmation.")] = ()
+    allow_free: Annotated[bool, describe_field("A price of 0 means free of charge, instead of no price.")] = False
+    confirm: Annotated[bool, describe_field("Import despite warnings, instead of failing with status 409.")] = False
+
+
+class ImportedSample(ApiResponse, frozen=True, kw_only=True):
+    """A product with its price, unit, tax and stock as buyers will see them, and its cells in the file."""
+
+    sku: str
+    title: str
+    terms: list[str]
+    cells: dict[str, str]
+
+
+class ImportResult(ApiResponse, frozen=True, kw_only=True):
+    """What an import did, in numbers of products, and what it ignored."""
+
+    created: int
+    changed: int
+    withdrawn: int
+    unchanged: int
+    unknown_skus: Annotated[int, describe_field("Skipped: the product does not exist and its row has no title.")]
+    unread_columns: list[str]
+    warnings: Annotated[list[str], describe_field("What is new about the layout, and implausible changes.")]
+    remarks: Annotated[list[str], describe_field("Which rows and cells were skipped, and why.")]
+    samples: Annotated[list[ImportedSample], describe_field("For a dry run, or if there are warnings.")]
+
+
+class UndoneImport(ApiResponse, frozen=True, kw_only=True):
+    """The import that was undone."""
+
+    file_name: str
+    imported_at_ms: int
+
+
+# Orders
+
+
+class AdminOrderListRequest(CursorRequest, frozen=True, kw_only=True):
+    """Filters for orders."""
+
+    status: Annotated[
+        Literal["placed", "open", "closed", "quotes", "all", "unpaid", "partly_paid", "overdue", "paid", "refund_due"],
+        describe_field("placed: all but quotes. open: ordered, accepted or shipped."),
+    ] = "placed"
+    updated_since_ms: Annotated[Natural, describe_field("Only orders changed at or after this time.")] = 0
+    q: Annotated[
+        str, Meta(max_length=MAX_QUERY_CHARS, description="Part of the number, a title or the customer's name.")
+    ] = ""
+    customer: Annotated[str, Meta(max_length=254, description="Only the orders of the customer with this `id`.")] = ""
+
+
+class AdminOrderPage(CursorPage, frozen=True, kw_only=True):
+    """Orders, least recently changed first. An order that changes while you page is listed again at the end."""
+
+    orders: list[AdminOrder]
+
+
+class LineInput(AdminInput, frozen=True, kw_only=True):
+    """A quantity of an order line."""
+
+    line: Annotated[Natural, describe_field("`line` of the order line.")]
+    quantity: _QuantityInput
+
+
+_Lines = Annotated[list[LineInput] | None, describe_field("Default: everything that remains.")]
+
+
+class OrderActionInput(AdminInput, frozen=True, kw_only=True):
+    """Base class for changes to an order."""
+
+    expected_version: Annotated[Natural | None, describe_field("Fail unless the order has this `version`.")] = None
+
+
+class AcceptOrderInput(OrderActionInput, frozen=True, kw_only=True):
+    """What to accept."""
+
+    lines: _Lines = None
+    text: _Text | None = None
+
+
+class RejectOrderInput(OrderActionInput, frozen=True, kw_only=True):
+    """Why an order is declined."""
+
+    reason: _Text
+
+
+class CancelOrderInput(OrderActionInput, frozen=True, kw_only=True):
+    """What to cancel."""
+
+    lines: _Lines = None
+    reason: _Text | None = None
+
+
+class ImageInput(AdminInput, frozen=True, kw_only=True):
+    """A photo for a product. It is resized, and its location data is removed."""
+
+    sku: str
+    content: Annotated[bytes, describe_field("A JPEG, PNG, WebP, GIF or HEIC file of up to 12 MB, in base64.")]
+
+
+class NewOrderItem(OrderItemInput, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """A SKU and quantity, sold at its listed price."""
+
+
+class NewOrderInput(AdminInput, frozen=True, kw_only=True):
+    """An order that a customer has given you directly. It is refused unless it can be supplied in full."""
+
+    items: Annotated[list[NewOrderItem], Meta(min_length=1, max_length=1_000)]
+    customer: CustomerDetails = field(default_factory=CustomerDetails)
+    shipping_method: Annotated[str, describe_field("Its name; empty for pickup.")] = ""
+    payment_method: Annotated[
+        str, describe_field("A name or kind. Default: in person at pickup, or else your first.")
+    ] = ""
+    delivery_date: Annotated[str, describe_field("YYYY-MM-DD, if the method has fixed days.")] = ""
+    discount_code: str = ""
+    is_paid: Annotated[bool, describe_field("Record the payment too. Needs payments:write.")] = False
+    is_handed_over: Annotated[bool, describe_field("Record the delivery too. Needs shipments:write.")] = False
+
+
+class CustomerCorrectionInput(AdminInput, frozen=True, kw_only=True):
+    """The details to replace. Those that are left out, also within an address, stay as they are."""
+
+    customer: CustomerDetails
+
+    remove: tuple[RemovableDetail, ...] = ()
+
+
+class ShipmentUpdateInput(OrderActionInput, frozen=True, kw_only=True):
+    """A shipment's new status and details."""
+
+    status: _ShipmentStatus | None = None
+    carrier: str | None = None
+    tracking_number: str | None = None
+    eta_ms: Annotated[Natural | None, describe_field("Expected arrival.")] = None
+    location: Annotated[str | None, describe_field("Where to pick it up.")] = None
+    text: _Text | None = None
+
+
+class ShipmentInput(ShipmentUpdateInput, frozen=True, kw_only=True):
+    """A new shipment. Its status defaults to `shipped`."""
+
+    lines: _Lines = None
+
+    ship_unpaid: Annotated[bool, describe_field("Required for an order that still awaits its payment in advance.")] = (
+        False
+    )
+
+
+class ShipmentList(ApiResponse, frozen=True, kw_only=True):
+    """An order's shipments."""
+
+    shipments: list[ShipmentSchema]
+
+
+class ReturnInput(OrderActionInput, frozen=True, kw_only=True):
+    """Goods that came back."""
+
+    lines: Annotated[list[LineInput] | None, describe_field("Default: what the buyer asked to return.")] = None
+    restock: Annotated[bool, describe_field("Whether to add them to the stock.")] = True
+    text: _Text | None = None
+
+
+class AmountInput(OrderActionInput, frozen=True, kw_only=True):
+    """An amount of money."""
+
+    amount_minor: Annotated[int | None, describe_field("In minor units. Default: what is outstanding.")] = None
+
+
+class PaymentInput(AmountInput, frozen=True, kw_only=True):
+    """Money that has been transferred."""
+
+    currency: Annotated[str | None, describe_field("Default: the order's.")] = None
+    method: Annotated[str | None, describe_field("Such as `cash`.")] = None
+    paid_ms: Natural | None = None
+    payment_id: Annotated[str | None, describe_field("The bank's or provider's ID. It is recorded only once.")] = None
+
+
+class RefundInput(PaymentInput, frozen=True, kw_only=True):
+    """Money that has been paid back. Unless it was due, the price is lowered by it."""
+
+    keep_price: Annotated[bool, describe_field("Have the buyer owe the amount again instead.")] = False
+
+
+# Invoices
+
+
+class InvoiceInput(OrderActionInput, frozen=True, kw_only=True):
+    """What to invoice."""
+
+    lines: _Lines = None
+    includes_shipping: Annotated[bool | None, describe_field("With `lines`: whether to charge shipping.")] = None
+    billing_address: Annotated[PostalAddress | None, describe_field("Completes or corrects the order's.")] = None
+    vat_id: Annotated[str | None, describe_field("The buyer's VAT ID, if the order lacks it.")] = None
+    text: _Text | None = None
+
+
+class AdminInvoice(ApiResponse, frozen=True, kw_only=True):
+    """An invoice or credit note that you have issued."""
+
+    kind: _DocumentKind
+    number: str
+    order: OrderId
+    order_number: str
+    issued_ms: TimestampMs
+    due_ms: TimestampMs | None
+    total: PriceSchema
+
+
+class InvoiceListRequest(CursorRequest, frozen=True, kw_only=True):
+    """Filters for invoices."""
+
+    issued_since_ms: Annotated[Natural, describe_field("Only documents issued at or after this time.")] = 0
+
+
+class AdminInvoicePage(CursorPage, frozen=True, kw_only=True):
+    """Invoices and credit notes, oldest first."""
+
+    invoices: list[AdminInvoice]
+
+
+class InvoiceFileRequest(ApiRequest, frozen=True, kw_only=True):
+    """Which file to download."""
+
+    kind: _DocumentKind = "invoice"
+    format: Annotated[
+        Literal["pdf", "ubl", "cii", "peppol"],
+        describe_field("peppol: the UBL file, refused unless it follows Peppol BIS Billing 3."),
+    ] = "pdf"

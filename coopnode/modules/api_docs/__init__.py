@@ -1,0 +1,7 @@
+"""The OpenAPI document of the HTTP API, and the reference page that is generated from it."""
+
+from coopnode.common.features import Module
+
+MODULE = Module(
+    __name__, requires=["admin_api"], routes={"openapi": ["/api/v1/openapi.json$"], "reference": ["/api-reference$"]}
+)

@@ -1,0 +1,278 @@
+"""The pages of the setup wizard.
+
+The setup link proves access to the machine. It works once and binds the wizard to the browser that opened it, so a
+stranger who finds the port can do nothing. Steps run one at a time, and each is saved before the next is shown.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import hmac
+from collections.abc import Awaitable, Callable, Iterator
+from datetime import UTC, datetime
+
+from aiohttp import hdrs, web
+
+from coopnode.accounts import passwords, users
+from coopnode.common import i18n, regions
+from coopnode.common.config import NodeConfig
+from coopnode.common.email_addresses import normalize_email
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.image_processing import MAX_IMAGE_BYTES
+from coopnode.common.setting_changes import parse_setting
+from coopnode.core.context import NodeContext
+from coopnode.core.trading_names import NAME_TAKEN
+from coopnode.governance.members.recovery_sheet import render_recovery_sheet
+from coopnode.governance.members.rpc_schemas import RecoverySheet
+from coopnode.modules.setup_wizard.builder import NodeBuilder
+from coopnode.node.setup.draft import OwnerAccount, ShopDetails
+from coopnode.storage import Transaction
+from coopnode.web.admin import joining
+from coopnode.web.admin.auth import Form, read_form, set_session_cookie
+from coopnode.web.admin.forms import FormErrors
+from coopnode.web.middleware import admin_sessions, csrf
+from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering import templates
+from coopnode.web.rendering.headers import download_response
+from coopnode.web.request_bodies import (
+    read_posted_form,
+)
+from coopnode.web.services.uploads import read_upload
+
+PATH = "/setup"
+SESSION_MAX_AGE_S = 7 * 86_400
+MAX_BACKUP_BYTES = 2**40
+MAX_ADDRESS_BYTES, MAX_EMAIL_BYTES = 500, 200
+OPEN_STEPS = {
+    "account": ("account", "restore", "sheet"),
+    "shop": ("account", "shop", "restore", "sheet", "recover"),
+    "coop": ("account", "shop", "coop", "restore", "sheet", "recover"),
+    "recovery-sheet": ("recovery-sheet",),
+}
+"""The pages that may be opened, by the first step that is not done."""
+StepHandler = Callable[[web.Request, Form, FormErrors], Awaitable[web.Response | None]]
+
+
+class SetupWizard:
+    """Serves the wizard. `on_installed` is called once the node is in place."""
+
+    def __init__(self, builder: NodeBuilder, config: NodeConfig, on_installed: Callable[[], None]) -> None:
+        self._builder, self._draft, self._config = builder, builder.draft, config
+        self._on_installed = on_installed
+        self._lock = asyncio.Lock()
+        self._finished: Callable[[web.Request], web.Response] | None = None
+        self._steps: dict[str, StepHandler] = {
+            "account": self._save_account,
+            "shop": self._save_shop,
+            "coop": self._start_coop,
+            "recover": self._recover,
+            "restore": self._restore,
+            "sheet": self._restore_from_sheet,
+            "recovery-sheet": self._finish,
+        }
+
+    def create_routes(self) -> Iterator[web.RouteDef]:
+        """Return the routes. Every other path leads to the current step."""
+        yield web.get(PATH + "/link/{token}", self._redeem_link, allow_head=False)
+        yield web.get(f"{PATH}/recovery-sheet.html", self._download_sheet)
+        yield web.post(PATH + "/{step}", self._submit_step)
+        yield web.get(PATH + "/{step}", self._show_step)
+        yield web.get("/{path:.*}", self._show_step)
+
+    # Access
+
+    def _is_authorized(self, request: web.Request) -> bool:
+        return hmac.compare_digest(_hash(self._get_session(request)), self._draft.session_hash)
+
+    def _get_session(self, request: web.Request) -> str:
+        return request.cookies.get(self._draft.cookie_name, "")
+
+    def _refuse(self, request: web.Request, *, is_link: bool = False) -> web.Response:
+        page = {"is_link": is_link, "was_replaced": bool(self._get_session(request))}
+        return templates.render_standalone_page(request, "setup/locked.html", page, status=403)
+
+    async def _redeem_link(self, request: web.Request) -> web.Response:
+        """Let this browser, and no other, continue the setup."""
+        if self._is_authorized(request):
+            return see_other(PATH)
+        async with self._lock:
+            is_valid = hmac.compare_digest(_hash(request.match_info["token"]), _hash(self._draft.link_token))
+            if not is_valid or self._finished is not None:
+                return self._refuse(request, is_link=True)
+            session = self._builder.env.random_bytes(32).hex()
+            self._draft.link_token, self._draft.session_hash = self._builder.env.random_bytes(20).hex(), _hash(session)
+            self._builder.save_draft()
+        response, is_https = see_other(PATH), csrf.is_https(request, self._config.public_url)
+        response.set_cookie(
+            self._draft.cookie_name, session, max_age=SESSION_MAX_AGE_S, httponly=True, samesite="Lax", secure=is_https
+        )
+        return response
+
+    # Pages
+
+    async def _show_step(self, request: web.Request) -> web.Response:
+        """Show a step with what was entered there before."""
+        if not self._is_authorized(request):
+            return self._refuse(request)
+        if self._finished is not None:
+            return self._finished(request)
+        step, draft = request.match_info.get("step", ""), self._draft
+        if step not in OPEN_STEPS[draft.next_step]:
+            return see_other(f"{PATH}/{draft.next_step}")
+        form: dict[str, str] = {}
+        if draft.owner is not None:
+            form |= {
+                "username": draft.owner.username,
+                "email": normalize_email(draft.owner.username),
+            }
+        if draft.shop is not None:
+            form |= {name: getattr(draft.shop, name) for name in ShopDetails.__struct_fields__}
+        return self._render(request, step, form, FormErrors())
+
+    def _render(self, request: web.Request, step: str, form: Form, errors: FormErrors) -> web.Response:
+        page = {
+            "step": step,
+            "form": form,
+            "errors": errors,
+            "form_token": admin_sessions.get_csrf_token(self._get_session(request)),
+            "sheet": self._draft.sheet,
+            "has_account": self._draft.owner is not None,
+            "min_password_length": passwords.MIN_PASSWORD_CHARS,
+        }
+        template = f"setup/{step.replace('-', '_')}.html"
+        return templates.render_standalone_page(request, template, page, status=400 if errors else 200)
+
+    async def _download_sheet(self, request: web.Request) -> web.Response:
+        """Send the printable recovery sheet."""
+        if not self._is_authorized(request) or self._draft.sheet is None:
+            return see_other(PATH)
+        return send_sheet(self._draft.sheet, self._builder.env.now_ms())
+
+    async def _submit_step(self, request: web.Request) -> web.Response:
+        """Run a step and go on, or show it again with the errors. A form from a stale tab changes nothing."""
+        if not self._is_authorized(request):
+            return self._refuse(request)
+        csrf.check_origin(request, self._config.public_url)
+        step = request.match_info["step"]
+        await read_posted_form(request, MAX_BACKUP_BYTES if step == "restore" else MAX_IMAGE_BYTES)
+        form, errors = await read_form(request), FormErrors()
+        csrf.check_csrf_token(self._get_session(request), form)
+        async with self._lock:
+            if not self._is_authorized(request):  # a client can hold back the body until the setup has moved
+                return self._refuse(request)
+            if self._finished is not None or step not in OPEN_STEPS[self._draft.next_step]:
+                return see_other(PATH) if self._finished is None else self._finished(request)
+            with errors.catch():
+                if (response := await self._steps[step](request, form, errors)) is not None:
+                    return response
+        return self._render(request, step, form, errors) if errors else see_other(PATH)
+
+    # Steps
+
+    async def _save_account(self, _request: web.Request, form: Form, errors: FormErrors) -> None:
+        username = password_hash = ""
+        with errors.catch("username"):
+            username = users.parse_username(form.get("username", ""))
+        with errors.catch("password"):
+            password = form.get("password", "")
+            password_hash = await asyncio.to_thread(
+                passwords.hash_new_password, self._builder.env, password, [username]
+            )
+        if not errors:
+            self._draft.owner = OwnerAccount(username, password_hash)
+            self._builder.save_draft()
+
+    async def _save_shop(self, _request: web.Request, form: Form, errors: FormErrors) -> None:
+        name = currency = ""
+        email, country = normalize_email(form.get("email", "")), form.get("country", "")
+        address = "\n".join(" ".join(line.split()) for line in form.get("address", "").strip().splitlines())
+        with errors.catch():
+            name = joining.parse_name(form, "name")
+        with errors.catch():
+            currency = str(parse_setting("currency", form.get("currency") or regions.suggest_currency(country)))
+        if not email or len(email.encode()) > MAX_EMAIL_BYTES:
+            errors["email"] = i18n.Message("Enter an email address such as shop@example.org.")
+        if not (address and address.replace("\n", "").isprintable()) or len(address.encode()) > MAX_ADDRESS_BYTES:
+            errors["address"] = i18n.Message("Enter an address of at most {limit} characters.", limit=MAX_ADDRESS_BYTES)
+        if country not in dict(regions.list_countries()):
+            errors["country"] = i18n.Message("Choose one of the options.")
+        if not errors:
+            self._draft.shop = ShopDetails(name, email, address, country, currency, i18n.get_locale())
+            self._builder.save_draft()
+
+    async def _start_coop(self, request: web.Request, form: Form, errors: FormErrors) -> None:
+        command = await joining.parse_coop_form(request, form)
+        with errors.catch(joining.get_main_field(command)):
+            try:
+                await asyncio.to_thread(self._builder.start_coop, command)
+            except NodeError as error:
+                if error.code != NAME_TAKEN:
+                    raise
+                errors[""] = errors["shop_name"] = error.message
+
+    async def _recover(self, request: web.Request, form: Form, _errors: FormErrors) -> None:
+        invitation = await joining.read_invitation(request, form)
+        await asyncio.to_thread(
+            self._builder.recover, invitation, form.get("member", "").strip(), form.get("recovery_key", "")
+        )
+
+    async def _restore(self, request: web.Request, form: Form, _errors: FormErrors) -> web.Response:
+        upload = (await read_posted_form(request)).get_file("backup")
+        if not isinstance(upload, web.FileField):
+            raise InvalidInputError("Choose a backup file.").for_field("backup")
+
+        await read_upload(upload, lambda path: self._builder.restore(path, form.get("passphrase") or None))
+        return await self._install(request, None)
+
+    async def _restore_from_sheet(self, request: web.Request, form: Form, _errors: FormErrors) -> web.Response:
+        await asyncio.to_thread(
+            self._builder.restore_from_sheet,
+            form.get("source", "").strip(),
+            form.get("recovery_key", ""),
+            form.get("previous_key", "").strip(),
+        )
+        return await self._install(request, self._draft.owner)
+
+    async def _finish(self, request: web.Request, form: Form, _errors: FormErrors) -> web.Response:
+        if not form.get("is_saved"):
+            raise InvalidInputError("Save the recovery sheet first. It cannot be shown again.").for_field("is_saved")
+        return await self._install(request, self._draft.owner)
+
+    async def _install(self, request: web.Request, owner: OwnerAccount | None) -> web.Response:
+        """Put the node in place and log this browser in as its owner. A restored node keeps its users."""
+        user_agent = request.headers.get(hdrs.USER_AGENT, "")
+
+        def start_session(tx: Transaction, context: NodeContext) -> tuple[bytes, str]:
+            if owner is not None and not tx.users.list_all():  # an interrupted attempt may have created the owner
+                users.create_first_owner(tx, owner.username, owner.password_hash)
+            return context.member_id, admin_sessions.create_session(tx, context.env, user_agent, is_fresh=True)
+
+        member_id, token = await asyncio.to_thread(self._builder.install, start_session, self._get_public_url(request))
+
+        def render_finished(request: web.Request) -> web.Response:
+            response = templates.render_standalone_page(request, "setup/starting.html", {})
+            set_session_cookie(request, response, member_id, token, self._config.public_url)
+            return response
+
+        self._finished = render_finished
+        self._on_installed()
+        return render_finished(request)
+
+    def _get_public_url(self, request: web.Request) -> str:
+        """Return the browser's address if the admin pages would refuse it, as they do an unknown proxy's."""
+        try:
+            csrf.check_host(request, self._config.public_url)
+        except NodeError:
+            return request.headers.get(hdrs.ORIGIN, "")
+        return ""
+
+
+def send_sheet(sheet: RecoverySheet, now_ms: int) -> web.Response:
+    """Return the printable recovery sheet as a download."""
+    today = f"{datetime.fromtimestamp(now_ms // 1_000, UTC):%Y-%m-%d}"
+    return download_response(render_recovery_sheet(sheet, today), "recovery-sheet.html", "text/html")
+
+
+def _hash(token: str) -> str:
+    return hashlib.sha256(token.encode(errors="replace")).hexdigest()

@@ -1,0 +1,18 @@
+"""Continuing as a successor co-op when too few members remain to reconvene.
+
+`operations` checks and records the member's decision. `handover` carries it out when the data directory is next
+opened, so that no running service ever sees the co-op change. See protocol/spec/consensus.md.
+"""
+
+from coopnode.common.features import Module
+
+MODULE = Module(
+    __name__,
+    operations={"operations": ["coop"]},
+    admin_routes={"admin": ["/admin/successor"]},
+    providers={
+        "coop_commands": {"successor": "cli:successor"},
+        "handover": {"succession": "handover:complete_handover"},
+        "offline_operations": {"coop.successor.join": "operations:join_offline"},
+    },
+)

@@ -1,0 +1,80 @@
+"""The admin page for founding or joining a successor co-op, and for downloading the predecessor's records."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.permissions import Permission
+from coopnode.common.schemas import Json
+from coopnode.governance.members.rpc_schemas import CreateInvitation
+from coopnode.modules.succession import handover
+from coopnode.modules.succession.rpc_schemas import CreateSuccessor, GetPredecessorFile, JoinSuccessor
+from coopnode.node.liveness import report as liveness
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.pages import AdminPage, PageValues
+from coopnode.web.middleware.redirects import see_other
+from coopnode.web.rendering.headers import download_response
+from coopnode.web.shutdown import SHUTDOWN_KEY
+
+PATH = "/admin/successor"
+INVITATION_USES, INVITATION_DAYS = 100, 30
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes of the successor page."""
+    node = admin.node
+
+    async def load(request: web.Request, form: Form) -> PageValues:
+        """Show how to continue as a successor co-op, and the records of any predecessor."""
+        can_create = (await liveness.get_report(node)).offers_successor
+
+        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
+            return {
+                "can_create": can_create,
+                "is_moving": handover.is_handover_scheduled(tx),
+                "is_admitted": node.context.is_member,
+                "records": [path for path in tx.predecessors.list_paths() if path.endswith((".html", ".csv"))],
+                "invitation": "",
+            }
+
+        return build
+
+    async def move(request: web.Request, form: Form) -> web.StreamResponse:
+        """Found a successor, or join the one in `invitation`, and restart the node."""
+        admin.require_operation(request, CreateSuccessor(""))
+        if form.get("confirm") != "1":
+            raise InvalidInputError("Confirm that you want to leave this co-op.")
+        if "invitation" in form:
+            await admin.execute(request, JoinSuccessor(form["invitation"].strip()))
+        elif (await liveness.get_report(node)).offers_successor:
+            await admin.execute(request, CreateSuccessor(form.get("name", "")))
+        else:
+            raise NodeError("The co-op can still decide or reconvene, so it needs no successor.")
+        if shutdown := request.config_dict.get(SHUTDOWN_KEY):
+            shutdown.restart()
+        return see_other(PATH)
+
+    async def invite(request: web.Request, _form: Form) -> web.StreamResponse:
+        """Show a new invitation for the other members of the predecessor."""
+        urls = node.relay_client.get_invitation_urls() or await node.reachability.get_invitation_urls()
+        created = await admin.execute(
+            request, CreateInvitation(uses=INVITATION_USES, days=INVITATION_DAYS, endpoints=urls)
+        )
+        return await page.render(request, invitation=created.invitation)
+
+    async def download_record(request: web.Request) -> web.StreamResponse:
+        """Download one of the predecessor's records."""
+        path = request.query.get("path", "")
+        record = await admin.execute(request, GetPredecessorFile(path))
+        return download_response(record.data, path.replace("/", "-"), "application/octet-stream")
+
+    page = AdminPage(admin, PATH, "admin/successor.html", load)
+    yield page.route(Permission.GOVERNANCE_READ)
+    yield page.form("", move, Permission.GOVERNANCE_VOTE)
+    yield admin.form_route(f"{PATH}/invite", invite, CreateInvitation)
+    yield admin.page_route(f"{PATH}/record", download_record, GetPredecessorFile)

@@ -1,1 +1,0 @@
-"""The setup wizard, which `coopnode run` serves while the data directory has no node."""
