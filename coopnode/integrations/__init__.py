@@ -1,1 +1,1 @@
-"""Connects tills, ERPs and other systems: API tokens, the schemas of the admin API, and outbound webhooks."""
+"""Connects tills, ERPs and other systems: outbound webhooks, and what the `admin_api` module builds on."""

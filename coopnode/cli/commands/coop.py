@@ -133,7 +133,7 @@ for command in (
     members.attest_member,
     members.leave_coop,
     members.reconvene,
-    *Providers[click.Command]("coop_commands").load_all(),
+    *Providers[click.Command]("coop_command").load_all(),
 ):
     coop.add_command(command)
 

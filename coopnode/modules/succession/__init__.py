@@ -11,7 +11,7 @@ MODULE = Module(
     operations={"operations": ["coop"]},
     admin_routes={"admin": ["/admin/successor"]},
     providers={
-        "coop_commands": {"successor": "cli:successor"},
+        "coop_command": {"successor": "cli:successor"},
         "handover": {"succession": "handover:complete_handover"},
         "offline_operations": {"coop.successor.join": "operations:join_offline"},
     },

@@ -1,1 +1,1 @@
-"""The node's own TLS certificate, obtained and renewed by ACME (RFC 8555). `web.listener` serves it."""
+"""The node's own TLS certificate, which the `https` module obtains. `web.listener` serves it."""

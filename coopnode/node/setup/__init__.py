@@ -1,1 +1,1 @@
-"""First-time setup: the wizard's saved progress, and building a node from it."""
+"""First-time setup: creating a node, and the wizard's saved progress."""

@@ -1481,12 +1481,12 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if scope not in token.scopes.split()]",
             "if False]",
-            "unit/integrations/test_api_access.py::test_every_operation_as_every_role_and_as_a_stranger",
+            "unit/modules/admin_api/test_api_access.py::test_every_operation_as_every_role_and_as_a_stranger",
         ),
         (
             'hashlib.sha256(secret.encode(errors="replace")).digest()',
             'secret.encode(errors="replace")',
-            "unit/integrations/test_api_access.py::test_secret_is_neither_stored_nor_logged",
+            "unit/modules/admin_api/test_api_access.py::test_secret_is_neither_stored_nor_logged",
         ),
     ),
     *_in_file(
@@ -1494,16 +1494,16 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "    token = tokens.authorize(tx, request.secret, request.endpoint.scopes, context.env.now_ms())",
             "    token = tx.api_tokens.list_all()[0]",
-            "unit/integrations/test_api_access.py::test_token_revoked_in_mid_request_changes_nothing",
+            "unit/modules/admin_api/test_api_access.py::test_token_revoked_in_mid_request_changes_nothing",
         ),
         (
             "result.id.encode() if isinstance(result, AdminOrder) else body",
             "body",
-            "unit/integrations/test_api_operations.py::test_replay_does_not_outlive_erasure",
+            "unit/modules/admin_api/test_api_operations.py::test_replay_does_not_outlive_erasure",
         ),
     ),
     *_in_file(
-        "coopnode/integrations/rpc_schemas.py",
+        "coopnode/modules/admin_api/rpc_schemas.py",
         (
             'sensitive_action = Message("Created an API token")',
             "sensitive_action = None",
@@ -1591,7 +1591,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "if problem := _find_problem(mapping, self._required_port):",
             "if problem := None:",
-            "unit/p2p/reachability/test_port_mapper.py::test_unusable_mapping_is_removed_and_explained",
+            "unit/modules/port_mapping/test_port_mapper.py::test_unusable_mapping_is_removed_and_explained",
         ),
     ),
     *_in_file(
@@ -1599,7 +1599,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "sender == str(route.gateway) and ",
             "",
-            "unit/p2p/reachability/test_port_mapper.py::test_garbage_and_replies_from_other_hosts_are_ignored",
+            "unit/modules/port_mapping/test_port_mapper.py::test_garbage_and_replies_from_other_hosts_are_ignored",
         ),
     ),
     *_in_file(
@@ -1607,9 +1607,9 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "except Exception as error:",
             "except OSError as error:",
-            "unit/p2p/reachability/test_port_mapper.py::test_hostile_upnp_device_is_survived",
+            "unit/modules/port_mapping/test_port_mapper.py::test_hostile_upnp_device_is_survived",
         ),
-        (", only_ip=gateway", "", "unit/p2p/reachability/test_port_mapper.py::test_upnp_contacts_only_the_gateway"),
+        (", only_ip=gateway", "", "unit/modules/port_mapping/test_port_mapper.py::test_upnp_contacts_only_the_gateway"),
     ),
     *_in_file(
         "coopnode/p2p/reachability/dial_back.py",
@@ -1634,7 +1634,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "address[1] != config.http_port",
             "True",
-            "unit/web/test_https_ports.py::test_plain_port_serves_no_page_before_the_first_certificate",
+            "unit/modules/https/test_ports.py::test_plain_port_serves_no_page_before_the_first_certificate",
         ),
         (
             "{url}/",
@@ -1663,7 +1663,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             'INCLUDED_FILES = ("keys.json",',
             'INCLUDED_FILES = ("tls/certificate.pem", "keys.json",',
-            "unit/cli/test_https.py::test_backup_omits_tls_keys_and_restore_keeps_them",
+            "unit/modules/https/test_cli.py::test_backup_omits_tls_keys_and_restore_keeps_them",
         ),
     ),
     *_in_file(
@@ -1671,7 +1671,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "            self._write(candidate, pem)",
             "            self._write(candidate, pem)\n            self._write(self.certificate_path, pem)",
-            "unit/node/https/test_manager.py::test_unusable_certificate_never_replaces_the_stored_one",
+            "unit/modules/https/test_manager.py::test_unusable_certificate_never_replaces_the_stored_one",
         ),
     ),
     *_in_file(
@@ -1679,7 +1679,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "retry.host == self._host and",
             "False and",
-            "unit/node/https/test_manager.py::test_retry_after_holds_across_restarts",
+            "unit/modules/https/test_manager.py::test_retry_after_holds_across_restarts",
         ),
     ),
     *_in_file(
@@ -1949,7 +1949,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         (
             "script-src '{_csp_hash(script)}'",
             "script-src 'unsafe-inline'",
-            "unit/web/test_verifier.py::test_csp_allows_only_the_inline_script_and_style",
+            "unit/modules/verifier/test_page.py::test_csp_allows_only_the_inline_script_and_style",
         ),
     ),
     *_in_file(

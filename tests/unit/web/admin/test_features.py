@@ -47,6 +47,12 @@ async def test_menu_follows_the_features(node: RunningNode, member: AdminSession
     assert await list_destinations(member) == base
 
 
+async def test_modules_without_a_switch_are_always_there(node: RunningNode, member: AdminSession) -> None:
+    settings = (await member.get("/admin/settings")).text
+    assert re.findall(r'href="/admin/(places|tokens|webhooks)"', settings) == ["places", "tokens", "webhooks"]
+    assert not {"admin_api", "https"} & {view.name for view in (await node.node.execute(ListFeatures())).features}
+
+
 async def test_obligations_are_named(node: RunningNode, member: AdminSession, tmp_path: Path) -> None:
     (tmp_path / "stock.csv").write_text("sku,title\nA,Axe\n")
     await node.node.transact(AddFeed("till", str(tmp_path / "stock.csv")))
