@@ -178,6 +178,8 @@ async def test_five_members_buy_from_a_wholesaler(
     for page, node, name, rebate in zip(pages, nodes, MEMBERS, story.rebates, strict=True):
         await page.goto(f"{node.url}/admin/ownership/rebates")
         await reload_until(page, page.get_by_role("row", name=name).get_by_text(f"{Decimal(rebate):,}"))
+    await expect(page.get_by_role("row", name=f"Wholesale ({year})")).not_to_contain_text("report less")
+    await check_page(page, "own-purchases")
 
     for node in nodes:
         await node.node.write(lambda tx: tx.meta.set_int(LAST_PUBLISHED_KEY, 0))  # skip the hour between reports

@@ -117,11 +117,13 @@ def report_purchase(mailbox: MessageBox, thread_id: bytes, order: OrderState) ->
     if group_buy and group_buy.supplier:  # the supplier stays the one that was shown on joining
         at_ms = max(order.history[0].message.sent_at_ms, min(group_buy.closes_ms, context.env.now_ms()))
         value = (value or {"currency": group_buy.currency, "supplier": group_buy.supplier}) | {"at_ms": at_ms}
-    net_minor = sum(line.net_minor for line in order.total.lines if not line.is_deposit) if order.number else 0
-    purchases = [[context.member_id, max(0, net_minor)]]
+    goods = [line for line in order.total.lines if not line.is_deposit] if order.number else []
+    purchases = [[context.member_id, max(0, sum(line.net_minor for line in goods))]]
     if value and purchases != value.get("purchases"):
+        value |= {"purchases": purchases, "lines": len(goods), "total_minor": max(0, order.total.total_minor)}
+        value |= {"joined_ms": order.history[0].message.sent_at_ms, "billed_ms": context.env.now_ms()}
         with suppress(NodeError):  # a host's quota must not hold up the order
-            own_records.publish_records(tx, context, [(SUPPLIER_PURCHASES, key, value | {"purchases": purchases})])
+            own_records.publish_records(tx, context, [(SUPPLIER_PURCHASES, key, value)])
 
 
 def check_can_withdraw(mailbox: MessageBox, order: OrderState) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import click
 
@@ -28,10 +29,11 @@ def ownership() -> None:
 @click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path), required=False)
 @click.option("--year", default="", help="In place of FILE, use this year's group buys with the supplier.")
 @click.option("--total", required=True, help="All members' purchases, as the supplier states them.")
-def divide_rebate(state: CliContext, rebate: str, file: Path | None, *, total: str, year: str) -> None:
+@click.option("--others-checked", is_flag=True, help="The group buys that are left out do not belong to this rebate.")
+def divide_rebate(state: CliContext, /, file: Path | None, **fields: Any) -> None:
     """Divide a rebate by a CSV FILE of members and their purchases (treasurer only)."""
     report = (data := file.read_bytes()).decode(detect_encoding(file, data), "replace") if file else ""
-    result = state.execute(schemas.DivideRebate(rebate, report, total, year))
+    result = state.execute(schemas.DivideRebate(report=report, **fields))
     output.exit_if_json(result)
     _print_rebate(result)
 
@@ -48,6 +50,12 @@ def _print_rebates(result: schemas.RebateList) -> None:
         _print_rebate(rebate)
     if not result.rebates:
         output.print_line("No rebates yet. The treasurer records one with `coopnode treasury record rebate`.")
+    if rows := [
+        (row.supplier, row.year, row.billed.text, row.net.text, row.reported.text, "too low" * row.is_understated)
+        for row in result.own_purchases
+    ]:
+        output.print_line("Your shares of group buys. Tell the treasurer if a supplier, year or amount is wrong:")
+        output.print_table(("supplier", "year", ">billed", ">net goods", ">reported by organizers", "note"), rows)
 
 
 def _print_register(register: schemas.ShareRegister) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Iterator
 from functools import partial
 
 from msgspec.structs import replace
@@ -19,13 +20,14 @@ from coopnode.modules.ownership.rpc_schemas import (
     GetAnnualReport,
     GetShareRegister,
     ListRebates,
+    OwnPurchasesView,
     RebateList,
     RebatePartView,
     RebateView,
     ShareRegister,
     ShareView,
 )
-from coopnode.modules.ownership.supplier_report import parse_purchases, sum_group_buys
+from coopnode.modules.ownership.supplier_report import parse_purchases, sum_group_buys, tally_group_buys
 from coopnode.protocol.treasury.journal import (
     CAPITAL_KINDS,
     REBATE_BASIS,
@@ -66,7 +68,17 @@ def list_rebates(tx: Transaction, context: NodeContext, _request: ListRebates) -
     """Return the rebates. Each node computes the parts itself, from the published purchases."""
     entries, catalog = reports.load_journal(tx, context).valid_entries, CatalogReader(tx, context)
     views = [_build_rebate_view(entry, catalog) for entry in entries[::-1] if entry.kind is JournalEntryKind.REBATE]
-    return RebateList(views, reports.is_treasurer(tx, context))
+    return RebateList(views, reports.is_treasurer(tx, context), list(_iter_own_purchases(tx, context)))
+
+
+def _iter_own_purchases(tx: Transaction, context: NodeContext) -> Iterator[OwnPurchasesView]:
+    own_id, tallies = context.member_id, tally_group_buys(tx, context.require_membership().roster.members)
+    for row in sorted(tallies.values(), key=lambda row: (-row.year, row.supplier)):
+        if row.billed[own_id]:
+            amounts = (
+                PriceSchema.from_minor(sums[own_id], row.currency) for sums in (row.billed, row.own, row.claimed)
+            )
+            yield OwnPurchasesView(row.supplier, row.year, row.is_understated(own_id), *amounts)
 
 
 def divide_rebate(tx: Transaction, context: NodeContext, request: DivideRebate) -> RebateView:
@@ -84,7 +96,7 @@ def divide_rebate(tx: Transaction, context: NodeContext, request: DivideRebate) 
     if request.report.strip() and request.year:
         raise InvalidInputError("Give either the supplier's report or the year of the group buys.")
     if request.year:
-        purchases = sum_group_buys(tx, dict(reversed(names)), rebate, request.year, total_minor)
+        purchases = sum_group_buys(tx, dict(reversed(names)), rebate, request, total_minor)
     else:
         purchases = parse_purchases(request.report, names, rebate.currency, total_minor)
     division = RebateDivision(context.member_id, context.env.now_ms(), purchases)

@@ -58,11 +58,24 @@ class RebateView(Struct):
     """The month, as YYYYMM, whose statements have the parts."""
 
 
+class OwnPurchasesView(Struct):
+    """The member's shares of group buys with a supplier: by its own orders, and as `reported` by the organizers."""
+
+    supplier: str
+    year: int
+    is_understated: bool
+    billed: PriceSchema
+    """With tax, deposits and freight, which earn no rebate."""
+    net: PriceSchema
+    reported: PriceSchema
+
+
 class RebateList(Struct):
     """The rebates that have not been reversed, newest first."""
 
     rebates: list[RebateView]
     is_treasurer: bool
+    own_purchases: list[OwnPurchasesView]
 
 
 class DecisionView(Struct):
@@ -123,6 +136,8 @@ class DivideRebate(RpcRequest[RebateView], tag="ownership.divide"):
     """All purchases according to the supplier, which the rows must add up to."""
     year: str = ""
     """In place of a report: use this year's group buys with the supplier."""
+    others_checked: bool = False
+    """Whether the treasurer has checked that no group buy under another name or year belongs to this rebate."""
 
 
 class GetAnnualReport(RpcRequest[AnnualReport], tag="ownership.report"):

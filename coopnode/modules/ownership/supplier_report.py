@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import csv
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
+from functools import partial
+
+from msgspec import Struct, field
 
 from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
 from coopnode.common.money import format_minor, parse_amount
 from coopnode.common.unicode import normalize_unicode
 from coopnode.core.trading_names import SHORT_ID_LENGTH
+from coopnode.modules.ownership.rpc_schemas import DivideRebate
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import SUPPLIER_PURCHASES, decode_record
 from coopnode.protocol.errors import ProtocolError
@@ -18,6 +22,9 @@ from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury.journal import JournalEntry
 from coopnode.protocol.treasury.models import to_month
 from coopnode.storage import Transaction
+from coopnode.treasury.operations import parse_period
+
+_ROUNDING_MINOR = 5
 
 
 def parse_purchases(text: str, names: Iterable[tuple[bytes, str]], currency: str, total_minor: int) -> dict[bytes, int]:
@@ -60,47 +67,93 @@ def parse_purchases(text: str, names: Iterable[tuple[bytes, str]], currency: str
     return +purchases
 
 
+class PurchaseTally(Struct):
+    """The group buys with one supplier's name in one year and currency. Amounts are in minor units, by member."""
+
+    supplier: str
+    year: int
+    currency: str
+    claimed: Counter[bytes] = field(default_factory=Counter)
+    """Net purchases according to the organizers."""
+    by_organizer: Counter[bytes] = field(default_factory=Counter)
+    own: Counter[bytes] = field(default_factory=Counter)
+    """Net purchases according to each participant's own orders."""
+    billed: Counter[bytes] = field(default_factory=Counter)
+    """The totals of those orders, with tax, deposits and freight."""
+    line_counts: Counter[bytes] = field(default_factory=Counter)
+    by_possible_year: Counter[int] = field(default_factory=Counter)
+    """The sum of `own` under each year to which it can belong, by the participants' clocks."""
+
+    def is_understated(self, member_id: bytes) -> bool:
+        """Return whether the organizers report less for a member than the rounding of each line explains."""
+        return self.claimed[member_id] < self.own[member_id] - self.line_counts[member_id] - _ROUNDING_MINOR
+
+
+def tally_group_buys(tx: Transaction, members: Collection[bytes]) -> dict[tuple[str, int, str], PurchaseTally]:
+    """Add up what organizers and participants have published, by normalized supplier, year and currency."""
+    tallies: dict[tuple[str, int, str], PurchaseTally] = {}
+    for author in members:
+        for key, value in tx.catalogs.iter_records(StreamId(author, STREAM_MEMBERS), SUPPLIER_PURCHASES):
+            with suppress(ProtocolError):
+                row = decode_record(SUPPLIER_PURCHASES, key, value)
+                years = [to_month(row[name]) // 100 for name in ("at_ms", "joined_ms", "billed_ms") if name in row]
+                subject = _normalize(row["supplier"]), years[0], row["currency"]
+                tally = tallies.setdefault(subject, PurchaseTally(row["supplier"], *subject[1:]))
+                parts = {member: minor for member, minor in row["purchases"] if member in members}
+                if key.startswith(b"share/"):
+                    tally.own[author] += parts.get(author, 0)
+                    tally.billed[author] += row.get("total_minor", 0)
+                    tally.line_counts[author] += row.get("lines", 0)
+                    tally.by_possible_year.update(dict.fromkeys(years, parts.get(author, 0)))
+                else:
+                    tally.claimed.update(parts)
+                    tally.by_organizer[author] += sum(parts.values())
+    return tallies
+
+
 def sum_group_buys(
-    tx: Transaction, names: Mapping[bytes, str], rebate: JournalEntry, year: str, total_minor: int
+    tx: Transaction, names: Mapping[bytes, str], rebate: JournalEntry, request: DivideRebate, total_minor: int
 ) -> dict[bytes, int]:
     """Return the net purchases by member in a year's group buys with a rebate's supplier.
 
     These are the organizers' claims, so this raises InvalidInputError unless they add up to the supplier's total
-    and cover what each member reports themselves.
+    and cover what each member reports themselves. Organizers also choose a round's supplier and date, so the
+    treasurer must confirm the purchases that are left out.
     """
-    purchases, by_organizer, supplier = Counter[bytes](), Counter[str](), rebate.record.get("name", "")
-    own_figures = Counter[bytes]()
-    for organizer, name in names.items():
-        for key, value in tx.catalogs.iter_records(StreamId(organizer, STREAM_MEMBERS), SUPPLIER_PURCHASES):
-            with suppress(ProtocolError):
-                row = decode_record(SUPPLIER_PURCHASES, key, value)
-                subject = _normalize(row["supplier"]), row["currency"], str(to_month(row["at_ms"]) // 100)
-                if subject != (_normalize(supplier), rebate.currency, year):
-                    continue
-                if key.startswith(b"share/"):
-                    own_figures[organizer] += dict(row["purchases"]).get(organizer, 0)
-                else:
-                    purchases.update(parts := {member: minor for member, minor in row["purchases"] if member in names})
-                    by_organizer[name] += sum(parts.values())
+    supplier, year = rebate.record.get("name", ""), parse_period(request.year, rebate.at_ms).first // 100
+    tallies = tally_group_buys(tx, names)
+    tally = tallies.pop((_normalize(supplier), year, rebate.currency), PurchaseTally(supplier, year, rebate.currency))
+    purchases, money = tally.claimed, partial(format_minor, currency=rebate.currency)
     if not 0 < purchases.total() == total_minor:
         raise InvalidInputError(
             "That year's group buys with '{name}' add up to {sum} without tax, not to {total}. By organizer: {parts}. "
             "Check these, or use the supplier's report.",
             name=supplier,
-            sum=format_minor(purchases.total(), rebate.currency),
-            total=format_minor(total_minor, rebate.currency),
-            parts=", ".join(f"{name} {format_minor(minor, rebate.currency)}" for name, minor in by_organizer.items())
-            or "-",
+            sum=money(purchases.total()),
+            total=money(total_minor),
+            parts=", ".join(f"{names[member]} {money(minor)}" for member, minor in tally.by_organizer.items()) or "-",
         )
-    for member, minor in own_figures.items():
-        if purchases[member] < minor * 99 // 100 - 5:  # shares are rounded with tax, and weighed again
+    for member, minor in tally.own.items():
+        if tally.is_understated(member):
             raise InvalidInputError(
                 "{name} reports purchases of {own}, but the organizers report {sum}. Check the invoices, and enter "
                 "the purchases by member.",
                 name=names[member],
-                own=format_minor(minor, rebate.currency),
-                sum=format_minor(purchases[member], rebate.currency),
+                own=money(minor),
+                sum=money(purchases[member]),
             )
+    left_out = sorted(
+        f"{other.supplier} ({other.year}) {format_minor(other.by_possible_year[year], other.currency)}"
+        for other in tallies.values()
+        if other.by_possible_year[year]
+    )
+    if left_out and not request.others_checked:
+        raise InvalidInputError(
+            "Members also report these group buys, which would earn no rebate: {parts}. Check that none is on this "
+            "supplier's invoices for the year, and confirm that (--others-checked). If one is, enter the purchases "
+            "by member.",
+            parts=", ".join(left_out),
+        )
     return +purchases
 
 

@@ -443,7 +443,7 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             ),
             "supplier": _NAME,
         },
-        {},
+        {"billed_ms": _MS, "joined_ms": _MS, "lines": _MINOR, "total_minor": _MINOR},
     ),
     GROUP_BUY_PART: (
         {

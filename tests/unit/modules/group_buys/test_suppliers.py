@@ -15,7 +15,7 @@ from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.group_buys import queries
 from coopnode.modules.group_buys import rpc_schemas as schemas
-from coopnode.modules.ownership.rpc_schemas import DivideRebate
+from coopnode.modules.ownership.rpc_schemas import DivideRebate, ListRebates
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.encoding import encode, unpack
@@ -276,6 +276,66 @@ def test_organizer_cannot_claim_the_members_purchases(env: GroupBuyEnvironment) 
     rebate = env.execute("anna", rpc(RecordJournalEntry), kind="rebate", amount="3000", name="Far Foods")["id"]
     with pytest.raises(NodeError, match=r"(cora .* 18|dora .* 86).00 EUR, but the organizers report 0.00"):
         env.execute("anna", rpc(DivideRebate), rebate=rebate, report="", year="2027", total="104")
+
+
+def claim_purchases(env: GroupBuyEnvironment, key: bytes = b"", at_ms: int = 0, **amounts: int) -> None:
+    """Replace bert's report of his round, or add one under *key*, as a modified node could."""
+
+    def publish(tx: Any, context: Any) -> None:
+        ((real_key, value),) = own_records.get_own_records(tx, context, "supplier-purchases").items()
+        forged = unpack(value) | {"supplier": "Far Foods"} | ({"at_ms": at_ms} if at_ms else {})
+        forged["purchases"] = sorted([env.net[name].member_id, minor] for name, minor in amounts.items())
+        own_records.publish_records(tx, context, [("supplier-purchases", key or real_key, forged)])
+
+    env.execute("bert", publish)
+
+
+def record_rebate(env: GroupBuyEnvironment, total: str) -> dict[str, Any]:
+    appoint_treasurer(env.net, "anna")
+    rebate = env.execute("anna", rpc(RecordJournalEntry), kind="rebate", amount="3000", name="Far Foods")["id"]
+    return {"rebate": rebate, "report": "", "year": "2027", "total": total}
+
+
+def test_organizer_cannot_skim_more_than_rounding(env: GroupBuyEnvironment) -> None:
+    open_round(env)
+    act(env, schemas.CloseGroupBuy)
+    act(env, schemas.ReceiveDelivery)
+    claim_purchases(env, bert=8, cora=1_800, dora=8_592)
+    [row] = env.execute("dora", rpc(ListRebates))["own_purchases"]
+    assert [row[name]["minor"] for name in ("billed", "net", "reported")] == [9_548, 8_600, 8_592]
+    with pytest.raises(NodeError, match=r"dora reports purchases of 86.00 EUR, but the organizers report 85.92"):
+        env.execute("anna", rpc(DivideRebate), **record_rebate(env, "104"))
+    assert not env.execute("cora", rpc(ListRebates))["own_purchases"][0]["is_understated"]
+    assert "too low" in open_offline_cli(env, "dora").invoke("ownership", "rebates").stdout
+
+
+@pytest.mark.parametrize(("supplier", "year"), [("Far Food", 2027), ("Far Foods", 2028)])
+def test_misnamed_or_misdated_round_stops_the_division(env: GroupBuyEnvironment, supplier: str, year: int) -> None:
+    december_ms = 1_829_952_000_000  # 2027-12-28
+    env.advance_time((december_ms - env.net["bert"].context.env.now_ms()) // 60_000)
+    env.execute("bert", rpc(schemas.ImportSupplierList), supplier=supplier, listings={"juice": encode(JUICE)})
+    env.execute("bert", rpc(schemas.CreateGroupBuy), member=supplier, products=[])
+    act(env, schemas.JoinGroupBuy, "dora", pieces={"juice": 12})
+    env.advance_time(7 * 24 * 60 if year == 2028 else 1)
+    act(env, schemas.CloseGroupBuy)
+    act(env, schemas.ReceiveDelivery)
+    claim_purchases(env, b"invented/1", december_ms, bert=2_400)
+    [row] = env.execute("dora", rpc(ListRebates))["own_purchases"]
+    assert (row["supplier"], row["year"]) == (supplier, year)
+    division = record_rebate(env, "24")
+    with pytest.raises(NodeError, match=rf"no rebate: {supplier} \({year}\) 24.00 EUR\."):
+        env.execute("anna", rpc(DivideRebate), **division)
+    assert env.execute("anna", rpc(DivideRebate), **division, others_checked=True)["parts"]
+
+
+@pytest.mark.parametrize(("weight", "price"), [("4.137", "19.99"), ("3.001", "7.77"), ("4.399", "13.13")])
+def test_honest_rounding_is_no_understatement(env: GroupBuyEnvironment, weight: str, price: str) -> None:
+    open_round(env)
+    act(env, schemas.CloseGroupBuy)
+    act(env, schemas.ReceiveDelivery, pieces={"juice": 11}, prices={"juice": "1.87"})
+    act(env, schemas.ReceiveDelivery, pieces={"gouda": weight, "juice": 7}, prices={"gouda": price})
+    for name in ("cora", "dora"):
+        assert not env.execute(name, rpc(ListRebates))["own_purchases"][0]["is_understated"]
 
 
 def test_members_supply_fractions_and_final_weights(env: GroupBuyEnvironment) -> None:
