@@ -166,21 +166,17 @@ def _evaluate(mailbox: MessageBox, audit: AuditRow, thread_id: bytes) -> None:
     if not mailbox.can_auto_reply or (is_awaited and now_ms < audit.deadline_ms):
         tx.messages.set_timer(thread_id, AUDIT, audit.deadline_ms)
         return
-    evidence = [
-        item
-        for member_id, (_, responses) in exchanges.items()
-        for item in _verify(mailbox, audit, member_id, responses)
-    ]
+    evidence = []
+    for member_id, (_, responses) in exchanges.items():
+        evidence += _verify(mailbox, audit, member_id, responses)
     if own_id in members:
         thread_ids = [*_list_own_threads(mailbox, audit.trade), *(item.message.thread_id for item in evidence)]
         evidence += _verify(mailbox, audit, own_id, _build_response(mailbox, audit.trade, thread_ids))
     for member_id, (requests, _) in exchanges.items():
         presented = {item.message.thread_id for item in evidence if item.presenter_id == member_id}
         missing = sorted({item.message.thread_id for item in evidence} - presented)
-        sent_count = mailbox.load_thread(_get_thread_id(mailbox, audit, member_id)).next_numbers.get(
-            make_party_id(own_id)
-        )
-        if missing and not requests and sent_count == 1:
+        thread = mailbox.load_thread(_get_thread_id(mailbox, audit, member_id))
+        if missing and not requests and thread.next_numbers.get(make_party_id(own_id)) == 1:
             tx.treasury_totals.save_audit(replace(audit, deadline_ms=now_ms + RESPONSE_PERIOD_MS, proven=None))
             _send_request(mailbox, audit, member_id, missing)
             return  # sending triggers this handler again

@@ -77,6 +77,14 @@ def build_statement_report(
     run, catalog = load_statements(tx, context, period), CatalogReader(tx, context)
     rows, account = _build_statement_views(run, catalog), reports.load_journal(tx, context).bank_account
     prefix = f"{period.last if period.first == period.last else period.last // 100}-{member_id.hex()[:8].upper()}"
+
+    def itemize(row: MemberStatementView) -> DetailedStatementView:
+        is_own, number = member_id == context.member_id, f"{prefix}-{row.currency}"
+        items = (
+            _iter_own_items(tx, context, period, row.currency) if is_own else _iter_public_items(run, member_id, row)
+        )
+        return DetailedStatementView(**asdict(row), number=number, sections=_build_sections(row, items, catalog))
+
     return StatementReportView(
         first_month=period.first,
         last_month=period.last,
@@ -87,21 +95,7 @@ def build_statement_report(
         is_treasurer=reports.is_treasurer(tx, context),
         member=member_id.hex(),
         member_name=catalog.get_member_name(member_id),
-        statements=[
-            DetailedStatementView(
-                **asdict(row),
-                number=f"{prefix}-{row.currency}",
-                sections=_build_sections(
-                    row,
-                    _iter_own_items(tx, context, period, row.currency)
-                    if member_id == context.member_id
-                    else _iter_public_items(run, member_id, row),
-                    catalog,
-                ),
-            )
-            for row in rows
-            if row.member == member_id.hex()
-        ],
+        statements=[itemize(row) for row in rows if row.member == member_id.hex()],
         currencies=[
             CurrencyStatementsView(
                 currency=currency,

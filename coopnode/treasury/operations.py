@@ -22,13 +22,6 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.treasury import journal
-from coopnode.protocol.treasury.journal import (
-    COST_COLLECTION,
-    COST_KEY,
-    JOURNAL_COLLECTION,
-    PASS_THROUGH_KINDS,
-    PER_MEMBER_KINDS,
-)
 from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.statements import MemberStatement
 from coopnode.sales.payments.transfers import parse_party
@@ -135,16 +128,12 @@ def set_treasury_account(tx: Transaction, context: NodeContext, request: SetTrea
 def publish_journal_records(tx: Transaction, context: NodeContext, *values: Json) -> RecordedJournalEntry:
     """Add records to the journal, dated now unless they have a date, and return the ID of the first."""
     now_ms = context.env.now_ms()
+    keys = [f"{now_ms:013}-{index}-{context.env.random_bytes(4).hex()}".encode() for index in range(len(values))]
     rows = [
-        (
-            JOURNAL_COLLECTION,
-            f"{now_ms:013}-{index}-{context.env.random_bytes(4).hex()}".encode(),
-            {"at_ms": now_ms} | value,
-        )
-        for index, value in enumerate(values)
+        (journal.JOURNAL_COLLECTION, key, {"at_ms": now_ms} | value) for key, value in zip(keys, values, strict=True)
     ]
     own_records.publish_records(tx, context, rows)
-    entry_id = journal.derive_entry_id(context.member_id, rows[0][1])
+    entry_id = journal.derive_entry_id(context.member_id, keys[0])
     return RecordedJournalEntry(get_publication_status(tx, context), entry_id.hex())
 
 
@@ -207,10 +196,8 @@ def request_proof(tx: Transaction, context: NodeContext, request: RequestProof) 
     if period.first != period.last:
         raise InvalidInputError("A dispute concerns one month. Specify it like 2026-12.")
     mailbox, currency = MessageBox(tx, context), _resolve_currency(context, request.currency)
-    deadline_ms = audits.request_proof(
-        mailbox, (period.last, currency, parse_member_id(request.seller), parse_member_id(request.buyer))
-    )
-    return ProofRequestResult(deadline_ms)
+    trade = period.last, currency, parse_member_id(request.seller), parse_member_id(request.buyer)
+    return ProofRequestResult(audits.request_proof(mailbox, trade))
 
 
 def set_node_cost(tx: Transaction, context: NodeContext, request: SetNodeCost) -> PublishResult:
@@ -220,7 +207,9 @@ def set_node_cost(tx: Transaction, context: NodeContext, request: SetNodeCost) -
     record: Json = {"monthly_minor": monthly_minor, "currency": currency}
     if description := request.description.strip():
         record["text"] = description
-    own_records.publish_records(tx, context, [(COST_COLLECTION, COST_KEY, record if monthly_minor else None)])
+    own_records.publish_records(
+        tx, context, [(journal.COST_COLLECTION, journal.COST_KEY, record if monthly_minor else None)]
+    )
     return PublishResult(get_publication_status(tx, context))
 
 
@@ -283,11 +272,11 @@ def _build_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
     record |= {name: text.strip() for name, text in texts.items() if text.strip()}
     if member := request.member.strip():
         record["member"] = resolve_member(tx, context, member)
-    elif request.kind in PER_MEMBER_KINDS:
+    elif request.kind in journal.PER_MEMBER_KINDS:
         raise InvalidInputError("Select a member. Fees, patronage refunds and statements are recorded per member.")
     if request.period.strip():
         record["month"] = parse_period(request.period, now_ms).last
-    elif request.kind in PASS_THROUGH_KINDS:
+    elif request.kind in journal.PASS_THROUGH_KINDS:
         raise InvalidInputError("Specify the month of the statement, which may differ from the payment date.")
     if request.date.strip():
         if (date_ms := parse_date_ms(request.date, "date")) > now_ms:
@@ -317,11 +306,8 @@ def _resolve_currency(context: NodeContext, text: str) -> str:
 
 def _find_spending_poll(tx: Transaction, context: NodeContext, prefix: str) -> bytes:
     """Return the full ID of a passed spending proposal, given a prefix of the ID. Raises InvalidInputError."""
-    matches = [
-        approval
-        for approval in reports.list_approved_spending(tx, context.require_membership())
-        if approval.poll_id.hex().startswith(prefix)
-    ]
+    approvals = reports.list_approved_spending(tx, context.require_membership())
+    matches = [approval for approval in approvals if approval.poll_id.hex().startswith(prefix)]
     if len(matches) != 1:
         raise InvalidInputError("No approved spending matches this vote ID. Run `coopnode treasury show` to list them.")
     return matches[0].poll_id

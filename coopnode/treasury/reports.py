@@ -6,7 +6,7 @@ Read-only, and computed from replicated records, so every node gets the same res
 from __future__ import annotations
 
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 
 from msgspec import Struct
@@ -19,7 +19,6 @@ from coopnode.governance import countersignatures, offices, parameter_history
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.office_records import OfficeTerm
-from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import STREAM_MEMBERS
@@ -91,16 +90,20 @@ def compute_refunds(
     )
 
 
+def list_paid_refunds(tx: Transaction, context: NodeContext) -> dict[tuple[int, str], list[journal.JournalEntry]]:
+    """Return the journal's patronage refunds by the year that they are for, and by currency."""
+    paid = defaultdict(list)
+    for entry in load_journal(tx, context).valid_entries:
+        if entry.kind is JournalEntryKind.PATRONAGE_REFUND:
+            paid[entry.accounting_month // 100, entry.currency].append(entry)
+    return paid
+
+
 def compute_clawbacks(
     tx: Transaction, context: NodeContext, year: int, currency: str, last_month: int = MAX_MONTH
 ) -> Counter[bytes]:
     """Return how much of a year's paid patronage refunds each member has lost through returns up to *last_month*."""
-    entries = [
-        entry
-        for entry in load_journal(tx, context).valid_entries
-        if (entry.kind, entry.currency, entry.accounting_month // 100)
-        == (JournalEntryKind.PATRONAGE_REFUND, currency, year)
-    ]
+    entries = list_paid_refunds(tx, context).get((year, currency))
     if not entries or last_month <= (known_month := max(year * 100 + 12, entries[0].payment_month - 1)):
         return Counter()
     paid = Counter[bytes]()
@@ -118,11 +121,7 @@ def compute_clawback_fees(
     Otherwise a member could pay a fee, collect the patronage refund, return the sale and get the whole fee back.
     """
     fees = Counter[tuple[bytes, str]]()
-    years = {
-        (entry.accounting_month // 100, entry.currency)
-        for entry in load_journal(tx, context).valid_entries
-        if entry.kind is JournalEntryKind.PATRONAGE_REFUND
-    }
+    years = list_paid_refunds(tx, context)
     sold = (
         (entry.sold for account in ledger.get_accounts(period).values() for entry in account.values()) if years else ()
     )
@@ -162,12 +161,8 @@ def iter_node_costs(tx: Transaction, membership: CoopMembership) -> Iterator[tup
     """Yield (member ID, amount, currency) for what members report paying per month to run their nodes."""
     for member_id in membership.roster.current:
         value = tx.catalogs.get(StreamId(member_id, STREAM_MEMBERS), COST_COLLECTION, COST_KEY)
-        try:
-            if value is not None:
-                record = records.decode_record(COST_COLLECTION, COST_KEY, value)
-                yield member_id, record["monthly_minor"], record["currency"]
-        except ProtocolError:
-            continue
+        if record := records.try_decode_record(COST_COLLECTION, COST_KEY, value):
+            yield member_id, record["monthly_minor"], record["currency"]
 
 
 def list_approved_spending(tx: Transaction, membership: CoopMembership) -> tuple[ApprovedSpending, ...]:
@@ -178,3 +173,20 @@ def list_approved_spending(tx: Transaction, membership: CoopMembership) -> tuple
         for effect in (proposal.effect,)
         if effect["kind"] == "spend"
     )
+
+
+# The donors named as sponsors on shop pages, if the members have voted for it.
+
+
+def list_sponsors(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[tuple[str, str]]:
+    """Return (name, URL or "") of today's sponsors in alphabetical order, each once however many gifts they made."""
+    if parameters.get_choice_parameter(context.require_membership().roster.policy, "show_sponsors") != "yes":
+        return []
+    sponsors = {}
+    for entry in catalog.get_or_compute("sponsors", lambda: load_journal(tx, context).valid_entries):
+        is_current = entry.at_ms <= context.env.now_ms() <= entry.record.get("until_ms", 0)
+        if entry.kind is JournalEntryKind.CONTRIBUTION and is_current and (name := get_payee(entry, catalog)):
+            url = entry.record.get("url", "")  # untrusted: the record may come from other software
+            key = "".join(filter(str.isalnum, name.casefold()))
+            sponsors[key] = name, url if url.startswith(("https://", "http://")) else ""
+    return [sponsors[key] for key in sorted(sponsors)]

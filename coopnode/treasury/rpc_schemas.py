@@ -9,7 +9,7 @@ from typing import Annotated
 
 from msgspec import Struct
 
-from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import Argument, Input, Option
@@ -62,11 +62,9 @@ class JournalEntryView(Struct):
     reversal: ReversalView | None
 
 
-class MemberTotalsView(Struct):
+class MemberTotalsView(NamedMember):
     """A member's sales, purchases, fees and share of the surplus (patronage refund) in one currency."""
 
-    member: str
-    member_name: str
     sold: PriceSchema
     guest_sales: PriceSchema
     bought: PriceSchema
@@ -178,11 +176,9 @@ class TreasuryBankAccount(Struct, frozen=True):
     bic: str = ""
 
 
-class MemberStatementView(Struct):
+class MemberStatementView(NamedMember):
     """A member's billing statement from the co-op, in one currency. A positive balance is owed to the member."""
 
-    member: str
-    member_name: str
     currency: str
     sold: PriceSchema
     sales_credits: PriceSchema

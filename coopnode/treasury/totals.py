@@ -8,7 +8,8 @@ member's trades are recomputed.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from dataclasses import astuple
 
 from msgspec import Struct
@@ -163,11 +164,7 @@ class LedgerSnapshot:
         stored = self._tx.treasury_totals
         for member_id, root in self._roots.items():
             previous, current = self._previous[member_id], self._current[member_id]
-            stored.apply_changes(
-                member_id,
-                root,
-                {account_key: current.get(account_key) for account_key in _diff_keys(previous, current)},
-            )
+            stored.apply_changes(member_id, root, {key: current.get(key) for key in _diff_keys(previous, current)})
         for month, deltas in self._deltas.items():
             stored.add_totals(month, deltas)
         for is_mismatch in (False, True):
@@ -228,10 +225,8 @@ class LedgerSnapshot:
         merged: defaultdict[tuple[int, bytes, str], MemberTotals] = defaultdict(MemberTotals)
         delta_rows = [(month, *key, totals) for month, deltas in self._deltas.items() for key, totals in deltas.items()]
         participants = {member_id for _, member_id, _, totals in delta_rows if sales_reports.has_carried_fees(totals)}
-        for month, member_id, currency, totals in (
-            *self._tx.treasury_totals.list_carried_totals(last, sorted(participants)),
-            *delta_rows,
-        ):
+        stored_rows = self._tx.treasury_totals.list_carried_totals(last, sorted(participants))
+        for month, member_id, currency, totals in (*stored_rows, *delta_rows):
             if month <= last:
                 merged[month, member_id, currency].add(totals)
         yield from ((*key, totals) for key, totals in merged.items())
@@ -254,9 +249,7 @@ def update_stored_totals(tx: Transaction, context: NodeContext, max_members: int
     return ledger.pending_count
 
 
-def _diff_keys(
-    previous: Mapping[AccountKey, AccountEntry], current: Mapping[AccountKey, AccountEntry]
-) -> list[AccountKey]:
+def _diff_keys(previous: MemberAccount, current: MemberAccount) -> list[AccountKey]:
     return sorted(key for key in previous.keys() | current.keys() if previous.get(key) != current.get(key))
 
 
@@ -267,12 +260,9 @@ def _parse_account(rows: Iterable[tuple[bytes, bytes]]) -> MemberAccount:
     """
     entries = {}
     for key, value in rows:
-        try:
-            entries[sales_reports.parse_account_key(key)] = sales_reports.parse_account_entry(
-                records.decode_record(ACCOUNT_COLLECTION, key, value)
-            )
-        except ProtocolError:
-            continue
+        with suppress(ProtocolError):
+            record = records.decode_record(ACCOUNT_COLLECTION, key, value)
+            entries[sales_reports.parse_account_key(key)] = sales_reports.parse_account_entry(record)
     amounts = [
         *((total.net_minor, total.fee_minor) for entry in entries.values() for total in (entry.sold, entry.bought)),
         *((*astuple(entry.group_buy_fees), entry.guest_purchases) for entry in entries.values()),

@@ -163,6 +163,7 @@ def _build_dispute_view(
 
 
 def _build_entry_view(entry: JournalEntry, catalog: CatalogReader) -> JournalEntryView:
+    row, get_name = entry.reversal, catalog.get_member_name
     return JournalEntryView(
         id=entry.entry_id.hex(),
         kind=entry.kind.value,
@@ -170,13 +171,9 @@ def _build_entry_view(entry: JournalEntry, catalog: CatalogReader) -> JournalEnt
         amount=PriceSchema.from_minor(entry.amount_minor, entry.currency),
         is_income=entry.kind in INCOME_KINDS,
         payee=reports.get_payee(entry, catalog),
-        recorded_by=catalog.get_member_name(entry.treasurer_id),
+        recorded_by=get_name(entry.treasurer_id),
         month=entry.month if entry.kind in PER_MEMBER_KINDS else 0,
         description=entry.record.get("description", ""),
         proposal=None if entry.poll_id is None else entry.poll_id.hex(),
-        reversal=None
-        if (row := entry.reversal) is None
-        else rpc_schemas.ReversalView(
-            row.entry_id.hex(), row.at_ms, catalog.get_member_name(row.treasurer_id), row.reason
-        ),
+        reversal=row and ReversalView(row.entry_id.hex(), row.at_ms, get_name(row.treasurer_id), row.reason),
     )

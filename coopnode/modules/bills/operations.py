@@ -35,10 +35,8 @@ def list_bills(tx: Transaction, context: NodeContext, request: schemas.ListBills
     for key, balance in sorted(_load_balances(tx, context, month, documents).items()):
         if key.creditor not in creditors and key.debtor != context.member_id:
             continue
-        own, price = (
-            [row for row in documents if row.key == key],
-            partial(PriceSchema.from_minor, currency=key.currency),
-        )
+        own = [row for row in documents if row.key == key]
+        price = partial(PriceSchema.from_minor, currency=key.currency)
         left_minor = balance.total_minor - sum(row.amount_minor for row in own)
         if (own or left_minor) if key.month == month else (own and left_minor):
             views.append(
@@ -105,14 +103,9 @@ def set_coop_details(tx: Transaction, context: NodeContext, request: schemas.Set
 
 def export_bill(tx: Transaction, context: NodeContext, request: schemas.ExportBill) -> schemas.BillFile:
     """Return an archived file."""
-    ids = [
-        row.thread_id
-        for row in service.list_documents(tx, context)
-        if request.document in (row.number, row.thread_id.hex())
-    ]
-    if len(ids) != 1 or not (
-        file := service.load_attachment(MessageBox(tx, context), ids[0], DocumentFormat(request.format))
-    ):
+    mailbox, documents = MessageBox(tx, context), service.list_documents(tx, context)
+    ids = [row.thread_id for row in documents if request.document in (row.number, row.thread_id.hex())]
+    if len(ids) != 1 or not (file := service.load_attachment(mailbox, ids[0], DocumentFormat(request.format))):
         raise NotFoundError("No single stored document is '{text}'. Use its ID.", text=truncate_input(request.document))
     return schemas.BillFile(*file)
 

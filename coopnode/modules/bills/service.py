@@ -56,10 +56,8 @@ def load_commissions(tx: Transaction) -> dict[BillKey, BillBalance]:
 
 def load_balances(tx: Transaction, context: NodeContext, month: int) -> dict[BillKey, BillBalance]:
     """Return all members' fees for a month, and this member's commissions for all months."""
-    run, balances = (
-        billing_statements.load_statements(tx, context, AccountingPeriod(month, month)),
-        load_commissions(tx),
-    )
+    run = billing_statements.load_statements(tx, context, AccountingPeriod(month, month))
+    balances = load_commissions(tx)
     for (member_id, currency), row in run.statements.items():
         balances[BillKey(FEE, b"", member_id, month, currency)] = BillBalance(
             row.fee_minor, row.fee_paid_minor, -row.outstanding_minor, row.balance_minor != -row.fee_minor

@@ -114,17 +114,11 @@ def write_datev(entries: Sequence[BookEntry], request: ExportBooks, first: date,
             entry.net_minor + entry.tax_minor + entry.paid_minor
         )
         sums[key, account, _find_account(chart, _ROUNDING), *texts, '""', ""] += entry.rounding_minor
-    rows = [list(_DATEV_COLUMNS.values())] + [
-        [
-            format_amount(abs(minor), currency).replace(".", ","),
-            '"S"' if minor > 0 else '"H"',
-            *cells,
-            _quote(orders[key]),
-            "0",
-        ]
-        for (key, *cells), minor in sums.items()
-        if minor
-    ]
+    rows = [list(_DATEV_COLUMNS.values())]
+    for (key, *cells), minor in sums.items():
+        if minor:
+            amount = format_amount(abs(minor), currency).replace(".", ",")
+            rows.append([amount, '"S"' if minor > 0 else '"H"', *cells, _quote(orders[key]), "0"])
     lines = [
         f'"EXTF";700;21;"Buchungsstapel";13;{now:%Y%m%d%H%M%S}000;;"RE";"";"";{request.consultant};{request.client};'
         f'{first:%Y}0101;4;{first:%Y%m%d};{last:%Y%m%d};"";"";1;0;0;"{currency}";;"";;;"{request.chart}";;;"";""'

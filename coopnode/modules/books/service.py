@@ -210,19 +210,15 @@ def _split_by_country(order: OrderState, issued: OrderInvoice) -> Iterator[tuple
     local = (SERVICE,) if (order.shipping_method or {}).get("kind") == ShippingKind.SHIP else (SERVICE, None)
     rates = {get_tax_rate(line.quoted) for line in order.lines if line.quoted.get("fulfillment") not in local}
     for part in issued.total.subtotals:
-        if (
-            not country
-            or part.tax not in rates
-            or part.tax.category not in (TaxCategory.STANDARD, TaxCategory.ZERO_RATED)
-        ):
+        is_taxable = part.tax.category in (TaxCategory.STANDARD, TaxCategory.ZERO_RATED)
+        if not (country and is_taxable and part.tax in rates):
             yield "", part
             continue
         lines = (
             line for line in issued.total.lines if line.tax == part.tax and line.quoted.get("fulfillment") in local
         )
-        if net_minor := sum(line.net_minor - line.allowance_net_minor for line in lines):
-            yield "", TaxSubtotal(part.tax, net_minor, part.tax.compute_tax(net_minor))
-        yield (
-            country,
-            TaxSubtotal(part.tax, part.net_minor - net_minor, part.tax_minor - part.tax.compute_tax(net_minor)),
-        )
+        net_minor = sum(line.net_minor - line.allowance_net_minor for line in lines)
+        tax_minor = part.tax.compute_tax(net_minor)
+        if net_minor:
+            yield "", TaxSubtotal(part.tax, net_minor, tax_minor)
+        yield country, TaxSubtotal(part.tax, part.net_minor - net_minor, part.tax_minor - tax_minor)

@@ -1,6 +1,6 @@
 """What participants can do in a goal room: chat, agree on a goal, edit the plan and hand over.
 
-Each action parses its input fields, which `action_registry` lists, and returns the changes to append to the room.
+Each action parses its input fields, which `ROOM_ACTIONS` lists, and returns the changes to append to the room.
 """
 
 from __future__ import annotations
@@ -14,11 +14,10 @@ from msgspec import Struct
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_money
-from coopnode.modules.goal_rooms import parsing, what_if_tables
+from coopnode.modules.goal_rooms import notifications, parsing, what_if_tables
 from coopnode.modules.goal_rooms.notifications import (
     get_pending_handovers,
     get_pending_proposals,
-    is_finished,
     is_unanswered_by,
 )
 from coopnode.modules.goal_rooms.parsing import ActionInput, get_line, get_text, require_text, resolve_item
@@ -254,8 +253,8 @@ def acknowledge_handover(actor: RoomActor, _: ActionInput) -> list[ChangeDict]:
 
 def _take_over_items(actor: RoomActor, party: bytes) -> Iterator[ChangeDict]:
     """Yield the changes that assign another participant's unfinished tasks and commitments to the actor."""
-    for item in (*actor.room.iter_items(TASK), *actor.room.iter_items(COMMITMENT)):
-        if item.get("assignee") == party and not is_finished(item) and actor.room.outcome is None:
+    for item in notifications.iter_unfinished(actor.room):
+        if item.get("assignee") == party and actor.room.outcome is None:
             yield edit_item(item, assignee=actor.party)
             if _is_accepted(item):
                 yield edit_item(item, response="accepted")

@@ -14,14 +14,13 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
-from coopnode.modules.goal_rooms import calendar, forms, guest_links, operations, rpc_schemas
+from coopnode.modules.goal_rooms import calendar, forms, operations, rpc_schemas, seats
 from coopnode.modules.goal_rooms import guests as room_guests
 from coopnode.modules.goal_rooms.room_templates import TEMPLATES
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
-from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import REMOVED, SAVED, flash
 from coopnode.web.rendering.headers import download_response
 
@@ -59,7 +58,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         guest = next((guest for guest in guests if guest_key == f"{guest.room}-{guest.seat}"), None)
         if guest is None:
             return None
-        token = guest_links.load_guest_token(tx, node.context, bytes.fromhex(guest.room), guest.seat)
+        token = seats.load_guest_token(tx, node.context, bytes.fromhex(guest.room), guest.seat)
         return rpc_schemas.GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
 
     async def create_room(request: web.Request, form: Form) -> web.StreamResponse:
@@ -118,11 +117,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         text = await node.read(calendar.render_room_calendar, node.context, request.match_info["room"])
         return download_response(text, "plan.ics", "text/calendar")
 
-    async def reset_calendar_url(request: web.Request, _: Form) -> web.StreamResponse:
-        """Replace the member's private calendar URL, invalidating the old one."""
-        await admin.execute(request, rpc_schemas.GetCalendarUrl(reset=True))
-        return see_other(f"{PATH}#calendar")
-
     yield operation_route(admin, "/admin/testimonials", rpc_schemas.PublishTestimonial, "/admin/profile", SAVED)
     yield operation_route(admin, "/admin/testimonials/hide", rpc_schemas.HideTestimonial, "/admin/profile", REMOVED)
     overview = AdminPage(admin, PATH, "admin/goal_rooms.html", load_list)
@@ -131,7 +125,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     link_url = PATH + "?link={result.room}-{result.seat}#link"
     yield overview.action("/{room}/link", rpc_schemas.ResetGuestLink, to=link_url, refill=False)
     yield overview.action("/{room}/erase-guest", rpc_schemas.EraseRoomGuest, _GUEST_ERASED, refill=False)
-    yield admin.form_route("/admin/calendar", reset_calendar_url, rpc_schemas.GetCalendarUrl)
+    reset = rpc_schemas.GetCalendarUrl(reset=True)
+    yield operation_route(admin, "/admin/calendar", type(reset), f"{PATH}#calendar", parse=lambda _form: reset)
     yield admin.page_route(f"{PATH}/{{room}}", show_room, Permission.PURCHASING_READ)
     yield admin.page_route(f"{PATH}/{{room}}/export", export_room, Permission.PURCHASING_READ)
     yield admin.page_route(f"{PATH}/{{room}}/plan.ics", download_calendar, Permission.PURCHASING_READ)

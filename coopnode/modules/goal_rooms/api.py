@@ -8,10 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-import msgspec
 from aiohttp import web
 
-from coopnode.modules.goal_rooms import calendar, guest_links, operations
+from coopnode.modules.goal_rooms import calendar, operations, seats
 from coopnode.modules.goal_rooms.endpoints import ROOM, ROOM_ACTION, ROOM_OPEN
 from coopnode.modules.goal_rooms.guest_limits import GuestRoomLimits
 from coopnode.modules.goal_rooms.rpc_schemas import GetRoom, PerformRoomAction
@@ -33,25 +32,25 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         await limits.check_room_limit(request)
         site_url = catalog.get_site_url(node)
         room = await node.run_action(lambda tx: operations.create_guest_room(tx, node.context, body, site_url))
-        return no_store_json_response(msgspec.to_builtins(room))
+        return no_store_json_response(room)
 
     async def require_guest(request: web.Request) -> RoomGuestRow:
         """Return the guest that the access token belongs to. Raises NotFoundError."""
         catalog.require_coop(node)
-        return await node.read(guest_links.require_guest_by_token, request.match_info["access_token"])
+        return await node.read(seats.require_guest_by_token, request.match_info["access_token"])
 
     async def get_room(request: web.Request) -> web.Response:
         """Return a goal room as the guest sees it."""
         guest = await require_guest(request)
         room = await node.execute(GetRoom(guest.room_id.hex(), guest.seat))
-        return no_store_json_response(msgspec.to_builtins(room))
+        return no_store_json_response(room)
 
     async def post_action(request: web.Request) -> web.Response:
         """Perform an action in a goal room as a guest."""
         body, guest = await parse_json_body(request, RoomActionRequest), await require_guest(request)
         limits.check_action_limit(guest)
         room = await node.execute(PerformRoomAction(guest.room_id.hex(), body.action, body.data, guest.seat))
-        return no_store_json_response(msgspec.to_builtins(room))
+        return no_store_json_response(room)
 
     async def get_room_calendar(request: web.Request) -> web.Response:
         """Return the due dates of a guest's goal room as iCalendar."""

@@ -7,29 +7,23 @@ link.
 from __future__ import annotations
 
 import hmac
-from base64 import urlsafe_b64encode
 from collections.abc import Iterator
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
-from msgspec import Struct
-
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import to_datetime
 from coopnode.common.ical import build_event, render_calendar
-from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation
 from coopnode.governance import calendar
 from coopnode.governance.views import GovernanceView
 from coopnode.inventory.exporters.operations import get_seller_info
-from coopnode.modules.goal_rooms import notifications, service
-from coopnode.modules.goal_rooms.guest_links import TOKEN_BYTES
+from coopnode.modules.goal_rooms import notifications, seats, service
 from coopnode.modules.goal_rooms.parsing import get_item_label
 from coopnode.modules.goal_rooms.rpc_schemas import CalendarUrl, GetCalendarUrl
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from coopnode.protocol.goal_rooms.changes import COMMITMENT, TASK
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
@@ -43,16 +37,6 @@ CALENDAR_TOKEN_KEY = "calendar_token"  # noqa: S105 (the name of a key, not a se
 _ENCRYPTION_CONTEXT = "link of the member's calendar"
 
 
-class RoomDueDate(Struct, frozen=True):
-    """An all-day calendar event in a goal room."""
-
-    uid: str
-    """The iCalendar UID. It never changes, so that rescheduling updates the same event."""
-    day_ms: int
-    title: str
-    is_mine: bool
-
-
 def render_room_calendar(tx: Transaction, context: NodeContext, room: str, seat: int = MEMBER_SEAT) -> str:
     """Return a goal room's due dates as iCalendar text, with alarms for those assigned to the participant."""
     loaded = service.resolve_room(tx, context, room, seat)
@@ -62,26 +46,21 @@ def render_room_calendar(tx: Transaction, context: NodeContext, room: str, seat:
 
 def get_calendar_url(tx: Transaction, context: NodeContext, request: GetCalendarUrl) -> CalendarUrl:
     """Return the member's secret calendar URL, creating or replacing it if necessary."""
-    token = "" if request.reset else _load_token(tx, context)
-    if not token:
-        token = urlsafe_b64encode(context.env.random_bytes(TOKEN_BYTES)).decode()
-        tx.meta.set(
-            CALENDAR_TOKEN_KEY,
-            keystore.encrypt_secret(context.keys, token.encode(), _ENCRYPTION_CONTEXT, context.env.random_bytes),
-        )
-    path = f"/calendar/{token}.ics"
+    if request.reset or not get_calendar_path(tx, context):
+        tx.meta.set(CALENDAR_TOKEN_KEY, seats.create_token(context, _ENCRYPTION_CONTEXT)[1])
+    path = get_calendar_path(tx, context)
     return CalendarUrl(path, get_seller_info(tx, context).url.rstrip("/") + path)
 
 
 def get_calendar_path(tx: Transaction, context: NodeContext) -> str:
     """Return the path of the member's calendar, or "" if none has been created."""
-    token = _load_token(tx, context)
+    token = seats.decrypt_token(context, tx.meta.get(CALENDAR_TOKEN_KEY), _ENCRYPTION_CONTEXT)
     return f"/calendar/{token}.ics" if token else ""
 
 
 def render_member_calendar(tx: Transaction, context: NodeContext, token: str) -> str:
     """Return the calendar of polls and room due dates for a token. Raises NotFoundError."""
-    expected = _load_token(tx, context)
+    expected = seats.decrypt_token(context, tx.meta.get(CALENDAR_TOKEN_KEY), _ENCRYPTION_CONTEXT)
     if not expected or not hmac.compare_digest(expected.encode(), token.encode(errors="replace")):
         raise NotFoundError("Calendar not found. Run `coopnode room calendar` to get your calendar URL.")
     governance, now_ms = GovernanceView(tx, context), context.env.now_ms()
@@ -89,55 +68,32 @@ def render_member_calendar(tx: Transaction, context: NodeContext, token: str) ->
     events = list(calendar.iter_events(governance.list_polls(), now_ms, unvoted))
     for summary in tx.table(GoalRoomTable).list_summaries():
         if summary.status != "left":
-            events += _iter_events(
-                service.require_room(tx, context, summary.room_id).room,
-                messages.make_party_id(context.member_id),
-                now_ms,
-            )
+            room = service.require_room(tx, context, summary.room_id).room
+            events += _iter_events(room, messages.make_party_id(context.member_id), now_ms)
     return render_calendar("dates", events, context.require_membership().roster.name)
 
 
-def iter_due_dates(room: GoalRoom, party: bytes) -> Iterator[RoomDueDate]:
+def _iter_events(room: GoalRoom, party: bytes, now_ms: int) -> Iterator[Event]:
     """Yield the due dates of an open goal room, as one participant sees them."""
+
+    def build(uid: str, day_ms: int, title: str, assignee: bytes | None) -> Iterator[Event]:
+        """Yield an all-day event. Its UID never changes, so that rescheduling updates the same event."""
+        if (start := to_datetime(day_ms)) is not None:
+            reminder = timedelta(days=1) if assignee == party else None
+            event = build_event(uid, start.date(), title, room.title, now_ms, reminder=reminder)
+            event.add("transp", "TRANSPARENT")
+            yield event
+
     if room.get_active_participant(party) is None or room.outcome is not None:
         return
-    for kind in (TASK, COMMITMENT):
-        for item in room.iter_items(kind):
-            if (due_ms := item.get("due_ms")) is not None and not notifications.is_finished(item):
-                yield RoomDueDate(
-                    f"{kind}-{item.key.hex()}",
-                    due_ms,
-                    get_item_label(item).partition("\n")[0],
-                    item.get("assignee") == party,
-                )
+    for item in notifications.iter_unfinished(room):
+        if (due_ms := item.get("due_ms")) is not None:
+            title = get_item_label(item).partition("\n")[0]
+            yield from build(f"{item.kind}-{item.key.hex()}", due_ms, title, item.get("assignee"))
     for number, metric in enumerate([] if room.adopted_proposal is None else room.adopted_proposal.terms["metrics"]):
         if "due_ms" in metric:
             title = f"{metric['name']}: {metric['target']} {metric.get('unit', '')}".strip()
-            yield RoomDueDate(f"metric{number}-{room.room_id.hex()}", metric["due_ms"], title, party == room.buyer)
-
-
-def _load_token(tx: Transaction, context: NodeContext) -> str:
-    """Return the calendar token, or "" if there is none or it cannot be decrypted."""
-    ciphertext = tx.meta.get(CALENDAR_TOKEN_KEY)
-    try:
-        return (
-            ""
-            if ciphertext is None
-            else keystore.decrypt_secret(context.keys, ciphertext, _ENCRYPTION_CONTEXT).decode()
-        )
-    except keystore.SecretDecryptionError:
-        return ""
-
-
-def _iter_events(room: GoalRoom, party: bytes, now_ms: int) -> Iterator[Event]:
-    for due in iter_due_dates(room, party):
-        start = to_datetime(due.day_ms)
-        if start is None:
-            continue
-        reminder = timedelta(days=1) if due.is_mine else None
-        event = build_event(due.uid, start.date(), due.title, room.title, now_ms, reminder=reminder)
-        event.add("transp", "TRANSPARENT")
-        yield event
+            yield from build(f"metric{number}-{room.room_id.hex()}", metric["due_ms"], title, room.buyer)
 
 
 OPERATIONS = (mutation(GetCalendarUrl, get_calendar_url),)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
-from coopnode.modules.goal_rooms import guest_links
+from coopnode.modules.goal_rooms import seats
 from coopnode.modules.goal_rooms.notifications import NOTIFICATION_SCOPE, RoomNotificationKind
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
@@ -35,11 +35,11 @@ def build_notification(
         page_url = f"{url}/admin/rooms/{room_id.hex()}"
         return build_link_notification(context, notice, summary, page_url, details) if rooms.has_room(room_id) else None
     guest = rooms.get_guest_by_seat(room_id, seat)
-    if guest is None or not (access_token := guest_links.load_guest_token(tx, context, room_id, seat)):
+    if guest is None or not (access_token := seats.load_guest_token(tx, context, room_id, seat)):
         return None
     label = _("Open the room here (do not share this link):")
     email = build_link_notification(context, notice, summary, f"{url}/room/{access_token}", details, link_label=label)
-    subscription_id = guest_links.get_subscription_id(room_id, seat)
+    subscription_id = seats.get_subscription_id(room_id, seat)
     return guest_email.address_to_guest(tx, context, email, subscription_id, guest.email, url)
 
 

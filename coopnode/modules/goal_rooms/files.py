@@ -13,7 +13,7 @@ import unicodedata
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.modules.goal_rooms import parsing, service, staff
+from coopnode.modules.goal_rooms import parsing, service
 from coopnode.modules.goal_rooms.actions import RoomActor
 from coopnode.modules.goal_rooms.rpc_schemas import AttachRoomFile, GetRoomFile, RoomFile, RoomReference
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
@@ -72,7 +72,7 @@ def attach_file(tx: Transaction, context: NodeContext, request: AttachRoomFile) 
     part_ids = [hashlib.sha256(part).digest() for part in parts]
     for part_id, part in zip(part_ids, parts, strict=True):
         tx.table(GoalRoomTable).add_file_part(loaded.room_id, part_id, part)
-    party = staff.find_party(loaded.room, make_party_id(context.member_id, request.seat), request.user)
+    party = seats.find_party(loaded.room, make_party_id(context.member_id, request.seat), request.user)
     actor = RoomActor(mailbox, loaded.room, party)
     change = actor.add_item(FILE, {"name": name, "size": len(request.content), "secret": secret, "parts": part_ids})
     service.append_entry(mailbox, loaded, change, seat=party[-1])
@@ -100,11 +100,9 @@ def list_part_ids(room: GoalRoom) -> list[bytes]:
 
 def list_missing_parts(tx: Transaction, loaded: service.LoadedRoom | None) -> set[bytes]:
     """Return the hashes of the file parts that this node still has to fetch."""
-    return (
-        set()
-        if loaded is None
-        else set(list_part_ids(loaded.room)) - tx.table(GoalRoomTable).get_file_part_ids(loaded.room_id)
-    )
+    if loaded is None:
+        return set()
+    return set(list_part_ids(loaded.room)) - tx.table(GoalRoomTable).get_file_part_ids(loaded.room_id)
 
 
 OPERATIONS = (mutation(AttachRoomFile, attach_file), query(GetRoomFile, get_file))

@@ -17,20 +17,19 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.rpc import RpcRequest, get_operation_name
+from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms import (
     files,
-    guest_links,
-    guests,
     operations,
     parsing,
+    seats,
     service,
-    staff,
     testimonial_operations,
+    views,
 )
-from coopnode.modules.goal_rooms.action_registry import ROOM_ACTIONS
+from coopnode.modules.goal_rooms.operations import ROOM_ACTIONS
 from coopnode.modules.goal_rooms.rpc_schemas import (
     GetRoom,
     GetRoomFile,
@@ -42,8 +41,6 @@ from coopnode.modules.goal_rooms.rpc_schemas import (
 )
 from coopnode.modules.goal_rooms.schemas import FormFields
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
-from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from coopnode.node.registry import get_operation
 from coopnode.protocol.limits import KIB, MAX_FILE_BYTES, MIB
 from coopnode.protocol.messaging import messages
 from coopnode.sales.payments.methods import list_offer_methods
@@ -66,7 +63,7 @@ MAX_ITEMS_SHOWN = 100
 MAX_TITLE_CHARS = 80
 ORIGINAL_PREFIX = "original-"
 """Prefix of hidden inputs that hold a field's value at render time."""
-GUEST_SEATS = frozenset(map(str, guest_links.GUEST_SEATS))
+GUEST_SEATS = frozenset(map(str, seats.GUEST_SEATS))
 _CELL = re.compile(r"(metrics|lines)\.(\d+)\.(\w+)")
 """The name of an input in a row of a list field."""
 
@@ -127,16 +124,6 @@ def parse_action(room: str, form: Form, seat: int = MEMBER_SEAT, user: str = "")
     return PerformRoomAction(room, action, parse_action_fields(form), seat, user)
 
 
-def perform_form_action(tx: Transaction, context: NodeContext, room: str, form: Form, seat: int) -> object:
-    """Perform the `action` of a form that a guest has submitted."""
-    if form.get("action") == "set_email":
-        row = next(row for row in tx.table(GoalRoomTable).list_guests(bytes.fromhex(room)) if row.seat == seat)
-        guests.set_guest_email(tx, context, row, form.get("email", ""))
-        return None
-    request = parse_action(room, form, seat)
-    return get_operation(get_operation_name(type(request))).run(tx, context, request)
-
-
 async def read_upload(request: web.Request, session_token: str | None = None) -> tuple[str, bytes]:
     """Return the name and content of an uploaded file, after checking the CSRF token of a session, if any.
 
@@ -185,23 +172,19 @@ def build_room_context(
     The query selects the `tab`, the item to `edit`, and the seat of the guest whose private `link` is displayed.
     """
     loaded, viewer = service.resolve_room(tx, context, room, seat), messages.make_party_id(context.member_id, seat)
-    view, link = operations.build_room_response(tx, context, loaded, seat, user=user), request.query.get("link", "")
+    view, link = views.serialize_room(tx, context, loaded.room, viewer, user=user), request.query.get("link", "")
     guest_seat = int(link) if link in GUEST_SEATS else MEMBER_SEAT
-    guest_token = guest_links.get_shareable_token(tx, context, loaded.room, viewer, guest_seat) if guest_seat else ""
+    guest_token = seats.get_shareable_token(tx, context, loaded.room, viewer, guest_seat) if guest_seat else ""
     has_testimonials = bool(loaded.room.testimonials.get(viewer))
     testimonials = testimonial_operations.list_received_testimonials(tx, context, catalog) if has_testimonials else []
     active = [participant for participant in view.participants if participant.is_active]
     lists = {name: getattr(view, name) for name in ("scenarios", "tasks", "commitments", "offers", "files")}
+    for name, items in lists.items():
+        if len(items) > MAX_ITEMS_SHOWN:  # The viewer's own items are kept first, then the newest.
+            shown = sorted(items, key=lambda item: item.is_mine)[-MAX_ITEMS_SHOWN:]
+            view = msgspec.structs.replace(view, **{name: tuple(shown)})
     return {
-        # The viewer's own items are kept first, then the newest.
-        "room": msgspec.structs.replace(
-            view,
-            **{
-                name: tuple(sorted(items, key=lambda item: item.is_mine)[-MAX_ITEMS_SHOWN:])
-                for name, items in lists.items()
-                if len(items) > MAX_ITEMS_SHOWN
-            },
-        ),
+        "room": view,
         "omitted_count": sum(max(0, len(items) - MAX_ITEMS_SHOWN) for items in lists.values()),
         "base_path": base_path,
         "tab": get_tab(request),
@@ -212,7 +195,7 @@ def build_room_context(
         "active_participants": active,
         "member_choices": list_member_choices(catalog, *(other.member for other in active if not other.is_guest)),
         "viewer": viewer.hex(),
-        "staff_choices": [(name, name) for name in staff.list_invitable(tx, loaded.room, viewer)],
+        "staff_choices": [(name, name) for name in seats.list_invitable(tx, loaded.room, viewer)],
         "payment_choices": list_offer_methods(tx) if get_tab(request) == "offers" else [],
         "guest_token": guest_token,
         "guest_name": loaded.get_participant_name(messages.make_party_id(context.member_id, guest_seat)),

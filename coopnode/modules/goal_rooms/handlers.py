@@ -11,16 +11,15 @@ import logging
 from collections.abc import Iterable, Sequence
 
 from coopnode.modules.goal_rooms import (
-    erasure,
     files,
+    guests,
     incoming_entry_limits,
     key_announcements,
     notifications,
     offers,
-    reminders,
     service,
 )
-from coopnode.modules.goal_rooms.incoming_entry_limits import RoomMembership
+from coopnode.modules.goal_rooms.incoming_entry_limits import RoomMembership, get_room_membership
 from coopnode.modules.goal_rooms.service import LoadedRoom
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
@@ -68,13 +67,13 @@ def handle_new_entries(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]
         return
     rooms, own_id = mailbox.tx.table(GoalRoomTable), mailbox.context.member_id
     applied = _get_newly_applied(causal_order, new)
-    membership, was_removed = incoming_entry_limits.get_room_membership(loaded, own_id), rooms.is_removed(room_id)
+    membership, was_removed = get_room_membership(loaded, own_id), rooms.is_removed(room_id)
     is_removed = membership is RoomMembership.REMOVED
     rooms.set_removed(room_id, is_removed=is_removed)
     notifications.update_summaries(mailbox, loaded, applied, was_removed=is_removed and not was_removed)
     offers.withdraw_lapsed_offers(mailbox.tx, loaded)
     rooms.delete_file_parts(room_id, rooms.get_file_part_ids(room_id).difference(files.list_part_ids(loaded.room)))
-    reminders.schedule_reminders(mailbox, loaded)
+    notifications.schedule_reminders(mailbox, loaded)
     if is_removed:
         rooms.set_delivery_pending(room_id, is_pending=False)
         if not was_removed:
@@ -88,20 +87,14 @@ def handle_new_entries(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]
     needs_full_sync = room_id in rooms.list_pending_deliveries() or any(
         participant.join_entry_id in applied or participant.leave_entry_id in applied for participant in participants
     )
-    own = [
-        room_entry
-        for room_entry in causal_order.order
-        if room_entry.entry_id in applied and get_party_member_id(room_entry.author) == own_id
-    ]
+    own = [row for row in causal_order.order if row.entry_id in applied and get_party_member_id(row.author) == own_id]
     rooms.set_delivery_pending(room_id, is_pending=bool(files.list_missing_parts(mailbox.tx, loaded)))
     active_members = _get_recipients(loaded)
     for member_id in sorted(active_members - {own_id}) if needs_full_sync or own else ():
-        _send_entries(
-            mailbox,
-            loaded,
-            member_id,
-            visibility.get_entries_to_forward(loaded.room, causal_order, own_id, member_id) if needs_full_sync else own,
+        owed = (
+            visibility.get_entries_to_forward(loaded.room, causal_order, own_id, member_id) if needs_full_sync else own
         )
+        _send_entries(mailbox, loaded, member_id, owed)
     for participant in participants if needs_full_sync else ():
         # A member we removed receives only the removal.
         if participant.leave_entry_id is not None and get_party_member_id(participant.party) not in active_members:
@@ -117,9 +110,7 @@ def _get_recipients(loaded: LoadedRoom) -> frozenset[bytes]:
     """
     member_ids = visibility.get_active_members(loaded.room)
     return frozenset(
-        member_id
-        for member_id in member_ids
-        if incoming_entry_limits.get_room_membership(loaded, member_id) is RoomMembership.ACTIVE
+        member_id for member_id in member_ids if get_room_membership(loaded, member_id) is RoomMembership.ACTIVE
     )
 
 
@@ -139,23 +130,18 @@ def _send_entries(mailbox: MessageBox, loaded: LoadedRoom, member_id: bytes, owe
     """Send a member the goal room log entries it lacks, starting with those that invited it and this member."""
     rooms = mailbox.tx.table(GoalRoomTable)
     invitations = [*_get_invitations(loaded, member_id), *_get_invitations(loaded, mailbox.context.member_id)]
-    missing_ids = rooms.filter_undelivered(
-        loaded.room_id, member_id, {room_entry.entry_id for room_entry in (*invitations, *owed)}
-    )
+    by_id = {room_entry.entry_id: room_entry for room_entry in (*invitations, *owed)}
+    missing_ids = rooms.filter_undelivered(loaded.room_id, member_id, by_id)
     if not any(room_entry.entry_id in missing_ids for room_entry in owed):
         return
-    unsent = {
-        room_entry.entry_id: room_entry for room_entry in (*invitations, *owed) if room_entry.entry_id in missing_ids
-    }
+    unsent = {entry_id: room_entry for entry_id, room_entry in by_id.items() if entry_id in missing_ids}
     batch: list[list[bytes | None]] = []
     size = 0
     rooms.mark_delivered(loaded.room_id, member_id, unsent)
     for entry_id, room_entry in unsent.items():
-        include_payload = (
-            visibility.get_visibility(loaded.room, loaded.causal_order, member_id, room_entry)
-            is not EntryVisibility.HEADER_ONLY
-        )
-        row = [room_entry.signed.to_bytes(), loaded.entries[entry_id].payload if include_payload else None]
+        shown = visibility.get_visibility(loaded.room, loaded.causal_order, member_id, room_entry)
+        payload = None if shown is EntryVisibility.HEADER_ONLY else loaded.entries[entry_id].payload
+        row = [room_entry.signed.to_bytes(), payload]
         row_size = sum(len(part or b"") for part in row)
         if batch and (size + row_size > MAX_BATCH_BYTES or len(batch) == MAX_BATCH_ENTRIES):
             _send_message(mailbox, loaded.room_id, member_id, {"entries": batch})
@@ -185,9 +171,8 @@ def _cancel_deliveries(mailbox: MessageBox, room_id: bytes) -> None:
             continue  # This one is being returned to an author who lost it.
         mailbox.tx.messages.mark_delivered(pending.message_id, pending.member_id, None)
         entry_ids = [entry.decode_entry(data).entry_id for data, _ in message.body.get("entries", ())]
-        mailbox.tx.table(GoalRoomTable).mark_undelivered(
-            room_id, pending.member_id, entry_ids
-        )  # Resend if invited again.
+        # Resend if invited again.
+        mailbox.tx.table(GoalRoomTable).mark_undelivered(room_id, pending.member_id, entry_ids)
 
 
 def _send_message(mailbox: MessageBox, room_id: bytes, member_id: bytes, body: dict[str, object]) -> None:
@@ -214,11 +199,8 @@ def _validate_message(message: DirectMessage, first: DirectMessage | None) -> No
         },
     )
     # Thread IDs are predictable, and erasing a room deletes its threads.
-    if first is not None and (first.kind, first.author, first.body.get("room")) != (
-        ROOM_ENTRY_KIND,
-        message.author,
-        message.body["room"],
-    ):
+    expected = ROOM_ENTRY_KIND, message.author, message.body["room"]
+    if first is not None and (first.kind, first.author, first.body.get("room")) != expected:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "this thread belongs to another sender or room")
 
 
@@ -245,7 +227,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         if sender != mailbox.context.member_id and "want" in message.body and mailbox.can_send:
             _serve_entry_request(mailbox, room_id, sender, message.body["want"], message.body.get("have", ()))
     for (room_id, sender), entry_ids in new.items():
-        erasure.apply_erasure_request(mailbox, room_id)
+        guests.apply_erasure_request(mailbox, room_id)
         if rooms.is_erased(room_id):
             continue
         if entry_ids:
@@ -314,10 +296,8 @@ def _serve_entry_request(
             rooms.mark_delivered(room_id, member_id, [delivery_id])
             _send_message(mailbox, room_id, member_id, {"part": rooms.get_file_part(room_id, part_id)})
     entries = visibility.get_requested_entries(causal_order, requested_ids, known_ids)
-    resend_ids = (
-        {room_entry.entry_id for room_entry in (*entries, *_get_invitations(loaded, member_id))} if entries else ()
-    )
-    rooms.mark_undelivered(room_id, member_id, resend_ids)
+    resent = (*entries, *_get_invitations(loaded, member_id)) if entries else ()
+    rooms.mark_undelivered(room_id, member_id, {room_entry.entry_id for room_entry in resent})
     _send_entries(mailbox, loaded, member_id, entries)
 
 
@@ -325,8 +305,8 @@ def _run_maintenance(mailbox: MessageBox) -> None:
     """Run periodic goal room tasks: post updates and reminders, send unsent log entries, request missing ones."""
     for task in (
         offers.post_order_updates,
-        reminders.send_due_reminders,
-        erasure.erase_expired_guests,
+        notifications.send_due_reminders,
+        guests.erase_expired_guests,
         key_announcements.announce_key_rotation,
     ):
         with mailbox.isolate(ROOM_ENTRY_KIND, part=task.__name__):
@@ -336,10 +316,7 @@ def _run_maintenance(mailbox: MessageBox) -> None:
         with mailbox.isolate(ROOM_ENTRY_KIND, part=room_id.hex()):
             service.run_new_entries_hooks(mailbox, room_id, ())
             loaded, causal_order = service.load_room(mailbox.tx, room_id)
-            is_invited = (
-                loaded is not None
-                and incoming_entry_limits.get_room_membership(loaded, own_id) is not RoomMembership.NEVER_INVITED
-            )
+            is_invited = loaded is not None and get_room_membership(loaded, own_id) is not RoomMembership.NEVER_INVITED
             if not is_invited and rooms.get_received_ms(room_id) < now_ms - UNJOINED_ROOM_TTL_MS:
                 rooms.delete_room(room_id)  # We were never invited, or no peer has the first entry.
             elif causal_order.missing or files.list_missing_parts(mailbox.tx, loaded):

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from enum import IntEnum
 from typing import Any
 from weakref import WeakKeyDictionary
@@ -119,11 +119,12 @@ def admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
 
 def _check_admission(mailbox: MessageBox, message: DirectMessage) -> None:
     rooms, room_id, sender = mailbox.tx.table(GoalRoomTable), message.body["room"], message.member_id
-    if sender != mailbox.context.member_id and "part" in message.body and not rooms.is_erased(room_id):
+    own_id = mailbox.context.member_id
+    if sender != own_id and "part" in message.body and not rooms.is_erased(room_id):
         known = load_room(mailbox.tx, room_id)[0]
         if known is None or get_room_membership(known, sender) is RoomMembership.NEVER_INVITED:
             raise ProtocolError(RejectionReason.NOT_A_PARTY, "you are not in this room")
-    if sender == mailbox.context.member_id or "entries" not in message.body:
+    if sender == own_id or "entries" not in message.body:
         return
     if not rooms.has_room(room_id):
         if rooms.count_rooms_with_member(mailbox.context.env.now_ms() - DAY_MS, sender) >= MAX_NEW_ROOMS_PER_DAY:
@@ -138,13 +139,8 @@ def _check_admission(mailbox: MessageBox, message: DirectMessage) -> None:
             raise ProtocolError(RejectionReason.QUOTA, "the first entry of this room has not arrived yet")
         return
     # Cap each member's share, so that one member cannot fill the room for everyone.
-    if (
-        sum(
-            min(decoded, service.MAX_MEMBER_CHANGES)
-            for decoded in _count_changes_by_member(loaded.entries.values()).values()
-        )
-        >= MAX_ROOM_CHANGES
-    ):
+    change_counts = _count_changes_by_member(loaded.entries.values()).values()
+    if sum(min(count, service.MAX_MEMBER_CHANGES) for count in change_counts) >= MAX_ROOM_CHANGES:
         raise ProtocolError(RejectionReason.QUOTA, "this room is full on this node")
     offered = [decoded for decoded in _decode_entries(message) if decoded.entry.entry_id not in loaded.entries]
     membership_entries = [
@@ -153,10 +149,7 @@ def _check_admission(mailbox: MessageBox, message: DirectMessage) -> None:
         if any(change.get("type") in (ChangeKind.INVITE, ChangeKind.REMOVE) for change in _decode_changes(decoded))
         and _is_authentic(mailbox, decoded)
     ]
-    if (
-        offered
-        and get_room_membership(loaded, mailbox.context.member_id, membership_entries) is RoomMembership.NEVER_INVITED
-    ):
+    if offered and get_room_membership(loaded, own_id, membership_entries) is RoomMembership.NEVER_INVITED:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "no one on this node was invited to this room")
     new = [decoded for decoded in offered if decoded.entry.entry_id not in causal_order.missing]
     if not new:
@@ -186,10 +179,8 @@ def _decode_entries(message: DirectMessage) -> list[DecodedRoomEntry]:
     """Return the goal room log entries in a message. Malformed ones are skipped here and reported later."""
     entries = []
     for data, payload in message.body["entries"]:
-        try:
+        with suppress(ProtocolError):
             entries.append(DecodedRoomEntry(entry.decode_entry(data), payload))
-        except ProtocolError:
-            continue
     return entries
 
 

@@ -7,6 +7,7 @@ protocol/spec/goal-rooms.md.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from itertools import pairwise
 
 from coopnode.common.errors import NodeError
@@ -40,11 +41,8 @@ def announce_key_rotation(mailbox: MessageBox) -> None:
     if not key_number or not mailbox.can_send:
         return
     checked = _checked_rooms.setdefault((context.member_id, epoch), set())
-    room_ids = dict.fromkeys(
-        summary.room_id
-        for summary in (*rooms.list_summaries(), *rooms.list_guest_summaries())
-        if summary.status != "left"
-    )
+    summaries = (*rooms.list_summaries(), *rooms.list_guest_summaries())
+    room_ids = dict.fromkeys(summary.room_id for summary in summaries if summary.status != "left")
     for room_id in [candidate for candidate in room_ids if candidate not in checked][:MAX_ROOMS_PER_RUN]:
         loaded, causal_order = service.load_room(mailbox.tx, room_id)
         if loaded is None:
@@ -52,14 +50,9 @@ def announce_key_rotation(mailbox: MessageBox) -> None:
             continue
         parties = [participant.party for participant in loaded.room.participants.values() if participant.is_active]
         seats = [party[-1] for party in parties if get_party_member_id(party) == context.member_id]
-        is_announced = any(
-            announced >= key_number for announced in loaded.room.key_rotations.get(context.member_id, ())
-        )
-        if is_announced or not seats:
+        if max(loaded.room.key_rotations.get(context.member_id, ()), default=0) >= key_number or not seats:
             checked.add(room_id)
         elif not causal_order.missing and rooms.get_received_ms(room_id) <= context.env.now_ms() - RECOVERY_GRACE_MS:
             checked.add(room_id)
-            try:
+            with suppress(NodeError):  # Over quota, or removed from the room.
                 service.append_entry(mailbox, loaded, {"type": ChangeKind.NEW_KEY}, seat=min(seats))
-            except NodeError:
-                continue  # Over quota, or removed from the room.

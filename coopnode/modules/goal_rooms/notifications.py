@@ -8,10 +8,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from enum import StrEnum
 
-from coopnode.modules.goal_rooms import guest_links
+from coopnode.modules.goal_rooms import seats, service
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomSummaryRow
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import COMMITMENT, FILE, OFFER, TASK, ChangeKind
 from coopnode.protocol.goal_rooms.models import (
     FIRST_STAFF_SEAT,
@@ -22,6 +23,7 @@ from coopnode.protocol.goal_rooms.models import (
     RoomItem,
     RoomParticipant,
 )
+from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.sales.guests.email_limits import EmailTopic, limit_email
 from coopnode.sales.orders import notifications as order_notifications
@@ -81,7 +83,8 @@ def update_summaries(
         if get_party_member_id(participant.party) != context.member_id:
             continue
         seat = participant.party[-1]
-        _notify_of_changes(mailbox, loaded, participant, records, was_removed=was_removed)
+        kinds = [RoomNotificationKind.REMOVED] if was_removed else _list_notifications(room, participant, records)
+        queue_notifications(mailbox, loaded.room_id, seat, kinds)
         if seat >= FIRST_STAFF_SEAT:
             continue
         is_active = participant.is_active and not mailbox.tx.table(GoalRoomTable).is_removed(loaded.room_id)
@@ -152,33 +155,28 @@ def is_unanswered_by(proposal: GoalProposal, party: bytes) -> bool:
 
 def iter_due_times(room: GoalRoom, party: bytes) -> Iterator[int]:
     """Yield the due times of a participant's unfinished tasks and commitments."""
-    for kind in (TASK, COMMITMENT):
-        for item in room.iter_items(kind):
-            if item.get("assignee") == party and item.get("due_ms") and not is_finished(item):
-                yield item.get("due_ms")
+    return (
+        item.get("due_ms") for item in iter_unfinished(room) if item.get("assignee") == party and item.get("due_ms")
+    )
 
 
-def _notify_of_changes(
-    mailbox: MessageBox,
-    loaded: LoadedRoom,
-    participant: RoomParticipant,
-    records: Sequence[RoomHistoryRecord],
-    *,
-    was_removed: bool,
-) -> None:
-    """Notify a goal room participant of others' changes. A newly invited one is told only of the invitation."""
+def iter_unfinished(room: GoalRoom) -> Iterator[RoomItem]:
+    """Yield a room's unfinished tasks and commitments."""
+    return (item for kind in (TASK, COMMITMENT) for item in room.iter_items(kind) if not is_finished(item))
+
+
+def _list_notifications(
+    room: GoalRoom, participant: RoomParticipant, records: Sequence[RoomHistoryRecord]
+) -> list[RoomNotificationKind]:
+    """Return what a participant is told of others' changes. A newly invited one is told only of the invitation."""
     if participant.leave_entry_id is not None:  # A former participant is notified only of their departure.
         records = [record for record in records if record.entry.entry_id == participant.leave_entry_id]
     kinds = dict.fromkeys(
         kind
         for record in records
-        if record.entry.author != participant.party and (kind := _classify_change(loaded.room, participant, record))
+        if record.entry.author != participant.party and (kind := _classify_change(room, participant, record))
     )
-    if RoomNotificationKind.INVITED in kinds:
-        kinds = {RoomNotificationKind.INVITED: None}
-    if was_removed:
-        kinds = {RoomNotificationKind.REMOVED: None}
-    queue_notifications(mailbox, loaded.room_id, participant.party[-1], kinds)
+    return [RoomNotificationKind.INVITED] if RoomNotificationKind.INVITED in kinds else list(kinds)
 
 
 def queue_notifications(mailbox: MessageBox, room_id: bytes, seat: int, kinds: Iterable[RoomNotificationKind]) -> None:
@@ -186,7 +184,7 @@ def queue_notifications(mailbox: MessageBox, room_id: bytes, seat: int, kinds: I
     if seat >= FIRST_STAFF_SEAT:  # Staff share the member's notifications, which cover the other kinds.
         seat, kinds = MEMBER_SEAT, [kind for kind in kinds if kind in ("task", "commitment", "handover", "due")]
     notices, scope = mailbox.tx.notifications, get_notification_scope(seat)
-    consent = mailbox.tx.email_subscriptions.get_consent(guest_links.get_subscription_id(room_id, seat))
+    consent = mailbox.tx.email_subscriptions.get_consent(seats.get_subscription_id(room_id, seat))
     channels = order_notifications.get_notification_channels(
         mailbox, is_guest=seat != MEMBER_SEAT, has_email=consent is EmailConsent.CONFIRMED
     )
@@ -204,31 +202,24 @@ def _classify_change(
 ) -> RoomNotificationKind | None:
     """Return the notification, if any, that a participant gets for someone else's change to a goal room."""
     change = record.change or {}
-    kind = change.get("type")
-    if kind == ChangeKind.CREATE:
-        return RoomNotificationKind.INVITED if participant.party == room.buyer else None
-    if kind in (ChangeKind.INVITE, ChangeKind.REMOVE):
-        if change["party"] != participant.party:
-            return None
-        return RoomNotificationKind.INVITED if kind == ChangeKind.INVITE else RoomNotificationKind.REMOVED
-    if kind == ChangeKind.PROPOSE:
-        return RoomNotificationKind.PROPOSED if participant.party in room.signers else None
-    if kind == ChangeKind.AGREE:
-        return (
-            RoomNotificationKind.APPROVED
-            if room.adopted_proposal is not None and room.adopted_proposal.proposal_id == change["proposal"]
-            else None
-        )
-    if kind in (ChangeKind.TESTIMONIAL, ChangeKind.HANDOVER):
-        return RoomNotificationKind(kind) if change["party"] == participant.party else None
+    kind, is_subject = change.get("type"), change.get("party") == participant.party
     if kind == ChangeKind.UPSERT:
         return _classify_item_change(room.items[change["key"]], change, participant.party)
-    kinds: dict[object, RoomNotificationKind] = {
-        ChangeKind.COMMENT: RoomNotificationKind.COMMENTED,
-        ChangeKind.ACKNOWLEDGE: RoomNotificationKind.ACKNOWLEDGED,
-        ChangeKind.CLOSE: RoomNotificationKind.CLOSED,
+    is_adopted = room.adopted_proposal is not None and room.adopted_proposal.proposal_id == change.get("proposal")
+    rules: dict[object, tuple[RoomNotificationKind, bool]] = {
+        ChangeKind.CREATE: (RoomNotificationKind.INVITED, participant.party == room.buyer),
+        ChangeKind.INVITE: (RoomNotificationKind.INVITED, is_subject),
+        ChangeKind.REMOVE: (RoomNotificationKind.REMOVED, is_subject),
+        ChangeKind.PROPOSE: (RoomNotificationKind.PROPOSED, room.is_signer(participant.party)),
+        ChangeKind.AGREE: (RoomNotificationKind.APPROVED, is_adopted),
+        ChangeKind.TESTIMONIAL: (RoomNotificationKind.TESTIMONIAL, is_subject),
+        ChangeKind.HANDOVER: (RoomNotificationKind.HANDOVER, is_subject),
+        ChangeKind.COMMENT: (RoomNotificationKind.COMMENTED, True),
+        ChangeKind.ACKNOWLEDGE: (RoomNotificationKind.ACKNOWLEDGED, True),
+        ChangeKind.CLOSE: (RoomNotificationKind.CLOSED, True),
     }
-    return kinds.get(kind)
+    notification, applies = rules.get(kind, (None, False))
+    return notification if applies else None
 
 
 def _classify_item_change(item: RoomItem, change: RoomChange, party: bytes) -> RoomNotificationKind | None:
@@ -236,3 +227,40 @@ def _classify_item_change(item: RoomItem, change: RoomChange, party: bytes) -> R
     if item.kind in (TASK, COMMITMENT) and "assignee" in fields and item.get("assignee") == party:
         return RoomNotificationKind.TASK if item.kind == TASK else RoomNotificationKind.COMMITMENT
     return RoomNotificationKind(item.kind) if item.kind in (OFFER, FILE) and item.is_visible else None
+
+
+# Reminders of due dates in goal rooms.
+#
+# Only the time of the next reminder is stored. At that time, the due items are read from the room and queued as
+# notifications.
+
+
+def list_reminder_times(room: GoalRoom, party: bytes) -> list[int]:
+    """Return when a participant is reminded: a day before each of their due dates."""
+    is_open = room.outcome is None and room.get_active_participant(party) is not None
+    return [due_ms - DAY_MS for due_ms in iter_due_times(room, party) if is_open]
+
+
+def schedule_reminders(mailbox: MessageBox, loaded: LoadedRoom) -> None:
+    """Schedule each local participant's next reminder in a goal room, unless an overdue one is still unsent."""
+    rooms, now_ms, room_id = mailbox.tx.table(GoalRoomTable), mailbox.context.env.now_ms(), loaded.room_id
+    for party in loaded.room.participants:
+        is_local = get_party_member_id(party) == mailbox.context.member_id
+        if is_local and (rooms.get_reminder_ms(room_id, party[-1]) or now_ms) >= now_ms:
+            times_ms = [] if rooms.is_removed(room_id) else list_reminder_times(loaded.room, party)
+            upcoming = (at_ms for at_ms in times_ms if at_ms > now_ms)
+            rooms.set_reminder(room_id, party[-1], min(upcoming, default=None))
+
+
+def send_due_reminders(mailbox: MessageBox) -> None:
+    """Queue each due reminder once."""
+    now_ms = mailbox.context.env.now_ms()
+    for room_id, seat, since_ms in mailbox.tx.table(GoalRoomTable).list_due_reminders(now_ms):
+        mailbox.tx.table(GoalRoomTable).set_reminder(room_id, seat, None)
+        loaded, _ = service.load_room(mailbox.tx, room_id)
+        if loaded is None:
+            continue
+        party = messages.make_party_id(mailbox.context.member_id, seat)
+        if any(since_ms <= at_ms <= now_ms for at_ms in list_reminder_times(loaded.room, party)):
+            queue_notifications(mailbox, room_id, seat, [RoomNotificationKind.DUE])
+        schedule_reminders(mailbox, loaded)

@@ -180,9 +180,8 @@ def is_taken(item: RoomItem) -> bool:
 def find_checkout(tx: Transaction, context: NodeContext, room_id: bytes, item: RoomItem) -> tuple[str, OrderRow | None]:
     """Return the access token with which this node orders an offer, and the order unless there is no valid one."""
     for attempt in count():
-        token = keystore.derive_secret(context.keys, f"order {attempt} of offer {item.key.hex()} in {room_id.hex()}")[
-            :28
-        ]
+        purpose = f"order {attempt} of offer {item.key.hex()} in {room_id.hex()}"
+        token = keystore.derive_secret(context.keys, purpose)[:28]
         rows = tx.orders.list_by_cart(checkout.hash_access_token(token))
         if not rows or rows[0].status not in VOID_STATUSES:
             break

@@ -6,25 +6,26 @@ participants.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Mapping
+from typing import NamedTuple
 
 from msgspec import structs
 
 from coopnode.accounts.users import normalize_username
 from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
 from coopnode.common.i18n import translate_message
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.goal_rooms import (
-    action_registry,
-    guest_links,
+    actions,
     guests,
     notifications,
+    offers,
     parsing,
+    seats,
     service,
-    staff,
     testimonial_operations,
     views,
 )
@@ -48,7 +49,7 @@ from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.goal_rooms.changes import TASK, ChangeKind, RoomHistoryAccess, RoomRole
+from coopnode.protocol.goal_rooms.changes import OFFER, TASK, ChangeKind, RoomHistoryAccess, RoomRole
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
@@ -69,7 +70,8 @@ def list_rooms(tx: Transaction, context: NodeContext, request: ListRooms) -> Roo
 def get_room(tx: Transaction, context: NodeContext, request: GetRoom) -> RoomResponse:
     """Return a room as one participant sees it."""
     loaded = service.resolve_room(tx, context, request.room, request.seat)
-    return build_room_response(tx, context, loaded, request.seat, is_complete=request.is_complete)
+    viewer = messages.make_party_id(context.member_id, request.seat)
+    return views.serialize_room(tx, context, loaded.room, viewer, is_complete=request.is_complete)
 
 
 def mark_room_seen(tx: Transaction, context: NodeContext, request: MarkRoomSeen) -> RoomReference:
@@ -104,7 +106,7 @@ def create_room(tx: Transaction, context: NodeContext, request: CreateRoom) -> R
     if request.template:
         actor = RoomActor(mailbox, loaded.room, messages.make_party_id(context.member_id, seat))
         loaded = service.append_entry(mailbox, loaded, *_build_plan(actor, request.template), seat=seat)
-    view = build_room_response(tx, context, loaded, seat)
+    view = views.serialize_room(tx, context, loaded.room, messages.make_party_id(context.member_id, seat))
     return RoomInvitation(**structs.asdict(view), access_token=token, seat=guest_seat)
 
 
@@ -122,17 +124,12 @@ def _build_plan(actor: RoomActor, template: str) -> list[ChangeDict]:
     else:
         raise InvalidInputError("Choose a template: {names}.", names=", ".join(TEMPLATES))
     sellers = [party for party in room.signers if party != room.buyer]
-    return [
-        actor.add_item(
-            TASK,
-            {
-                "title": title,
-                "assignee": room.buyer if is_for_buyer else sellers[0] if len(sellers) == 1 else None,
-                "due_ms": None if days is None else (actor.now_ms // DAY_MS + days) * DAY_MS,
-            },
-        )
-        for title, is_for_buyer, days in tasks
-    ]
+    changes = []
+    for title, is_for_buyer, days in tasks:
+        party = room.buyer if is_for_buyer else sellers[0] if len(sellers) == 1 else None
+        due_ms = None if days is None else (actor.now_ms // DAY_MS + days) * DAY_MS
+        changes.append(actor.add_item(TASK, {"title": title, "assignee": party, "due_ms": due_ms}))
+    return changes
 
 
 def perform_room_action(tx: Transaction, context: NodeContext, request: PerformRoomAction) -> RoomActionResponse:
@@ -143,11 +140,11 @@ def perform_room_action(tx: Transaction, context: NodeContext, request: PerformR
         raise InvalidInputError("There is no user named '{name}'.", name=truncate_input(user))
     author = _choose_author(loaded.room, lead, request)
     colleague = parsing.get_text(request.data, "participant" if request.action == "hand_over" else "assignee")
-    if colleague and normalize_username(colleague) in staff.list_invitable(tx, loaded.room, lead):
+    if colleague and normalize_username(colleague) in seats.list_invitable(tx, loaded.room, lead):
         loaded = _invite(mailbox, loaded, InviteToRoom("", colleague))[0]
     loaded, changes = _apply_action(mailbox, loaded, request.action, request.data, author[-1])
     key = next((change["key"].hex() for change in reversed(changes) if "key" in change), None)
-    view = build_room_response(tx, context, loaded, request.seat, user=user)
+    view = views.serialize_room(tx, context, loaded.room, lead, user=user)
     return RoomActionResponse(**structs.asdict(view), key=key)
 
 
@@ -155,17 +152,14 @@ def invite_participant(tx: Transaction, context: NodeContext, request: InviteToR
     """Invite a member or guest to a goal room. For a guest, also return their access token and number in the room."""
     mailbox = MessageBox(tx, context)
     loaded, token, seat = _invite(mailbox, service.resolve_room(tx, context, request.room, request.seat), request)
-    view = build_room_response(tx, context, loaded, request.seat)
+    view = views.serialize_room(tx, context, loaded.room, messages.make_party_id(context.member_id, request.seat))
     return RoomInvitation(**structs.asdict(view), access_token=token, seat=seat)
 
 
 def remove_room(tx: Transaction, context: NodeContext, request: RemoveRoom) -> RoomReference:
     """Delete this node's copy of a closed or left room. Other nodes keep theirs."""
     loaded = service.resolve_room(tx, context, request.room)
-    if (
-        loaded.room.outcome is None
-        and loaded.room.get_active_participant(messages.make_party_id(context.member_id)) is not None
-    ):
+    if loaded.can_edit(messages.make_party_id(context.member_id)):
         raise InvalidInputError("Leave or close the room before deleting it.")
     current, _ = service.load_room(tx, loaded.room_id)  # A former participant sees only an old state.
     participants = [] if current is None or current.room.outcome is not None else current.room.participants.values()
@@ -181,7 +175,7 @@ def remove_room(tx: Transaction, context: NodeContext, request: RemoveRoom) -> R
         )
     testimonial_operations.archive_testimonials(tx, context, loaded)
     for guest in tx.table(GoalRoomTable).list_guests(loaded.room_id):
-        tx.email_subscriptions.delete(guest_links.get_subscription_id(loaded.room_id, guest.seat))
+        tx.email_subscriptions.delete(seats.get_subscription_id(loaded.room_id, guest.seat))
     tx.table(GoalRoomTable).delete_room(loaded.room_id)
     return RoomReference(loaded.room_id.hex())
 
@@ -193,14 +187,50 @@ def create_guest_room(
     if not request.name.strip():
         raise InvalidInputError("Enter your name.")
     seat = MEMBER_SEAT + 1
-    view = create_room(
-        tx,
-        context,
-        CreateRoom(request.title, request.invite, request.goal, request.name, seat=seat, template=request.template),
-    )
+    room = CreateRoom(request.title, request.invite, request.goal, request.name, seat=seat, template=request.template)
+    view = create_room(tx, context, room)
     token = guests.register_guest(tx, context, bytes.fromhex(view.room), seat, request.email)
     fields = {name: getattr(view, name) for name in RoomResponse.__struct_fields__}
     return OpenRoomResponse(**fields, access_token=token, url=f"{site_url}/room/{token}")
+
+
+# The table of goal room actions that web forms, the CLI and the API can request by name.
+
+
+class RoomAction(NamedTuple):
+    """A goal room action's handler and the input fields that it accepts."""
+
+    handler: Callable[[RoomActor, ActionInput], list[ChangeDict]]
+    fields: tuple[str, ...]
+
+
+def _remove_item(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
+    item = parsing.resolve_item(actor.room, parsing.get_text(form, "key"))
+    if item.kind == OFFER and offers.is_taken(item):
+        raise InvalidInputError("This offer has already been ordered. Change or cancel the order instead.")
+    return [actions.edit_item(item, deleted=True)]
+
+
+ROOM_ACTIONS: Mapping[str, RoomAction] = {
+    "comment": RoomAction(actions.post_message, ("text",)),
+    "remove_participant": RoomAction(actions.remove_participant, ("participant", "reason")),
+    "leave": RoomAction(actions.leave_room, ("reason",)),
+    "propose": RoomAction(actions.propose_goal, ("goal", "problem", "constraints", "budget", "metrics", "reason")),
+    "agree": RoomAction(actions.sign_proposal, ("proposal",)),
+    "decline": RoomAction(actions.decline_proposal, ("reason", "proposal")),
+    "save_scenario": RoomAction(actions.save_scenario, ("name", "text", "table", "rows", "key")),
+    "choose_scenario": RoomAction(actions.choose_scenario, ("key", "reason")),
+    "save_task": RoomAction(actions.save_task, ("title", "text", "assignee", "due", "status", "key")),
+    "save_commitment": RoomAction(actions.save_commitment, ("text", "assignee", "due", "key")),
+    "answer_commitment": RoomAction(actions.answer_commitment, ("key", "response", "reason")),
+    "add_offer": RoomAction(offers.add_offer, ("text", "lines", "shipping", "expires", "payment", "payment_days")),
+    "accept_offer": RoomAction(offers.accept_offer, ("key", "total", "terms", "name", "email", *offers.ADDRESS_FIELDS)),
+    "hand_over": RoomAction(actions.hand_over, ("participant", "text")),
+    "acknowledge": RoomAction(actions.acknowledge_handover, ()),
+    "add_reading": RoomAction(actions.add_reading, ("metric", "value", "date", "text")),
+    "remove_item": RoomAction(_remove_item, ("key",)),
+    "close": RoomAction(actions.close_goal, ("result", "reason")),
+}
 
 
 # Helpers
@@ -214,16 +244,20 @@ def _choose_author(room: GoalRoom, lead: bytes, request: PerformRoomAction) -> b
             return next((other.party for other in team if other.party == item.author), lead)
         if item.get("assignee") == lead:
             return lead
-    return lead if request.action in _BUSINESS_ACTIONS else staff.find_party(room, lead, request.user)
+    return lead if request.action in _BUSINESS_ACTIONS else seats.find_party(room, lead, request.user)
 
 
 def _apply_action(
     mailbox: MessageBox, loaded: LoadedRoom, action: str, form: ActionInput, seat: int
 ) -> tuple[LoadedRoom, list[ChangeDict]]:
+    """Run the named action on raw form input and append its changes. Raises InvalidInputError or NotFoundError."""
     actor = RoomActor(mailbox, loaded.room, messages.make_party_id(mailbox.context.member_id, seat))
     if loaded.room.get_active_participant(actor.party) is None:
         raise InvalidInputError("You are no longer in this room. You can still read its earlier contents or delete it.")
-    changes = action_registry.run_action(actor, action, form)
+    if (known := ROOM_ACTIONS.get(action)) is None:
+        name, names = truncate_input(action), ", ".join(ROOM_ACTIONS)
+        raise NotFoundError("Unknown room action '{name}'. Available actions: {actions}.", name=name, actions=names)
+    changes = known.handler(actor, parsing.normalize_input(action, known.fields, form))
     return service.append_entry(mailbox, loaded, *changes, seat=seat), changes
 
 
@@ -232,7 +266,7 @@ def _invite(mailbox: MessageBox, loaded: LoadedRoom, request: InviteToRoom) -> t
     tx, context, room = mailbox.tx, mailbox.context, loaded.room
     name, token, seat = " ".join(request.guest.split()), "", MEMBER_SEAT
     lead, user = messages.make_party_id(context.member_id, request.seat), normalize_username(request.member)
-    is_staff = request.role != RoomRole.SELLER and user in staff.list_invitable(tx, room, lead)
+    is_staff = request.role != RoomRole.SELLER and user in seats.list_invitable(tx, room, lead)
     role = request.role or (RoomRole.SELLER if lead == room.buyer and not name and not is_staff else RoomRole.COLLEAGUE)
     if role not in set(RoomRole) - {RoomRole.BUYER}:
         raise InvalidInputError("The role must be colleague, expert, partner or seller.")
@@ -241,11 +275,11 @@ def _invite(mailbox: MessageBox, loaded: LoadedRoom, request: InviteToRoom) -> t
     names = [participant.name for participant in room.participants.values() if participant.is_active]
     if name:
         _check_guest_name(name, names)
-        seat = guest_links.find_free_seat(context, room)
+        seat = seats.find_free_seat(context, room)
         token = guests.register_guest(tx, context, loaded.room_id, seat, request.email)
         party = messages.make_party_id(context.member_id, seat)
     elif is_staff:
-        seat = guest_links.find_free_seat(context, room, guest_links.STAFF_SEATS)
+        seat = seats.find_free_seat(context, room, seats.STAFF_SEATS)
         party, name = messages.make_party_id(context.member_id, seat), user
     else:
         party, name = _identify_member(mailbox, request.member, names)
@@ -267,25 +301,6 @@ def _identify_member(mailbox: MessageBox, text: str, taken_names: Iterable[str])
     if name.casefold() in map(str.casefold, taken_names):  # Members choose their own names.
         name = f"{name} ({member_id.hex()[:ID_SUFFIX_LENGTH]})"
     return messages.make_party_id(member_id), name
-
-
-def build_room_response(
-    tx: Transaction, context: NodeContext, loaded: LoadedRoom, seat: int, *, is_complete: bool = False, user: str = ""
-) -> RoomResponse:
-    """Return a participant's view of a room, with the members whose nodes are unreachable."""
-    viewer = messages.make_party_id(context.member_id, seat)
-    view = views.serialize_room(
-        tx, context, loaded.room, viewer, max_chat=None if is_complete else views.MAX_CHAT_MESSAGES, user=user
-    )
-    undelivered = tx.messages.list_unacknowledged()
-    member_ids = (
-        {messages.get_party_member_id(party) for party in loaded.room.participants}
-        if loaded.room.get_active_participant(viewer) is not None
-        else set()
-    )
-    unreachable = {pending.member_id for pending in undelivered if pending.attempts} & member_ids
-    names = sorted(CatalogReader(tx, context).get_member_name(member_id) for member_id in unreachable)
-    return structs.replace(view, unreachable_members=tuple(names))
 
 
 OPERATIONS = (

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from coopnode.catalog import member_names
@@ -41,11 +42,10 @@ def normalize_input(action: str, names: Sequence[str], form: object) -> ActionIn
 
     Raises InvalidInputError for unknown fields, so that typos are not silently ignored.
     """
+    expected = ", ".join(names)
     if not isinstance(form, Mapping):
         raise InvalidInputError(
-            "The input for '{action}' must be an object with these fields: {names}.",
-            action=action,
-            names=", ".join(names),
+            "The input for '{action}' must be an object with these fields: {names}.", action=action, names=expected
         )
     fields: dict[str, Any] = {}
     for name, value in form.items():
@@ -54,7 +54,7 @@ def normalize_input(action: str, names: Sequence[str], form: object) -> ActionIn
                 "'{action}' has no field '{name}'. Valid fields: {names}.",
                 action=action,
                 name=truncate_input(name),
-                names=", ".join(names),
+                names=expected,
             )
         if isinstance(value, list | tuple) and name in LIST_FIELDS:
             fields[name] = [
@@ -67,11 +67,9 @@ def normalize_input(action: str, names: Sequence[str], form: object) -> ActionIn
 
 
 def _to_string(name: str, value: object) -> str:
-    try:
+    with suppress(ValueError):  # A lone surrogate, or an integer too long to format.
         if value is None or isinstance(value, str | int | float):
             return ("" if value is None else str(value)).encode().decode()
-    except ValueError:  # A lone surrogate, or an integer too long to format.
-        pass
     raise InvalidInputError("'{name}' must be a string.", name=name)
 
 

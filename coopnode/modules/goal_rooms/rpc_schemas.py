@@ -22,7 +22,7 @@ from coopnode.sales.guests.rpc_schemas import ErasedGuestData
 
 ActionValue = str | int | bool | Sequence[str | Mapping[str, str]]
 ActionFields = Mapping[str, ActionValue]
-"""The input of a room action, as entered by the user. `action_registry` lists the fields of each action."""
+"""The input of a room action, as entered by the user. `ROOM_ACTIONS` lists the fields of each action."""
 
 
 # Rooms
@@ -255,12 +255,12 @@ class WrittenTestimonial(Struct):
 
 
 class WriteTestimonial(RpcRequest[WrittenTestimonial], tag="room.testimonial"):
-    """Sign a testimonial about a participant for the closed goal."""
+    """Give PARTICIPANT a public testimonial for the closed ROOM."""
 
     permission = Permission.PURCHASING_WRITE
     room: str
     participant: str
-    text: str = ""
+    text: Annotated[str, Option("Public text of the testimonial.")] = ""
     seat: int = 0
 
 

@@ -128,26 +128,15 @@ def _cache_room(room_id: bytes, cached: _CachedRoom) -> None:
 
 def _build_room(tx: Transaction, room_id: bytes, ids: Mapping[bytes, bool], cached: _CachedRoom | None) -> _CachedRoom:
     """Build a goal room's state from its log entries, reusing cached results where possible."""
-    cached_entries = {} if cached is None else cached.entries
-    entries = {
-        entry_id: decoded
-        for entry_id, decoded in cached_entries.items()
-        if ids.get(entry_id) is (decoded.payload is not None)
-    }
-    new_entries: dict[bytes, DecodedRoomEntry] = {}
-    for row in (
-        tx.table(GoalRoomTable).list_entries(room_id)
-        if not entries
-        else map(tx.table(GoalRoomTable).get_entry, ids.keys() - entries.keys())
-    ):
-        new_entries[row.entry_id] = DecodedRoomEntry(entry.decode_entry(row.data), row.content)
-    is_append_only = cached is not None and len(entries) == len(cached_entries)
+    table, cached_entries = tx.table(GoalRoomTable), {} if cached is None else cached.entries
+    entries = {key: decoded for key, decoded in cached_entries.items() if ids.get(key) is (decoded.payload is not None)}
+    rows = map(table.get_entry, ids.keys() - entries.keys()) if entries else table.list_entries(room_id)
+    new_entries = {row.entry_id: DecodedRoomEntry(entry.decode_entry(row.data), row.content) for row in rows}
+    is_append_only = len(entries) == len(cached_entries)
     entries |= new_entries
     causal_order, room = _extend_room(cached, new_entries) if cached is not None and is_append_only else (None, None)
-    REDUCER_WORK.changes += sum(
-        entry.count_changes(decoded.payload or b"")
-        for decoded in (entries if causal_order is None else new_entries).values()
-    )
+    applied = entries if causal_order is None else new_entries
+    REDUCER_WORK.changes += sum(entry.count_changes(decoded.payload or b"") for decoded in applied.values())
     if causal_order is None:
         causal_order = room_causal_order.build_causal_order(decoded.entry for decoded in entries.values())
         room = room_reducer.reduce_room(causal_order, _collect_payloads(entries))
@@ -163,12 +152,8 @@ def _extend_room(
     entries = (decoded.entry for decoded in new_entries.values())
     if (causal_order := room_causal_order.extend_causal_order(cached.causal_order, entries)) is None:
         return None, None
-    room = room_reducer.reduce_incrementally(
-        cached.loaded.room,
-        causal_order,
-        _collect_payloads(new_entries),
-        causal_order.order[len(cached.causal_order.order) :],
-    )
+    added = causal_order.order[len(cached.causal_order.order) :]
+    room = room_reducer.reduce_incrementally(cached.loaded.room, causal_order, _collect_payloads(new_entries), added)
     return None if room is None else causal_order, room
 
 
@@ -181,11 +166,8 @@ def require_room(tx: Transaction, context: NodeContext, room_id: bytes, seat: in
 
     A member who has left keeps their copy as it was. A guest's link shows nothing any more.
     """
-    loaded, _ = load_room(tx, room_id)
-    participant = (
-        None if loaded is None else loaded.room.participants.get(messages.make_party_id(context.member_id, seat))
-    )
-    if loaded is None or participant is None:
+    loaded, party = load_room(tx, room_id)[0], messages.make_party_id(context.member_id, seat)
+    if loaded is None or (participant := loaded.room.participants.get(party)) is None:
         raise NotFoundError("Room not found. See `coopnode room list`.")
     if seat != MEMBER_SEAT and (not participant.is_active or tx.table(GoalRoomTable).is_removed(room_id)):
         raise NodeError("You are no longer in this room. Your contributions remain there.", status=403, code="removed")
@@ -291,11 +273,8 @@ def _write_entry(
             "This could not be saved: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
     cached = _room_cache.get(room_entry.room_id)
-    tx.table(GoalRoomTable).add_entry(
-        room_entry.room_id,
-        StoredRoomEntry(room_entry.entry_id, room_entry.signed.to_bytes(), payload),
-        room_entry.at_ms,
-    )
+    stored = StoredRoomEntry(room_entry.entry_id, room_entry.signed.to_bytes(), payload)
+    tx.table(GoalRoomTable).add_entry(room_entry.room_id, stored, room_entry.at_ms)
     updated, _ = load_room(tx, room_entry.room_id)
     assert updated is not None, "a local entry has only stored parents"
     for record in updated.room.history:
@@ -331,9 +310,7 @@ def ingest_entry(
     if identity is None:
         return None  # It is requested again once another entry depends on it.
     entry.verify_entry(room_entry, mailbox.context.require_membership().origin_id, identity)
-    entry.check_payload(
-        room_entry, payload
-    )  # The reducer validates the contents; others depend on the entry either way.
-    return room_entry, mailbox.tx.table(GoalRoomTable).add_entry(
-        room_id, StoredRoomEntry(room_entry.entry_id, data, payload), mailbox.context.env.now_ms()
-    )
+    # The reducer validates the contents; others depend on the entry either way.
+    entry.check_payload(room_entry, payload)
+    stored = StoredRoomEntry(room_entry.entry_id, data, payload)
+    return room_entry, mailbox.tx.table(GoalRoomTable).add_entry(room_id, stored, mailbox.context.env.now_ms())

@@ -16,14 +16,15 @@ from coopnode.common import qr
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.permissions import Permission
+from coopnode.common.rpc import get_operation_name
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.modules.goal_rooms import forms, guest_links, guests, operations, service
+from coopnode.modules.goal_rooms import forms, guests, operations, seats, service
 from coopnode.modules.goal_rooms.guest_limits import GuestRoomLimits
 from coopnode.modules.goal_rooms.rpc_schemas import AttachRoomFile, GetRoomFile, MarkRoomSeen
 from coopnode.modules.goal_rooms.schemas import OpenRoomRequest
 from coopnode.modules.goal_rooms.tables import RoomGuestRow
-from coopnode.node.runtime import NodeRuntime
+from coopnode.node.registry import get_operation
 from coopnode.sales.cart import guest_retention
 from coopnode.storage import Transaction
 from coopnode.web import hooks
@@ -65,7 +66,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "selected_ids": forms.parse_invitees(form),
                 "member_choices": forms.list_member_choices(catalog),
                 "is_open": node.context.config.guest_checkouts_per_hour > 0,
-                "can_send_email": can_send_email(node),
+                "can_send_email": bool(node.context.config.smtp_server),
                 "errors": FormErrors.of(error_message),
             }
 
@@ -82,15 +83,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 raise InvalidInputError("Select between 1 and 8 members.")
             await limits.check_room_limit(request)
 
-            name, email = form.get("name", ""), form.get("email", "")
-            new_room = OpenRoomRequest(
-                name=name,
-                title=title,
-                invite=tuple(invitees),
-                goal=goal,
-                email=email,
-                template=form.get("template", ""),
-            )
+            fields = {name: form.get(name, "") for name in ("name", "email", "template")}
+            new_room = OpenRoomRequest(title=title, invite=tuple(invitees), goal=goal, **fields)
             result = await node.run_action(lambda tx: operations.create_guest_room(tx, node.context, new_room))
         except NodeError as error:
             return await render_goal_form(request, form, translate_message(error), error.status)
@@ -109,7 +103,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         request: web.Request, guest: RoomGuestRow, form: Form, error_message: str, status: int = 200
     ) -> web.Response:
         room_path, room = _get_room_path(request), guest.room_id.hex()
-        subscription_id = guest_links.get_subscription_id(guest.room_id, guest.seat)
+        subscription_id = seats.get_subscription_id(guest.room_id, guest.seat)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             values = forms.build_room_context(tx, node.context, catalog, request, room, room_path, form, guest.seat)
@@ -123,7 +117,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "email_consent": tx.email_subscriptions.get_consent(subscription_id).name,
                 "retention_days": node.context.config.guest_retention_days,
                 "inactive_days": max(node.context.config.guest_retention_days, guest_retention.INACTIVE_DAYS),
-                "can_send_email": can_send_email(node),
+                "can_send_email": bool(node.context.config.smtp_server),
             }
 
         response = mark_no_store(await render_page(node, request, "goal_room/layout.html", build, status=status))
@@ -136,7 +130,12 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         guest, form = await require_guest(request), await read_form(request)
 
         def perform(tx: Transaction) -> object:
-            return forms.perform_form_action(tx, node.context, guest.room_id.hex(), form, guest.seat)
+            if form.get("action") == "set_email":
+                current = seats.require_guest_by_token(tx, request.match_info["token"])
+                guests.set_guest_email(tx, node.context, current, form.get("email", ""))
+                return None
+            action = forms.parse_action(guest.room_id.hex(), form, guest.seat)
+            return get_operation(get_operation_name(type(action))).run(tx, node.context, action)
 
         try:
             limits.check_action_limit(guest)
@@ -182,7 +181,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def require_guest(request: web.Request) -> RoomGuestRow:
         """Return the goal room guest that the private link belongs to. Raises NotFoundError."""
-        return await node.read(guest_links.require_guest_by_token, request.match_info["token"])
+        return await node.read(seats.require_guest_by_token, request.match_info["token"])
 
     yield web.get(NEW_GOAL_PATH, show_goal_form)
     yield web.post(NEW_GOAL_PATH, create_room)
@@ -194,18 +193,13 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     yield web.get(f"{PATH}/{{token}}/export", export_room)
 
 
-def can_send_email(node: NodeRuntime) -> bool:
-    """Return whether an SMTP server is configured."""
-    return bool(node.context.config.smtp_server)
-
-
 def _get_room_path(request: web.Request) -> str:
     return f"{PATH}/{request.match_info['token']}"
 
 
 @hooks.find_subscription_page.implement
 def find_subscription_page(tx: Transaction, context: NodeContext, subscription_id: bytes) -> str | None:
-    """Return the room of the guest with this email subscription; see `guest_links.get_subscription_id`."""
+    """Return the room of the guest with this email subscription; see `seats.get_subscription_id`."""
     room_id, seat = subscription_id[:-1], subscription_id[-1]
-    token = guest_links.load_guest_token(tx, context, room_id, seat)
+    token = seats.load_guest_token(tx, context, room_id, seat)
     return f"{PATH}/{token}" if token else None

@@ -13,6 +13,8 @@ from typing import NamedTuple
 
 from coopnode.storage.module_table import ModuleTable
 
+_SELECT_ENTRIES = "SELECT entry_id, data, payload FROM room_entries"
+
 
 class StoredRoomEntry(NamedTuple):
     """A signed event in a goal room's history, as stored on this node."""
@@ -80,26 +82,16 @@ class GoalRoomTable(ModuleTable):
 
     def list_entries(self, room_id: bytes) -> list[StoredRoomEntry]:
         """Return all stored events of a goal room in arbitrary order."""
-        return self._list(
-            StoredRoomEntry, "SELECT entry_id, data, payload FROM room_entries WHERE room = ?", (room_id,)
-        )
+        return self._list(StoredRoomEntry, f"{_SELECT_ENTRIES} WHERE room = ?", (room_id,))
 
     def get_entry_ids(self, room_id: bytes) -> dict[bytes, bool]:
         """Return {event ID: whether its content is stored} for the events of a goal room."""
-        return {
-            entry_id: bool(has_content)
-            for entry_id, has_content in self._execute(
-                "SELECT entry_id, payload IS NOT NULL FROM room_entries WHERE room = ?", (room_id,)
-            )
-        }
+        rows = self._execute("SELECT entry_id, payload IS NOT NULL FROM room_entries WHERE room = ?", (room_id,))
+        return {entry_id: bool(has_content) for entry_id, has_content in rows}
 
     def get_entry(self, entry_id: bytes) -> StoredRoomEntry:
         """Return a stored goal room event, which must exist."""
-        return StoredRoomEntry(
-            *self._execute(
-                "SELECT entry_id, data, payload FROM room_entries WHERE entry_id = ?", (entry_id,)
-            ).fetchone()
-        )
+        return self._list(StoredRoomEntry, f"{_SELECT_ENTRIES} WHERE entry_id = ?", (entry_id,))[0]
 
     def has_entry_content(self, entry_id: bytes) -> bool:
         """Return whether a goal room event is stored together with its content."""
@@ -128,16 +120,15 @@ class GoalRoomTable(ModuleTable):
 
     def count_rooms_with_member(self, since_ms: int, member_id: bytes) -> int:
         """Count the goal rooms shared with a member's node. Only rooms first seen since *since_ms* are counted."""
-        row = self._execute(
+        return self._get_int(
             "SELECT count(*) FROM rooms WHERE received_ms >= ? AND EXISTS ("
             " SELECT 1 FROM room_deliveries WHERE room_deliveries.room = rooms.room AND member_id = ?)",
             (since_ms, member_id),
-        ).fetchone()
-        return int(row[0])
+        )
 
     def get_received_ms(self, room_id: bytes) -> int:
         """Return when this node received the first event of a goal room."""
-        return int(self._execute("SELECT received_ms FROM rooms WHERE room = ?", (room_id,)).fetchone()[0])
+        return self._get_int("SELECT received_ms FROM rooms WHERE room = ?", (room_id,))
 
     def list_rooms_with_entries(self) -> list[bytes]:
         """Return the IDs of the rooms of all stored entries, even if their other rows were lost."""
@@ -172,13 +163,9 @@ class GoalRoomTable(ModuleTable):
 
         Return False if the same request was already made since *since_ms*.
         """
-        return bool(
-            self._execute(
-                "UPDATE rooms SET request_key = ?, requested_ms = ? WHERE room = ? AND (request_key <> ? OR "
-                "requested_ms < ?)",
-                (request_key, now_ms, room_id, request_key, since_ms),
-            ).rowcount
-        )
+        sql = "UPDATE rooms SET request_key = ?, requested_ms = ? WHERE room = ?"
+        sql += " AND (request_key <> ? OR requested_ms < ?)"
+        return self._execute(sql, (request_key, now_ms, room_id, request_key, since_ms)).rowcount > 0
 
     # Delivery tracking
 
@@ -219,7 +206,7 @@ class GoalRoomTable(ModuleTable):
 
     def save_guest(self, guest: RoomGuestRow) -> None:
         """Store a guest's access token for a goal room, replacing an earlier one for the same participant."""
-        self._execute("DELETE FROM room_guests WHERE room = ? AND seat = ?", (guest.room_id, guest.seat))
+        self.delete_guest(guest.room_id, guest.seat)
         self._execute("INSERT INTO room_guests VALUES (?, ?, ?, ?, ?)", astuple(guest))
 
     def get_guest(self, token_hash: bytes) -> RoomGuestRow | None:
@@ -260,12 +247,11 @@ class GoalRoomTable(ModuleTable):
 
     def count_guest_rooms(self, since_ms: int) -> int:
         """Return the number of goal rooms that this node's guests have opened since *since_ms*, even if erased."""
-        row = self._execute(
+        return self._get_int(
             "SELECT count(*) + (SELECT count(*) FROM erased_rooms WHERE guest_opened_ms >= ?)"
             " FROM room_seats JOIN rooms USING (room) WHERE seat <> 0 AND role = 'buyer' AND received_ms >= ?",
             (since_ms, since_ms),
-        ).fetchone()
-        return int(row[0])
+        )
 
     # Offers and files
 
@@ -275,8 +261,7 @@ class GoalRoomTable(ModuleTable):
 
     def list_offers(self, room_id: bytes) -> list[tuple[bytes, bytes]]:
         """Return (item key, offer ID) for this member's offers in a room."""
-        rows = self._execute("SELECT key, offer FROM room_offers WHERE room = ? ORDER BY key", (room_id,))
-        return [(key, offer_id) for key, offer_id in rows]
+        return list(self._execute("SELECT key, offer FROM room_offers WHERE room = ? ORDER BY key", (room_id,)))
 
     def list_changed_offers(self) -> list[tuple[bytes, bytes, str, str]]:
         """Return (room ID, item key, order number, order status) where the status has not been reported yet."""
@@ -322,10 +307,8 @@ class GoalRoomTable(ModuleTable):
 
     def list_due_reminders(self, now_ms: int) -> list[tuple[bytes, int, int]]:
         """Return (room ID, participant number, due time) for all goal room reminders that are due."""
-        rows = self._execute(
-            "SELECT room, seat, at_ms FROM room_reminders WHERE at_ms <= ? ORDER BY at_ms, room, seat", (now_ms,)
-        )
-        return [(room_id, seat, at_ms) for room_id, seat, at_ms in rows]
+        sql = "SELECT room, seat, at_ms FROM room_reminders WHERE at_ms <= ? ORDER BY at_ms, room, seat"
+        return list(self._execute(sql, (now_ms,)))
 
     # Deletion
 

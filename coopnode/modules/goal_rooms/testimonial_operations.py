@@ -37,7 +37,7 @@ from coopnode.protocol.catalog.records import TESTIMONIAL
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.goal_rooms import testimonial
 from coopnode.protocol.goal_rooms.changes import READING, ChangeKind
-from coopnode.protocol.goal_rooms.models import GoalOutcome, RoomParticipant, is_guest_party
+from coopnode.protocol.goal_rooms.models import GoalOutcome, GoalRoom, RoomParticipant, is_guest_party
 from coopnode.protocol.goal_rooms.testimonial import MetricRow, SignedTestimonial
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import get_party_member_id
@@ -60,7 +60,10 @@ def write_testimonial(tx: Transaction, context: NodeContext, request: WriteTesti
     own_party = messages.make_party_id(context.member_id, seat)
     if own_party != loaded.room.buyer:
         raise InvalidInputError("Only the buyer can write testimonials.")
-    goal, subject = _ClosedGoal(loaded), _resolve_subject(loaded, request.participant)
+    room = loaded.room
+    if room.outcome is None:
+        raise InvalidInputError("Close the goal with `coopnode room close` first. A testimonial states its outcome.")
+    subject = _resolve_subject(loaded, request.participant)
     if get_party_member_id(subject.party) == context.member_id:
         raise InvalidInputError(
             "You cannot write a testimonial for {name}, because they run the site that hosts you in this room.",
@@ -70,10 +73,10 @@ def write_testimonial(tx: Transaction, context: NodeContext, request: WriteTesti
         "buyer": own_party,
         "epoch": context.publisher.get_epoch(tx),
         "subject": get_party_member_id(subject.party),
-        "goal": goal.summary,
-        "result": goal.outcome.result.value,
+        "goal": _summarize_goal(room, room.outcome),
+        "result": room.outcome.result.value,
         "text": request.text.replace("\r\n", "\n").strip(),
-        "metrics": [list(metric) for metric in goal.get_metrics()],
+        "metrics": [list(metric) for metric in _list_metrics(room, room.outcome)],
         "at_ms": context.env.now_ms(),
     }
     try:
@@ -110,7 +113,7 @@ def list_testimonial_candidates(
     room = loaded.room
     if own_party != room.buyer or room.outcome is None:
         return []
-    goal, candidates = _ClosedGoal(loaded), []
+    candidates = []
     for participant in room.participants.values():
         if participant.party[-1] != MEMBER_SEAT or get_party_member_id(participant.party) == context.member_id:
             continue
@@ -123,10 +126,10 @@ def list_testimonial_candidates(
             buyer_name=catalog.get_member_name(context.member_id),
             buyer_status="active",
             is_guest=own_party[-1] != MEMBER_SEAT,
-            goal=goal.summary,
-            result=goal.outcome.result.value,
+            goal=_summarize_goal(room, room.outcome),
+            result=room.outcome.result.value,
             text="" if last is None else last.text,
-            metrics=testimonials.serialize_metrics(goal.get_metrics()),
+            metrics=testimonials.serialize_metrics(_list_metrics(room, room.outcome)),
             at_ms=context.env.now_ms(),
             age_s=0,
         )
@@ -148,34 +151,21 @@ def _resolve_subject(loaded: LoadedRoom, text: str) -> RoomParticipant:
     return room.participants[subject.side] if subject.party[-1] else subject  # Staff earn it for their business.
 
 
-class _ClosedGoal:
-    """A room's closed goal, as a testimonial states it."""
+def _summarize_goal(room: GoalRoom, outcome: GoalOutcome) -> str:
+    """Return a closed goal's text on one line, truncated to fit in a testimonial."""
+    line = " ".join((room.title if outcome.terms is None else outcome.terms["goal"]).split())
+    data = line.encode()
+    return line if len(data) <= _MAX_GOAL_BYTES else f"{data[: _MAX_GOAL_BYTES - 3].decode(errors='ignore')}…"
 
-    def __init__(self, loaded: LoadedRoom) -> None:
-        if loaded.room.outcome is None:
-            raise InvalidInputError(
-                "Close the goal with `coopnode room close` first. A testimonial states its outcome."
-            )
-        self._room = loaded.room
-        self.outcome: GoalOutcome = loaded.room.outcome
 
-    @property
-    def summary(self) -> str:
-        """The goal's text on one line, truncated to fit in a testimonial."""
-        terms = self.outcome.terms
-        line = " ".join((self._room.title if terms is None else terms["goal"]).split())
-        data = line.encode()
-        return line if len(data) <= _MAX_GOAL_BYTES else f"{data[: _MAX_GOAL_BYTES - 3].decode(errors='ignore')}…"
-
-    def get_metrics(self) -> list[MetricRow]:
-        """Return name, unit, baseline, target and latest reading for each metric."""
-        readings = sorted(self._room.iter_items(READING), key=lambda reading: reading.get("date_ms"))
-        last = {reading.get("metric"): reading.get("value") for reading in readings}
-        terms = self.outcome.terms or {}
-        return [
-            (metric["name"], metric.get("unit", ""), metric.get("baseline"), metric["target"], last.get(metric["name"]))
-            for metric in terms.get("metrics", ())
-        ]
+def _list_metrics(room: GoalRoom, outcome: GoalOutcome) -> list[MetricRow]:
+    """Return name, unit, baseline, target and latest reading for each metric."""
+    readings = sorted(room.iter_items(READING), key=lambda reading: reading.get("date_ms"))
+    last = {reading.get("metric"): reading.get("value") for reading in readings}
+    return [
+        (metric["name"], metric.get("unit", ""), metric.get("baseline"), metric["target"], last.get(metric["name"]))
+        for metric in (outcome.terms or {}).get("metrics", ())
+    ]
 
 
 # Subject
@@ -225,14 +215,9 @@ def publish_testimonial(tx: Transaction, context: NodeContext, request: PublishT
         ) from (error)
     published = own_records.get_own_records(tx, context, TESTIMONIAL)
     rows: list[tuple[str, bytes, Json | None]] = [(TESTIMONIAL, signed.key, {"signed": signed.signed.to_bytes()})]
-    for other in received:
-        is_same = (other.room, other.testimonial.buyer, other.testimonial.goal) == (
-            matches[0].room,
-            signed.buyer,
-            signed.goal,
-        )
-        if is_same and other.testimonial.key != signed.key and other.testimonial.key in published:
-            rows.append((TESTIMONIAL, other.testimonial.key, None))
+    for other in (item.testimonial for item in received if item.room == matches[0].room):
+        if (other.buyer, other.goal) == (signed.buyer, signed.goal) and other.key in published.keys() - {signed.key}:
+            rows.append((TESTIMONIAL, other.key, None))
     if signed.key not in published and len(published) - len(rows) + 1 >= testimonials.MAX_TESTIMONIALS:
         raise InvalidInputError(
             "You can publish at most {limit} testimonials. Hide one first.", limit=testimonials.MAX_TESTIMONIALS
@@ -245,11 +230,7 @@ def publish_testimonial(tx: Transaction, context: NodeContext, request: PublishT
 def hide_testimonial(tx: Transaction, context: NodeContext, request: HideTestimonial) -> HiddenTestimonial:
     """Unpublish a testimonial. It remains in its room."""
     query = request.key.strip().lower().encode()
-    matches = [
-        record_key
-        for record_key in own_records.get_own_records(tx, context, TESTIMONIAL)
-        if query and record_key.startswith(query)
-    ]
+    matches = [key for key in own_records.get_own_records(tx, context, TESTIMONIAL) if query and key.startswith(query)]
     if len(matches) != 1:
         raise NotFoundError(
             "'{key}' does not match exactly one published testimonial. See `coopnode testimonial list`.",
@@ -270,14 +251,10 @@ def list_received_testimonials(
             testimonials.check_testimonial(context, item.testimonial, context.member_id)
         except ProtocolError:
             continue
-        view = testimonials.serialize_testimonial(context, catalog, item.testimonial)
+        fields = structs.asdict(testimonials.serialize_testimonial(context, catalog, item.testimonial))
+        is_published = item.testimonial.key in published
         rows.append(
-            ListedTestimonial(
-                **structs.asdict(view),
-                is_published=item.testimonial.key in published,
-                room=item.room or None,
-                room_title=item.title,
-            )
+            ListedTestimonial(**fields, is_published=is_published, room=item.room or None, room_title=item.title)
         )
     return rows
 

@@ -10,13 +10,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal
 from typing import Any, Literal, TypedDict
 
-from msgspec import structs
+from msgspec import convert, structs
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import translate_message
 from coopnode.core.context import NodeContext
-from coopnode.modules.goal_rooms import offers, schemas, staff, what_if_tables
+from coopnode.modules.goal_rooms import offers, schemas, seats, what_if_tables
 from coopnode.modules.goal_rooms.notifications import (
     get_pending_actions,
     get_pending_handovers,
@@ -66,16 +66,10 @@ def serialize_room_summary(summary: RoomSummaryRow, unread: Iterable[str] = ()) 
 
 
 def serialize_room(
-    tx: Transaction,
-    context: NodeContext,
-    room: GoalRoom,
-    viewer: bytes,
-    *,
-    max_chat: int | None = MAX_CHAT_MESSAGES,
-    user: str = "",
+    tx: Transaction, context: NodeContext, room: GoalRoom, viewer: bytes, *, is_complete: bool = False, user: str = ""
 ) -> schemas.RoomResponse:
-    """Return a room as one participant sees it. With *max_chat* None, include the whole chat."""
-    person = staff.find_party(room, viewer, user)
+    """Return a room as one participant sees it. With *is_complete*, include the whole chat."""
+    person = seats.find_party(room, viewer, user)
     serializer = _RoomSerializer(tx, context, room, viewer, person)
     participant = room.participants[viewer]
     pending_actions = get_pending_actions(room, viewer) if participant.is_active else []
@@ -83,6 +77,8 @@ def serialize_room(
         proposal for proposal in room.proposals.values() if not proposal.is_adopted and is_declined(room, proposal)
     ]
     rejected = [record for record in room.history if record.reason is not None]
+    unreachable = {pending.member_id for pending in tx.messages.list_unacknowledged() if pending.attempts}
+    unreachable &= {get_party_member_id(party) for party in room.participants if participant.is_active}
     return schemas.RoomResponse(
         room=room.room_id.hex(),
         title=room.title,
@@ -106,9 +102,10 @@ def serialize_room(
         offers=tuple(serializer.serialize_offers()),
         files=tuple(map(serializer.serialize_file, room.iter_items(FILE))),
         handovers=tuple(serializer.serialize_handovers()),
-        messages=tuple(map(serializer.serialize_message, room.chat[-max_chat if max_chat else 0 :])),
+        messages=tuple(map(serializer.serialize_message, room.chat if is_complete else room.chat[-MAX_CHAT_MESSAGES:])),
         outcome=None if room.outcome is None else _serialize_outcome(room.outcome),
         earlier_outcomes=tuple(map(_serialize_outcome, room.earlier_outcomes[-MAX_PROPOSALS:])),
+        unreachable_members=tuple(sorted(map(CatalogReader(tx, context).get_member_name, unreachable))),
         rejected_changes=tuple(
             schemas.RejectedRoomActionSchema(
                 author=serializer.get_name(record.entry.author), at_ms=record.entry.at_ms, reason=record.detail
@@ -371,11 +368,4 @@ def _convert_to_percent(row: schemas.ScenarioRowSchema) -> schemas.ScenarioRowSc
 
 
 def _serialize_metric(metric: Mapping[str, Any]) -> schemas.GoalMetricSchema:
-    return schemas.GoalMetricSchema(
-        name=metric["name"],
-        unit=metric.get("unit", ""),
-        baseline=metric.get("baseline"),
-        target=metric["target"],
-        due_ms=metric.get("due_ms"),
-        method=metric.get("method", ""),
-    )
+    return convert({"unit": "", "baseline": None, "due_ms": None, "method": "", **metric}, schemas.GoalMetricSchema)

@@ -129,7 +129,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     overview = AdminPage(admin, PATH, "admin/group_buys.html", load_list)
     yield overview.route(ListGroupBuys)
     yield overview.form("/import", import_price_list, ImportSupplierList, max_bytes=MAX_UPLOAD_BYTES)
-    yield overview.form("/remove", create_handler(admin, RemoveSupplierList, PATH, SAVED), RemoveSupplierList)
+    yield overview.action("/remove", RemoveSupplierList, SAVED)
     page = AdminPage(admin, f"{PATH}/view", "admin/group_buy.html", load_group_buy)
     yield page.route(GetGroupBuy)
     editor = AdminPage(admin, f"{PATH}/new", "admin/group_buy_new.html", load_new, inputs=CreateGroupBuy)

@@ -167,17 +167,10 @@ def _parse_pieces(items: tuple[str, ...]) -> dict[str, Quantity]:
 
 
 def _print_group_buys(result: GroupBuyList) -> None:
-    rows = [
-        (
-            view.key,
-            view.organizer.member_name,
-            len(view.products),
-            view.status,
-            output.format_time(view.closes_ms),
-            sum(product.own_pieces for product in view.products) or "",
-        )
-        for view in result.group_buys
-    ]
+    rows = []
+    for view in result.group_buys:
+        closes, yours = output.format_time(view.closes_ms), sum(product.own_pieces for product in view.products) or ""
+        rows.append((view.key, view.organizer.member_name, len(view.products), view.status, closes, yours))
     if rows:
         output.print_table(("group buy", "organizer", ">products", "status", "closes", ">yours"), rows)
     output.print_line(f"{output.pluralize(len(rows), 'group buy')}.")
@@ -192,15 +185,10 @@ def _print_group_buy(view: GroupBuyView) -> None:
     if view.own_share:
         output.print_line(_format_own_share(view))
     if view.shares:
-        rows = [
-            (
-                share.member_name,
-                _format_pieces(view, share.allotted or share.pieces),
-                share.status,
-                share.total.text if share.total else "",
-            )
-            for share in view.shares
-        ]
+        rows = []
+        for share in view.shares:
+            pieces = _format_pieces(view, share.allotted or share.pieces)
+            rows.append((share.member_name, pieces, share.status, share.total.text if share.total else ""))
         output.print_table(("member", "pieces", "status", ">total"), rows)
 
 

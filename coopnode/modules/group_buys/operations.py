@@ -68,8 +68,6 @@ from coopnode.storage.tables.orders import OrderRow
 
 MAX_OPEN_DAYS = 180
 _STATUS_ORDER = tuple(GroupBuyStatus)
-_CONTACT_FIELDS = ("name", "phone")
-"""The contact details that the organizer needs for pickup."""
 
 
 def create_group_buy(tx: Transaction, context: NodeContext, request: CreateGroupBuy) -> CreatedGroupBuy:
@@ -87,12 +85,8 @@ def create_group_buy(tx: Transaction, context: NodeContext, request: CreateGroup
         raise InvalidInputError("You cannot open a group buy for your own product. Add price tiers instead.")
     if not 1 <= request.days <= MAX_OPEN_DAYS:
         raise InvalidInputError("A group buy must stay open for 1 to {limit} days.", limit=MAX_OPEN_DAYS)
-    if (
-        not (0 if outside else 1)
-        <= len({row.sku for row in request.products})
-        == len(request.products)
-        <= MAX_CHOSEN_PRODUCTS
-    ):
+    sku_count = len({row.sku for row in request.products})
+    if not (0 if outside else 1) <= sku_count == len(request.products) <= MAX_CHOSEN_PRODUCTS:
         raise InvalidInputError("Choose 1 to {limit} different products.", limit=MAX_CHOSEN_PRODUCTS)
     destination, customer = service.get_own_delivery_details(mailbox)
     address = customers.prepare_customer(mailbox, customer, is_guest=False).shipping_address
@@ -133,15 +127,8 @@ def create_group_buy(tx: Transaction, context: NodeContext, request: CreateGroup
 def list_group_buys(tx: Transaction, context: NodeContext, request: ListGroupBuys) -> GroupBuyList:
     """List all members' group buys: open ones first, by closing time."""
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
-    entries = sorted(
-        queries.list_known_group_buys(tx, context),
-        key=lambda entry: (
-            _STATUS_ORDER.index(entry.group_buy.status),
-            entry.group_buy.closes_ms,
-            entry.organizer,
-            entry.key,
-        ),
-    )
+    entries = sorted(queries.list_known_group_buys(tx, context), key=lambda entry: (entry.organizer, entry.key))
+    entries.sort(key=lambda entry: (_STATUS_ORDER.index(entry.group_buy.status), entry.group_buy.closes_ms))
     return GroupBuyList([_build_view(mailbox, queries.load_products(tx, context, entry), catalog) for entry in entries])
 
 
@@ -150,10 +137,8 @@ def get_group_buy(tx: Transaction, context: NodeContext, request: GetGroupBuy) -
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
     entry = _find_group_buy(tx, context, request.group_buy)
     is_offered = entry.group_buy.offers_price_list and entry.group_buy.status is GroupBuyStatus.OPEN
-    skus, start = (
-        price_lists.search(mailbox, entry, request.search) if is_offered else [],
-        max(0, request.page - 1) * PAGE_SIZE,
-    )
+    skus = price_lists.search(mailbox, entry, request.search) if is_offered else []
+    start = max(0, request.page - 1) * PAGE_SIZE
     view = _build_view(mailbox, entry, catalog, skus[start : start + PAGE_SIZE])
     if is_offered:
         view.match_count = len(skus)
@@ -174,15 +159,13 @@ def join_group_buy(tx: Transaction, context: NodeContext, request: JoinGroupBuy)
     """Commit to a share of a group buy, or change it."""
     context.require_member()
     mailbox, entry = MessageBox(tx, context), _find_group_buy(tx, context, request.group_buy)
-    customer = service.get_own_delivery_details(mailbox)[1]
-    contact = {name: customer[name] for name in _CONTACT_FIELDS if name in customer}
     if entry.organizer == context.member_id:
         seller_automation.require_synced(context)
     for product in price_lists.add_products(mailbox, entry, request.shown_prices).products:
         price = str(product.max_piece_price_minor)
         if request.pieces.get(product.sku) and request.shown_prices.get(product.sku, price) != price:
             raise InvalidInputError("The price of '{title}' has changed. Check it and try again.", title=product.title)
-    participation.set_share(mailbox, entry, request.pieces, contact)
+    participation.set_share(mailbox, entry, request.pieces)
     return _reload_view(mailbox, entry)
 
 
@@ -331,8 +314,7 @@ def _build_product(
     listing = listing | {"min_quantity": max(draft.min_quantity, listing.get("min_quantity", 1))}
     product = price_lists.build_product(draft.sku, listing, draft.pieces_per_unit, freight_bp)
     min_pieces, price_minor = product.min_pieces, product.max_piece_price_minor
-    if any(pieces % product.piece_step for pieces in optional):
-        raise InvalidInputError("Order '{title}' in multiples of {step}.", title=product.title, step=product.piece_step)
+    participation.check_step(product, *optional)
     if 0 < draft.max_pieces < max(min_pieces - draft.max_extra_pieces, draft.organizer_pieces):
         raise InvalidInputError("The maximum quantity is below the minimum needed to buy.")
     if draft.max_piece_price.strip():
@@ -353,12 +335,9 @@ def _compute_piece_price(draft: QuoteDraft, pieces: Quantity) -> int:
     """Return a quote's price per piece, rounded up, including shipping if the seller ships."""
     if not draft.shipping_methods:
         raise InvalidInputError("This shop does not deliver this order to your address, and offers no pickup.")
-    quote_body = draft.to_body(0, None)
-    method_index = min(
-        range(len(draft.shipping_methods)),
-        key=lambda index: draft.shipping_methods[index]["kind"] == ShippingKind.PICKUP,
-    )
-    return ceil(compute_quote_total(quote_body, method_index).total_minor / Decimal(pieces))
+    is_pickup = [method["kind"] == ShippingKind.PICKUP for method in draft.shipping_methods]
+    method_index = 0 if all(is_pickup) else is_pickup.index(False)
+    return ceil(compute_quote_total(draft.to_body(0, None), method_index).total_minor / Decimal(pieces))
 
 
 def _get_fee_bp(context: NodeContext) -> int:
@@ -367,9 +346,8 @@ def _get_fee_bp(context: NodeContext) -> int:
 
 def _reload_view(mailbox: MessageBox, entry: GroupBuyEntry) -> GroupBuyView:
     if entry.organizer == mailbox.context.member_id:
-        entry = replace(
-            entry, group_buy=queries.get_own_group_buy(mailbox.tx, mailbox.context, entry.key) or entry.group_buy
-        )
+        saved = queries.get_own_group_buy(mailbox.tx, mailbox.context, entry.key)
+        entry = replace(entry, group_buy=saved or entry.group_buy)
     return _build_view(mailbox, entry, CatalogReader(mailbox.tx, mailbox.context))
 
 
@@ -380,9 +358,8 @@ def _build_view(
     supplier, is_organizer = catalog.get_named_member(group_buy.seller), entry.organizer == own_member_id
     row = None if is_organizer else participation.find_own_share(mailbox.tx, entry)
     share = _build_share_view(mailbox, entry, row, catalog.get_named_member(own_member_id)) if row else None
-    pieces = {item.sku: item.organizer_pieces for item in group_buy.products if is_organizer} | (
-        share.pieces if share else {}
-    )
+    pieces = {item.sku: item.organizer_pieces for item in group_buy.products if is_organizer}
+    pieces |= share.pieces if share else {}
     if group_buy.supplier:
         supplier = NamedMember("", group_buy.supplier)
     return GroupBuyView(
@@ -431,7 +408,7 @@ def _build_view(
 def _build_share_view(
     mailbox: MessageBox, entry: GroupBuyEntry, row: OrderRow, participant: NamedMember
 ) -> GroupBuyShareView:
-    order = service.load_order(mailbox, row.thread_id)
+    order = order_operations.load_order(mailbox, row.thread_id)
     latest, has_ended = queries.list_requests(order)[-1], order.status in (OrderStatus.REJECTED, OrderStatus.CANCELED)
     allotted = {} if has_ended else service.get_allotted(order)
     is_quoted = order.status is OrderStatus.QUOTED  # the order's own total still lacks the shipping

@@ -21,12 +21,19 @@ from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.limits import MAX_GROUP_BUY_PRODUCTS
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
-from coopnode.protocol.orders.group_buys import GROUP_BUY, GroupBuy, GroupBuyStatus, get_price_limit_minor
+from coopnode.protocol.orders.group_buys import (
+    GROUP_BUY,
+    GroupBuy,
+    GroupBuyProduct,
+    GroupBuyStatus,
+    get_price_limit_minor,
+)
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.offers import check_quantity
+from coopnode.sales.orders.operations import load_order
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderRow
 
@@ -37,16 +44,14 @@ MAX_REQUESTS = 50
 _ENDED_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELED)
 
 
-def set_share(
-    mailbox: MessageBox, entry: GroupBuyEntry, pieces: Mapping[str, Quantity], customer: Mapping[str, Any]
-) -> None:
+def set_share(mailbox: MessageBox, entry: GroupBuyEntry, pieces: Mapping[str, Quantity]) -> None:
     """Commit to *pieces* by SKU, keeping earlier requests for other products. Raises InvalidInputError."""
     group_buy, is_organizer = entry.group_buy, entry.organizer == mailbox.context.member_id
     is_open = group_buy.status is GroupBuyStatus.OPEN and mailbox.context.env.now_ms() <= group_buy.closes_ms
     if not (is_open or (is_organizer and group_buy.is_unsent)):
         raise InvalidInputError("This group buy has closed.")
     row = None if is_organizer else find_own_share(mailbox.tx, entry)
-    order = None if row is None else service.load_order(mailbox, row.thread_id)
+    order = None if row is None else load_order(mailbox, row.thread_id)
     before = queries.get_pieces(queries.list_requests(order)[-1] if order else None)
     counted = queries.get_pieces(queries.find_counted_request(order, group_buy) if order else None)
     group_buy = price_lists.add_products(mailbox, entry, [*before, *pieces])
@@ -76,6 +81,7 @@ def set_share(
         own = tuple(replace(product, organizer_pieces=after[sku]) for sku, product in products.items())
         service.update_claims(mailbox, entry.key, replace(group_buy, products=own), before, after)
     elif row is None or order is None:
+        customer = service.get_own_delivery_details(mailbox)[1]
         limit = PriceLimit(get_price_limit_minor(fields, after), group_buy.currency)
         buyer_automation.request_quote(
             mailbox, entry.organizer, items, fields, customer, entry.checkout_id, price_limit=limit
@@ -86,13 +92,16 @@ def set_share(
         mailbox.send(ORDER_MESSAGE_KIND, body, thread_id=row.thread_id, to=[order.seller])
 
 
+def check_step(product: GroupBuyProduct, *quantities: Quantity) -> None:
+    """Raise InvalidInputError unless the product can be split into these quantities."""
+    if any(pieces % product.piece_step for pieces in quantities):
+        raise InvalidInputError("Order '{title}' in multiples of {step}.", title=product.title, step=product.piece_step)
+
+
 def _check_pieces(group_buy: GroupBuy, counted: Pieces, after: Pieces) -> None:
     for product in group_buy.products:
         check_quantity(pieces := after[product.sku], allow_zero=True)
-        if pieces % product.piece_step:
-            raise InvalidInputError(
-                "Order '{title}' in multiples of {step}.", title=product.title, step=product.piece_step
-            )
+        check_step(product, pieces)
         left = (product.max_pieces or service.MAX_GROUP_BUY_PIECES) - product.claimed_pieces + counted[product.sku]
         if pieces > left:
             raise InvalidInputError("Only {count} units of {title} are left.", count=left, title=product.title)

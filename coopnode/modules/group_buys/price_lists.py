@@ -58,10 +58,8 @@ def search(mailbox: MessageBox, entry: GroupBuyEntry, text: str) -> list[str]:
     for key, value in mailbox.tx.catalogs.iter_records(StreamId(entry.organizer, STREAM_MEMBERS), SUPPLIER_LISTING):
         if key.startswith(prefix):
             with suppress(ProtocolError, UnicodeDecodeError):
-                sku, title = (
-                    key[len(prefix) :].decode(),
-                    decode_record(SUPPLIER_LISTING, key, value)["title"].casefold(),
-                )
+                sku = key[len(prefix) :].decode()
+                title = decode_record(SUPPLIER_LISTING, key, value)["title"].casefold()
                 if all(word in f"{title} {sku.casefold()}" for word in words):
                     matches.append((title, sku))
     return [sku for _, sku in sorted(matches)]

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import hashlib
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from itertools import islice
 from typing import Any, cast
 
 from coopnode.core import own_records
@@ -98,9 +99,7 @@ def read_record(tx: Transaction, context: NodeContext, owner: bytes, collection:
         value = own_records.get_own_record(tx, context, collection, key)
     else:
         value = tx.catalogs.get(StreamId(owner, STREAM_MEMBERS), collection, key)
-    with suppress(ProtocolError):
-        return records.decode_record(collection, key, value) if value else None
-    return None
+    return records.try_decode_record(collection, key, value)
 
 
 def load_products(tx: Transaction, context: NodeContext, entry: GroupBuyEntry) -> GroupBuyEntry:
@@ -138,18 +137,13 @@ def get_own_group_buy(tx: Transaction, context: NodeContext, key: str) -> GroupB
     """Return a group buy organized by this member, including unpublished changes."""
     if (value := read_record(tx, context, context.member_id, records.GROUP_BUY, key.encode())) is None:
         return None
-    return load_products(
-        tx, context, GroupBuyEntry(context.member_id, key, group_buys.parse_group_buy(value))
-    ).group_buy
+    entry = GroupBuyEntry(context.member_id, key, group_buys.parse_group_buy(value))
+    return load_products(tx, context, entry).group_buy
 
 
 def list_own_group_buys(tx: Transaction, context: NodeContext) -> dict[str, GroupBuy]:
     """Return the group buys that this member organizes, without products, by record key."""
-    parsed = (
-        (key, _parse_group_buy(key, value))
-        for key, value in own_records.get_own_records(tx, context, records.GROUP_BUY).items()
-    )
-    return {key.decode(): group_buy for key, group_buy in parsed if group_buy is not None}
+    return _parse_group_buys(own_records.get_own_records(tx, context, records.GROUP_BUY).items())
 
 
 def publish_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy | None) -> None:
@@ -171,37 +165,22 @@ def list_known_group_buys(
     tx: Transaction, context: NodeContext, *, include_inactive: bool = False
 ) -> list[GroupBuyEntry]:
     """Return the group buys, without products, of members who may sell, or of all with *include_inactive*."""
-    membership, own_member_id = context.membership, context.member_id
-    entries = [
-        GroupBuyEntry(own_member_id, key, group_buy) for key, group_buy in list_own_group_buys(tx, context).items()
-    ]
-    for member_id in () if membership is None else sorted(membership.roster.members):
-        if (
-            member_id != own_member_id
-            and membership is not None
-            and (include_inactive or membership.roster.can_sell(member_id))
-        ):
-            entries += _iter_member_group_buys(tx, member_id)
-    return entries
+    by_organizer = {context.member_id: list_own_group_buys(tx, context)}
+    if membership := context.membership:
+        for member_id in sorted(membership.roster.members.keys() - {context.member_id}):
+            if include_inactive or membership.roster.can_sell(member_id):
+                rows = tx.catalogs.iter_records(StreamId(member_id, STREAM_MEMBERS), records.GROUP_BUY)
+                by_organizer[member_id] = _parse_group_buys(islice(rows, _MAX_PER_ORGANIZER))
+    return [GroupBuyEntry(organizer, *item) for organizer, by_key in by_organizer.items() for item in by_key.items()]
 
 
 def get_member_group_buy(tx: Transaction, organizer: bytes, key: str) -> GroupBuy | None:
     """Return another member's group buy without products, if it is known here."""
     value = tx.catalogs.get(StreamId(organizer, STREAM_MEMBERS), records.GROUP_BUY, key.encode())
-    return None if value is None else _parse_group_buy(key.encode(), value)
+    return None if value is None else _parse_group_buys([(key.encode(), value)]).get(key)
 
 
-def _iter_member_group_buys(tx: Transaction, member_id: bytes) -> Iterator[GroupBuyEntry]:
-    rows = tx.catalogs.iter_records(StreamId(member_id, STREAM_MEMBERS), records.GROUP_BUY)
-    for (key, value), _ in zip(rows, range(_MAX_PER_ORGANIZER), strict=False):
-        group_buy = _parse_group_buy(key, value)
-        if group_buy is not None:
-            yield GroupBuyEntry(member_id, key.decode(), group_buy)
-
-
-def _parse_group_buy(key: bytes, value: bytes) -> GroupBuy | None:
-    """Parse a group buy's catalog record; None if it is invalid."""
-    try:
-        return group_buys.parse_group_buy(records.decode_record(records.GROUP_BUY, key, value))
-    except ProtocolError:
-        return None
+def _parse_group_buys(rows: Iterable[tuple[bytes, bytes]]) -> dict[str, GroupBuy]:
+    """Parse group buys' catalog records by key, leaving out the invalid ones."""
+    decoded = ((key, records.try_decode_record(records.GROUP_BUY, key, value)) for key, value in rows)
+    return {key.decode(): group_buys.parse_group_buy(record) for key, record in decoded if record}

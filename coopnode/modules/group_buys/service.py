@@ -37,7 +37,6 @@ from coopnode.modules.group_buys.queries import GroupBuyEntry, Pieces
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.catalog import records
-from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
 from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.governance.parameters import get_int_parameter
 from coopnode.protocol.limits import MAX_GROUP_BUY_PRODUCTS, MAX_GROUP_BUY_SHARES, MAX_ORDER_LINES
@@ -81,11 +80,12 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.protocol.treasury import statements
 from coopnode.sales import customer_accounts
 from coopnode.sales.amendments import drafts
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests.limits import load_limits
 from coopnode.sales.orders import buyer_automation, customers, sending
 from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.orders.numbering import ORDER_SERIES, allocate_number
+from coopnode.sales.orders.operations import load_order
 from coopnode.sales.orders.quotes import LIMITED_STOCK, PICKUP_METHOD_NAME, SOLD_OUT, build_lines
 from coopnode.sales.orders.seller_automation import reject_order
 from coopnode.sales.payments import methods as payment_methods
@@ -177,7 +177,7 @@ def advance_group_buys(mailbox: MessageBox) -> None:
     cutoff_ms = mailbox.context.env.now_ms() - RETENTION_MS
     for key, group_buy in queries.list_own_group_buys(mailbox.tx, mailbox.context).items():
         if group_buy.status in (GroupBuyStatus.BOUGHT, GroupBuyStatus.CANCELED) and group_buy.closes_ms < cutoff_ms:
-            rows = mailbox.tx.orders.list_sales_by_cart(queries.derive_checkout_id(mailbox.context.member_id, key))
+            rows = _list_sales(mailbox, key)
             if all(row.updated_at_ms < cutoff_ms for row in rows):  # goods may come months after closing
                 queries.publish_group_buy(mailbox, key, None)
         elif group_buy.status in (GroupBuyStatus.OPEN, GroupBuyStatus.BUYING):  # later, only messages change anything
@@ -238,22 +238,15 @@ def close_and_purchase(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> No
 
 def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason: str) -> None:
     """Cancel a group buy and its orders. *reason* is a key of CANCELLATION_MESSAGES."""
-    queries.publish_group_buy(
-        mailbox,
-        key,
-        replace(
-            group_buy,
-            status=GroupBuyStatus.CANCELED,
-            closes_ms=min(group_buy.closes_ms, mailbox.context.env.now_ms()),
-            cancel_reason=reason,
-        ),
-    )
+    closes_ms = min(group_buy.closes_ms, mailbox.context.env.now_ms())
+    canceled = replace(group_buy, status=GroupBuyStatus.CANCELED, closes_ms=closes_ms, cancel_reason=reason)
+    queries.publish_group_buy(mailbox, key, canceled)
     purchase = _find_bulk_order(mailbox, key)
     if purchase is not None and purchase.status in (*_PENDING_STATUSES, OrderStatus.ACCEPTED):
         order = load_order(mailbox, purchase.thread_id)
         body: EventBody = {"event": OrderEventKind.CANCEL.value, "reason": PURCHASE_CANCELED_MESSAGE.id}
         mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=purchase.thread_id, to=[order.seller])
-    for row in mailbox.tx.orders.list_sales_by_cart(queries.derive_checkout_id(mailbox.context.member_id, key)):
+    for row in _list_sales(mailbox, key):
         if row.status in _PENDING_STATUSES:
             reject_order(mailbox, load_order(mailbox, row.thread_id), CANCELLATION_MESSAGES[reason].id)
         elif row.status == OrderStatus.ACCEPTED:
@@ -263,8 +256,7 @@ def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason:
 
 def get_own_delivery_details(mailbox: MessageBox) -> tuple[RequestBody, dict[str, Any]]:
     """Return this member's location and contact details for an order, taken from their profile."""
-    value = own_records.get_own_record(mailbox.tx, mailbox.context, PROFILE, PROFILE_KEY)
-    profile = {} if value is None else records.decode_record(PROFILE, PROFILE_KEY, value)
+    profile = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id).get_profile()
     contact: dict[str, Any] = {name: profile[name] for name in ("name", "phone") if name in profile}
     return cast("RequestBody", select_fields(profile, "country", "place")), contact
 
@@ -274,15 +266,10 @@ def get_own_delivery_details(mailbox: MessageBox) -> tuple[RequestBody, dict[str
 
 def _request_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, items: list[tuple[str, Quantity]]) -> None:
     destination, customer = get_own_delivery_details(mailbox)
+    fields: RequestBody = {**destination, FOR_GROUP_BUY: key}
+    checkout_id = queries.derive_checkout_id(mailbox.context.member_id, key)
     try:
-        buyer_automation.request_quote(
-            mailbox,
-            group_buy.seller,
-            items,
-            {**destination, FOR_GROUP_BUY: key},
-            customer,
-            queries.derive_checkout_id(mailbox.context.member_id, key),
-        )
+        buyer_automation.request_quote(mailbox, group_buy.seller, items, fields, customer, checkout_id)
     except InvalidInputError:
         cancel_group_buy(mailbox, key, group_buy, "rejected")
 
@@ -435,10 +422,8 @@ def _amend_share(mailbox: MessageBox, share: _Share, parts: Mapping[str, Product
             change["price"] = get_price(line.quoted) | {"unit_price_minor": encode_decimal(compute_piece_price(part))}
         changes.append(change)
     draft = preview_amendment(share.order, {"changes": changes})
-    fee_minor, part_minor = (
-        (draft.shipping_method or {})["fee_minor"],
-        sum(row.shipping_minor for row in parts.values()),
-    )
+    fee_minor = (draft.shipping_method or {})["fee_minor"]
+    part_minor = sum(row.shipping_minor for row in parts.values())
     if draft.lines == share.order.lines and (not parts or fee_minor <= part_minor + ROUNDING_MINOR * len(parts)):
         return
     kept = {line.quoted["sku"]: line.quantity for line in draft.total.lines}
@@ -553,7 +538,7 @@ def check_handed_out(mailbox: MessageBox, entry: GroupBuyEntry, corrected: Group
 def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Share]:
     """Return the participants' orders that have not ended, oldest first. Also rejects former members' requests."""
     roster, shares = mailbox.context.require_membership().roster, []
-    for row in mailbox.tx.orders.list_sales_by_cart(queries.derive_checkout_id(mailbox.context.member_id, key)):
+    for row in _list_sales(mailbox, key):
         if row.status in (OrderStatus.REJECTED, OrderStatus.CANCELED):
             continue
         order = load_order(mailbox, row.thread_id)
@@ -605,7 +590,7 @@ def _is_within_limit(mailbox: MessageBox, request: DirectMessage, group_buy: Gro
     key = queries.get_initial_request(load_order(mailbox, request.thread_id))[GROUP_BUY]
     others = [
         counted
-        for row in tx.orders.list_sales_by_cart(queries.derive_checkout_id(own_id, key))
+        for row in _list_sales(mailbox, key)
         if row.member_id == request.member_id and row.thread_id != request.thread_id and row.status in _PENDING_STATUSES
         if (counted := queries.find_counted_request(load_order(mailbox, row.thread_id), group_buy))
     ]
@@ -634,14 +619,11 @@ def _deadline_key(key: str) -> str:
     return f"group_buy_deadline/{key}"
 
 
+def _list_sales(mailbox: MessageBox, key: str) -> list[OrderRow]:
+    return mailbox.tx.orders.list_sales_by_cart(queries.derive_checkout_id(mailbox.context.member_id, key))
+
+
 def _find_bulk_order(mailbox: MessageBox, key: str) -> OrderRow | None:
     """Return the order placed with the supplier, if any."""
     rows = mailbox.tx.orders.list_by_cart(queries.derive_checkout_id(mailbox.context.member_id, key))
     return next((row for row in rows if row.side == OrderSide.BUYER), None)
-
-
-def load_order(mailbox: MessageBox, thread_id: bytes) -> OrderState:
-    """Return the state of an indexed order."""
-    order = reduce_thread(mailbox.load_thread(thread_id))
-    assert order is not None, "only complete orders are indexed"
-    return order

@@ -2,19 +2,34 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from urllib.parse import quote
 
 from aiohttp import web
 
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.modules.guides.rpc_schemas import GetGuide, ListGuides, RemoveGuide, SetGuide
+from coopnode.common.schemas import Json
+from coopnode.modules.guides import brands
+from coopnode.modules.guides.rpc_schemas import (
+    GetGuide,
+    GrantBrandLicense,
+    ListBrands,
+    ListGuides,
+    RemoveBrand,
+    RemoveGuide,
+    RevokeBrandLicense,
+    SetBrand,
+    SetGuide,
+)
+from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import REMOVED
+from coopnode.web.rendering.flash import REMOVED, SAVED
 
 PATH = "/admin/guides"
 TEXT_FIELDS = ("title", "text", "name", "language", "note")
@@ -48,21 +63,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Publish a new guide or a new version."""
         fields = {name: form.get(name, "").replace("\r\n", "\n") for name in TEXT_FIELDS}
         base_ms = form.get("base_version_ms", "")
-        has_base_version = (
-            base_ms.isascii()
-            and base_ms.isdigit()
-            and len(base_ms) < 17
-            and form.get("base_language") == fields["language"]
-        )
+        has_base = re.fullmatch("[0-9]{1,16}", base_ms) and form.get("base_language") == fields["language"]
+        guide = SetGuide(**fields, members_only="members_only" in form, base_version_ms=int(base_ms) if has_base else 0)
         try:
-            saved = await admin.execute(
-                request,
-                SetGuide(
-                    **fields,
-                    members_only="members_only" in form,
-                    base_version_ms=int(base_ms) if has_base_version else 0,
-                ),
-            )
+            saved = await admin.execute(request, guide)
         except NodeError as error:
             if error.code == "edit_conflict":  # saving again overwrites the current version
                 latest_ms = await get_latest_version_ms(request, fields["name"], fields["language"])
@@ -81,3 +85,38 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.route(SetGuide)
     yield page.action("/remove", RemoveGuide, REMOVED, refill=False)
     yield admin.form_route(PATH, save_guide, SetGuide)
+    yield from _create_brand_routes(admin)
+
+
+# Admin page for the co-op's brands, which elected stewards manage.
+
+BRAND_FIELDS = ("name", "description", "guide", "logo_url")
+
+
+def _create_brand_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes for managing brands and their licenses."""
+    node = admin.node
+
+    async def load(request: web.Request, form: Form) -> PageValues:
+        """List the brands and their licenses. A steward can add a brand or edit the one given by `brand`."""
+        views = (await admin.execute(request, ListBrands())).brands
+        if not form:
+            edited = next((view for view in views if view.key == request.query.get("brand")), None)
+            form = {} if edited is None else {name: getattr(edited, name) for name in BRAND_FIELDS}
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            return {
+                "brands": views,
+                "form": form,
+                "members": [(member["member"], member["name"]) for member in catalog.list_members()],
+                "is_steward": brands.is_steward(tx, node.context),
+            }
+
+        return build
+
+    page = AdminPage(admin, "/admin/brands", "admin/brands.html", load)
+    yield page.route(ListBrands)
+    yield page.action("/save", SetBrand, SAVED)
+    yield page.action("/remove", RemoveBrand, SAVED)
+    yield page.action("/grant", GrantBrandLicense, SAVED)
+    yield page.action("/revoke", RevokeBrandLicense, SAVED)

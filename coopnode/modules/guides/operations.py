@@ -54,33 +54,24 @@ def load_guides(tx: Transaction, context: NodeContext, *, include_private: bool)
     return dict(guides)
 
 
-def list_guide_summaries(
-    tx: Transaction, context: NodeContext, catalog: CatalogReader, language: str, *, include_private: bool
-) -> list[GuideVersion]:
+def list_guides(tx: Transaction, context: NodeContext, request: ListGuides, *, is_member: bool = True) -> GuideList:
     """Return all guides sorted by title, preferring `language`, then English, then any other."""
-    summaries = []
-    for name, languages in load_guides(tx, context, include_private=include_private).items():
-        selected_language = _select_language(languages, language)
+    summaries, catalog = [], CatalogReader(tx, context)
+    for name, languages in load_guides(tx, context, include_private=is_member).items():
+        selected_language = _select_language(languages, request.language)
         versions = languages[selected_language]
         summaries.append(_build_version(name, selected_language, len(versions), versions[0], catalog))
-    return sorted(summaries, key=lambda summary: (summary.title.casefold(), summary.name))
+    summaries.sort(key=lambda summary: (summary.title.casefold(), summary.name))
+    return GuideList(summaries, is_member and is_editor(tx, context))
 
 
-def load_guide(
-    tx: Transaction,
-    context: NodeContext,
-    catalog: CatalogReader,
-    name: str,
-    language: str,
-    number: int = 0,
-    *,
-    include_private: bool,
-) -> GuideView:
-    """Return a version of a guide; `number` is 1-based, and 0 is the newest. Raises NotFoundError."""
-    languages = load_guides(tx, context, include_private=include_private).get(name)
+def get_guide(tx: Transaction, context: NodeContext, request: GetGuide, *, is_member: bool = True) -> GuideView:
+    """Return a version of a guide with its version history; by default the newest. Raises NotFoundError."""
+    name, number, catalog = request.name, request.version or 0, CatalogReader(tx, context)
+    languages = load_guides(tx, context, include_private=is_member).get(name)
     if languages is None:
         raise NotFoundError("This guide does not exist.")
-    selected_language = _select_language(languages, language)
+    selected_language = _select_language(languages, request.language)
     versions = languages[selected_language]
     if not 0 <= number <= len(versions):
         raise NotFoundError("This version of the guide does not exist.")
@@ -111,19 +102,7 @@ def is_editor(tx: Transaction, context: NodeContext) -> bool:
     )
 
 
-# RPC operations
-
-
-def list_guides(tx: Transaction, context: NodeContext, request: ListGuides) -> GuideList:
-    """List the guides and whether this member can edit them."""
-    summaries = list_guide_summaries(tx, context, CatalogReader(tx, context), request.language, include_private=True)
-    return GuideList(summaries, is_editor(tx, context))
-
-
-def get_guide(tx: Transaction, context: NodeContext, request: GetGuide) -> GuideView:
-    """Return a guide with its version history."""
-    catalog = CatalogReader(tx, context)
-    return load_guide(tx, context, catalog, request.name, request.language, request.version or 0, include_private=True)
+# Editing
 
 
 def set_guide(tx: Transaction, context: NodeContext, request: SetGuide) -> SavedGuide:

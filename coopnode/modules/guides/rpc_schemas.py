@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from msgspec import Struct
+from msgspec import Struct, field
 
-from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.common.inputs import Argument, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
@@ -14,16 +14,14 @@ from coopnode.common.rpc import RpcRequest
 # Brands
 
 
-class BrandLicense(Struct):
+class BrandLicense(NamedMember):
     """A member's right to use a brand, for all products unless limited by category, tag or SKUs."""
 
-    member: str
-    member_name: str
-    category: list[str]
-    tag: str
-    skus: list[str]
-    until_ms: int | None
-    is_expired: bool
+    category: list[str] = field(default_factory=list)
+    tag: str = ""
+    skus: list[str] = field(default_factory=list)
+    until_ms: int | None = None
+    is_expired: bool = False
 
 
 class BrandView(Struct):

@@ -6,6 +6,7 @@ Members-only guides are shown only after login.
 from __future__ import annotations
 
 from aiohttp import web
+from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
@@ -13,8 +14,8 @@ from coopnode.common.errors import NotFoundError
 from coopnode.common.image_processing import LARGE_SIZE_PX, THUMBNAIL_SIZE_PX
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
-from coopnode.modules.guides import operations
-from coopnode.modules.guides.brands import operations as brands
+from coopnode.modules.guides import brands, operations
+from coopnode.modules.guides.rpc_schemas import GetGuide, ListGuides
 from coopnode.protocol.durations import HOUR_S
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
@@ -37,13 +38,8 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         is_member = await auth.is_allowed(request, Permission.ADMIN_ACCESS)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            return {
-                "guides": operations.list_guide_summaries(
-                    tx, node.context, catalog, i18n.get_locale(), include_private=is_member
-                ),
-                "brands": brands.build_brand_views(tx, node.context, catalog),
-                "is_editor": is_member and operations.is_editor(tx, node.context),
-            }
+            listed = operations.list_guides(tx, node.context, ListGuides(i18n.get_locale()), is_member=is_member)
+            return {**asdict(listed), "brands": brands.build_brand_views(tx, node.context, catalog)}
 
         return await render_page(node, request, "shop/guides.html", build, cacheable=not is_member)
 
@@ -54,7 +50,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
         version = catalog.parse_int_param(request, "version", 0, 0, MAX_VERSION)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            guide = operations.load_guide(tx, node.context, catalog, name, language, version, include_private=is_member)
+            guide = operations.get_guide(tx, node.context, GetGuide(name, language, version), is_member=is_member)
             return {
                 "guide": guide,
                 "is_editor": is_member and operations.is_editor(tx, node.context),
@@ -64,10 +60,10 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
     async def get_guide_image(request: web.Request) -> web.Response:
         """Return an image in a guide, by the name the guide uses for it."""
-        image_name, images_enabled = request.match_info["image"], node.context.config.images
+        names = request.match_info["name"], request.match_info["image"]
         source = (
-            await node.read(operations.find_guide_image_url, node.context, request.match_info["name"], image_name)
-            if images_enabled
+            await node.read(operations.find_guide_image_url, node.context, *names)
+            if node.context.config.images
             else None
         )
         return await images.respond(b"", source, LARGE_SIZE_PX, YEAR_S)

@@ -60,17 +60,10 @@ def _print_rebates(result: schemas.RebateList) -> None:
 
 def _print_register(register: schemas.ShareRegister) -> None:
     output.print_line(f"A share costs {register.price.text}.")
-    rows = (
-        (
-            row.member_name,
-            row.subscribed.text,
-            row.paid.text,
-            row.repaid.text,
-            row.outstanding.text,
-            "" if row.is_current else "left",
-        )
-        for row in register.shares
-    )
+    rows = []
+    for row in register.shares:
+        amounts = (amount.text for amount in (row.subscribed, row.paid, row.repaid, row.outstanding))
+        rows.append((row.member_name, *amounts, "" if row.is_current else "left"))
     output.print_table(("member", ">subscribed", ">paid", ">repaid", ">outstanding", "note"), rows)
 
 

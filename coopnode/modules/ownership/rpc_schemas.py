@@ -6,6 +6,7 @@ from typing import Annotated
 
 from msgspec import Struct
 
+from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import Argument
@@ -13,11 +14,9 @@ from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
 
-class ShareView(Struct):
+class ShareView(NamedMember):
     """A current or former member's share, in one currency."""
 
-    member: str
-    member_name: str
     is_current: bool
     since_ms: int
     subscribed: PriceSchema
@@ -35,11 +34,9 @@ class ShareRegister(Struct):
     shares: list[ShareView]
 
 
-class RebatePartView(Struct):
+class RebatePartView(NamedMember):
     """A member's purchases from a supplier, and the resulting part of the rebate."""
 
-    member: str
-    member_name: str
     purchases: PriceSchema
     amount: PriceSchema
 

@@ -11,9 +11,11 @@ from coopnode.cli.option_types import CURRENCY
 from coopnode.common.money import format_minor, parse_price_input
 from coopnode.modules.pickup_routes.rpc_schemas import (
     ListPickupRoutes,
+    ListRouteDeliveries,
     PickupRouteList,
     PickupRouteTermsView,
     RemovePickupRoute,
+    RouteDeliveryList,
     SetPickupRoute,
 )
 
@@ -75,22 +77,14 @@ def set_pickup_route(
     output.print_published(state.execute(request), message)
 
 
-@add_command(pickup_route, "deliveries")
-def list_deliveries(state: CliContext) -> None:
-    """List your open deliveries with their stops, goods and readiness."""
-    from coopnode.modules.pickup_routes.rpc_schemas import ListRouteDeliveries
-
-    result = state.execute(ListRouteDeliveries())
-    output.exit_if_json(result)
-    if result.orders:
-        rows = (
-            (order.number, stop.member_name, stop.number, stop.status, ", ".join(f"{n} x {t}" for t, n in stop.goods))
-            for order in result.orders
-            for stop in order.pickups
-        )
-        output.print_table(("delivery", "seller", "order", "status", "goods"), rows)
-    else:
-        output.print_line("No deliveries are open.")
+def _print_deliveries(result: RouteDeliveryList) -> None:
+    rows = (
+        (order.number, stop.member_name, stop.number, stop.status, ", ".join(f"{n} x {t}" for t, n in stop.goods))
+        for order in result.orders
+        for stop in order.pickups
+    )
+    empty = "" if result.orders else "No deliveries are open."
+    output.print_table(("delivery", "seller", "order", "status", "goods"), rows, empty=empty)
 
 
 def _print_pickup_routes(result: PickupRouteList) -> None:
@@ -110,4 +104,5 @@ def _format_row(route: PickupRouteTermsView) -> tuple[str, ...]:
 
 
 add_operation(pickup_route, ListPickupRoutes, _print_pickup_routes)
+add_operation(pickup_route, ListRouteDeliveries, _print_deliveries)
 add_operation(pickup_route, RemovePickupRoute, "Removed '{name}'.", "'cargo bike'")

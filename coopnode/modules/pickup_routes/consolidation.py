@@ -22,7 +22,7 @@ from coopnode.catalog.visibility import load_visibility
 from coopnode.common.distances import GeoPointE7
 from coopnode.core.context import NodeContext
 from coopnode.modules.pickup_routes import service
-from coopnode.modules.pickup_routes.service import PickupRoute, PickupRouteTerms
+from coopnode.modules.pickup_routes.service import PickupRoute
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.orders.events import MAX_ROUTE_STOPS, ShippingKind
 from coopnode.sales.cart.estimate import ConsolidatedCart, SellerEstimate
@@ -68,10 +68,8 @@ def find_best_consolidation(
     location = destination.get("place")
     if location is None:
         return None
-    buyer, buyer_location = (
-        GeoPointE7(location["lat_e7"], location["lon_e7"]),
-        SearchLocation(location["lat_e7"], location["lon_e7"]),
-    )
+    buyer = GeoPointE7(location["lat_e7"], location["lon_e7"])
+    buyer_location = SearchLocation(location["lat_e7"], location["lon_e7"])
     members = nsmallest(
         MAX_CANDIDATE_MEMBERS,
         locations,
@@ -79,15 +77,16 @@ def find_best_consolidation(
     )
     candidates: list[ConsolidatedDelivery] = []
     for currency in dict.fromkeys(estimate.currency for estimate in estimates):
-        stops = list(_iter_stops(tx, context, [estimate for estimate in estimates if estimate.currency == currency]))[
-            :MAX_ROUTE_STOPS
-        ]
+        in_currency = [estimate for estimate in estimates if estimate.currency == currency]
+        stops = list(islice(_iter_stops(tx, context, in_currency), MAX_ROUTE_STOPS))
         if len(stops) < 2:
             continue
         terms = (
             offer
             for member_id in members
-            for offer in _get_route_terms(tx, context, member_id)
+            if context.require_membership().roster.is_member(member_id)
+            if load_visibility(tx, context).shows_member(member_id)
+            for offer in service.load_route_terms(tx, member_id)
             if offer.currency == currency
         )
         for route_terms in islice(terms, MAX_CANDIDATE_ROUTES):
@@ -135,15 +134,6 @@ def build_consolidation_view(consolidation: ConsolidatedDelivery, catalog: Catal
     )
 
 
-def _get_route_terms(tx: Transaction, context: NodeContext, member_id: bytes) -> list[PickupRouteTerms]:
-    return (
-        service.load_route_terms(tx, member_id)
-        if context.require_membership().roster.is_member(member_id)
-        and load_visibility(tx, context).shows_member(member_id)
-        else []
-    )
-
-
 def _iter_stops(
     tx: Transaction, context: NodeContext, estimates: Sequence[SellerEstimate]
 ) -> Iterator[service.PickupStop]:
@@ -152,12 +142,8 @@ def _iter_stops(
         location = SellerTerms(tx, context, estimate.seller).get_profile().get("place")
         if location is not None and _is_shipped(estimate):
             fee_minor = estimate.shipping_methods[estimate.method_index]["fee_minor"]
-            yield service.PickupStop(
-                estimate.seller,
-                GeoPointE7(location["lat_e7"], location["lon_e7"]),
-                _estimate_grams(estimate),
-                fee_minor,
-            )
+            point = GeoPointE7(location["lat_e7"], location["lon_e7"])
+            yield service.PickupStop(estimate.seller, point, _estimate_grams(estimate), fee_minor)
 
 
 def _is_shipped(estimate: SellerEstimate) -> bool:
@@ -169,9 +155,7 @@ def _is_shipped(estimate: SellerEstimate) -> bool:
 
 
 def _find_pickup_method(estimate: SellerEstimate) -> int:
-    return next(
-        index for index, method in enumerate(estimate.shipping_methods) if method["kind"] == ShippingKind.PICKUP
-    )
+    return [method["kind"] for method in estimate.shipping_methods].index(ShippingKind.PICKUP.value)
 
 
 def _estimate_grams(estimate: SellerEstimate) -> int:

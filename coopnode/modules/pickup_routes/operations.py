@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from msgspec import convert
 from msgspec.structs import asdict
 
 from coopnode.catalog.publication_status import get_publication_status
@@ -24,9 +25,10 @@ from coopnode.modules.pickup_routes.rpc_schemas import (
 from coopnode.modules.pickup_routes.service import PICKUP_ROUTE_KIND
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
-from coopnode.protocol.catalog.records import POLICY, PROFILE, PROFILE_KEY
+from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.limits import MAX_KEY_BYTES
 from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders.operations import MAX_ORDER_ROWS, STATUS_FILTERS, load_order_view
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
@@ -39,8 +41,7 @@ def set_pickup_route(tx: Transaction, context: NodeContext, request: SetPickupRo
     name = " ".join(request.name.split())
     if not name:
         raise InvalidInputError("Enter a name for the pickup route, such as cargo bike or van.")
-    profile = own_records.get_own_record(tx, context, PROFILE, PROFILE_KEY)
-    if profile is None or "place" not in records.decode_record(PROFILE, PROFILE_KEY, profile):
+    if "place" not in SellerTerms(tx, context, context.member_id).get_profile():
         raise InvalidInputError("Set the location in your profile first. Pickup routes start there.")
     record = omit_empty({**asdict(request), "kind": PICKUP_ROUTE_KIND, "name": name})
     own_records.publish_records(tx, context, [(POLICY, _make_key(name), record)])
@@ -63,18 +64,7 @@ def list_pickup_routes(tx: Transaction, context: NodeContext, request: ListPicku
         records.decode_record(POLICY, key, value) for key, value in policies.items() if key.startswith(_KEY_PREFIX)
     )
     routes = [
-        PickupRouteTermsView(
-            name=record.get("name", ""),
-            fee_minor=record["fee_minor"],
-            currency=record["currency"],
-            per_stop_minor=record.get("per_stop_minor", 0),
-            per_km_minor=record.get("per_km_minor", 0),
-            within_m=record.get("within_m"),
-            max_weight_g=record.get("max_weight_g"),
-            tax_bp=record.get("tax_bp"),
-            countries=tuple(record.get("countries", ())),
-            days=tuple(record["days"]) if "days" in record else None,
-        )
+        convert({"name": "", **record}, PickupRouteTermsView)
         for record in route_records
         if record["kind"] == PICKUP_ROUTE_KIND and "fee_minor" in record
     ]

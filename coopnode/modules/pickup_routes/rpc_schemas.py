@@ -19,13 +19,13 @@ class PickupRouteTermsView(Struct):
     name: str
     fee_minor: int
     currency: str
-    per_stop_minor: int
-    per_km_minor: int
-    within_m: int | None
-    max_weight_g: int | None
-    tax_bp: int | None
-    countries: tuple[str, ...]
-    days: tuple[int, int] | None
+    per_stop_minor: int = 0
+    per_km_minor: int = 0
+    within_m: int | None = None
+    max_weight_g: int | None = None
+    tax_bp: int | None = None
+    countries: tuple[str, ...] = ()
+    days: tuple[int, int] | None = None
 
 
 class PickupRouteList(PublishResult):
@@ -76,6 +76,6 @@ class RouteDeliveryList(Struct):
 
 
 class ListRouteDeliveries(RpcRequest[RouteDeliveryList], tag="pickup_route.deliveries"):
-    """List the open consolidated deliveries that this member carries, with their stops."""
+    """List your open deliveries with their stops, goods and readiness."""
 
     permission = Permission.ORDERS_READ

@@ -17,7 +17,6 @@ from coopnode.protocol import allocation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import POLICY, PROFILE, PROFILE_KEY
-from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_TITLE_BYTES, STREAM_PUBLIC
 from coopnode.protocol.orders.bodies import QuotedShipping, QuoteLine, RequestBody
 from coopnode.protocol.orders.events import MAX_ROUTE_STOPS, ShippingKind
@@ -92,7 +91,7 @@ def load_route_terms(tx: Transaction, member_id: bytes) -> list[PickupRouteTerms
     if location is None:
         return []
     for key, value in sorted(tx.catalogs.list_bounded(stream, POLICY)):
-        record = _parse_record(POLICY, key, value)
+        record = records.try_decode_record(POLICY, key, value) or {}
         if record.get("kind") == PICKUP_ROUTE_KIND and "fee_minor" in record:
             start = GeoPointE7(location["lat_e7"], location["lon_e7"])
             terms.append(PickupRouteTerms(member_id, record.get("name", PICKUP_ROUTE_KIND), start, record))
@@ -149,13 +148,6 @@ def find_shortest_route(start: GeoPointE7, locations: Sequence[GeoPointE7], end:
     return meters, stop_order[::-1]
 
 
-def _parse_record(collection: str, key: bytes, value: bytes | None) -> RecordBody:
-    try:
-        return {} if value is None else records.decode_record(collection, key, value)
-    except ProtocolError:  # invalid records are ignored
-        return {}
-
-
 def quote_pickup_route(tx: Transaction, context: NodeContext, request: RequestBody) -> QuoteDraft:
     """Quote one of this member's pickup routes for the requested `stops`. The quote is empty if no route fits."""
     name, location = request["items"][0][0], request.get("place")
@@ -186,6 +178,5 @@ def quote_pickup_route(tx: Transaction, context: NodeContext, request: RequestBo
 
 def load_profile(tx: Transaction, member_id: bytes) -> RecordBody:
     """Return a member's published profile, or {}."""
-    return _parse_record(
-        PROFILE, PROFILE_KEY, tx.catalogs.get(StreamId(member_id, STREAM_PUBLIC), PROFILE, PROFILE_KEY)
-    )
+    value = tx.catalogs.get(StreamId(member_id, STREAM_PUBLIC), PROFILE, PROFILE_KEY)
+    return records.try_decode_record(PROFILE, PROFILE_KEY, value) or {}

@@ -9,21 +9,21 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from aiohttp import web
-from msgspec import structs
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common import i18n
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom
-from coopnode.modules.rfqs import forms, operations, responses, service
+from coopnode.modules.rfqs import forms, operations, service
 from coopnode.modules.rfqs.rpc_schemas import (
     AcceptRfqResponses,
     AddRfq,
     CloseRfq,
     ListRfqResponses,
+    QuoteRfq,
     RemoveRfq,
     RespondToRfq,
+    SendRfq,
 )
 from coopnode.modules.rfqs.service import MEMBER_ACCOUNT
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -31,11 +31,10 @@ from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.orders import loading, offers
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
+from coopnode.web.admin.pages import AdminPage, PageValues, create_handler, operation_route
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import REMOVED, flash
 
-_ = i18n._
 PATH = "/admin/rfqs"
 QUOTES_PATH, ANSWER_PATH = f"{PATH}/quotes", "/admin/orders/{order}/quote"
 ROOMS_PATH = "/admin/rooms"
@@ -45,21 +44,13 @@ _RESPONSE_SENT = flash("response_sent", "Your response has been sent.")
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the routes for requests for quotation."""
 
-    async def show_responses(request: web.Request) -> web.StreamResponse:
-        """Show the responses to requests for quotation that the member has received and sent."""
-
-        def build(tx: Transaction, _catalog: CatalogReader) -> Json:
-            return structs.asdict(responses.list_rfq_responses(tx, admin.node.context, ListRfqResponses()))
-
-        return await admin.render_page(request, "admin/rfq_responses.html", build)
-
     async def request_help(request: web.Request, form: Form) -> web.StreamResponse:
         """Open a goal room with a member who has offered help."""
         goal = {"goal": form["goal"]} if form.get("goal", "").strip() else None
         room = await admin.execute(request, CreateRoom(form.get("title", ""), [form.get("member", "")], goal))
         return see_other(f"{ROOMS_PATH}/{room.room}")
 
-    yield admin.page_route(PATH, show_responses, ListRfqResponses)
+    yield AdminPage(admin, PATH, "admin/rfq_responses.html", ListRfqResponses).route(ListRfqResponses)
     yield operation_route(admin, PATH, AddRfq, "/rfqs", flash("rfq_published", "Published to all members."))
     yield operation_route(admin, f"{PATH}/remove", RemoveRfq, "/rfqs", REMOVED)
     yield operation_route(admin, f"{PATH}/respond", RespondToRfq, "/rfqs", _RESPONSE_SENT)
@@ -82,14 +73,10 @@ def _create_buyer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         return build
 
-    async def send_rfq(request: web.Request, form: Form) -> web.StreamResponse:
-        """Ask the chosen sellers for prices."""
-        rfq = await admin.execute(request, forms.parse_request(form))
-        return see_other(f"{QUOTES_PATH}/{rfq.id}")
-
     page = AdminPage(admin, QUOTES_PATH, "admin/rfq_quotes.html", load)
     yield page.route(Permission.PURCHASING_READ)
     yield admin.page_route(f"{QUOTES_PATH}/{{id}}", page.render, Permission.PURCHASING_READ)
+    send_rfq = create_handler(admin, SendRfq, QUOTES_PATH + "/{result.id}", parse=forms.parse_request)
     yield admin.form_route(f"{PATH}/send", page.catch(send_rfq), Permission.PURCHASING_WRITE)
     yield operation_route(admin, f"{PATH}/close", CloseRfq, QUOTES_PATH)
 
@@ -112,11 +99,6 @@ def _create_seller_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         return build
 
-    async def send_quote(request: web.Request, form: Form) -> web.StreamResponse:
-        """Answer a request with prices."""
-        rfq = await admin.execute(request, forms.parse_answer(request.match_info["order"], form))
-        return see_other(f"/admin/orders/{rfq.id}", side="seller")
-
     page = AdminPage(admin, ANSWER_PATH, "admin/rfq_answer.html", load)
     yield page.route(Permission.CUSTOMER_PRICES_WRITE)
-    yield page.form("", send_quote, Permission.CUSTOMER_PRICES_WRITE)
+    yield page.action("", QuoteRfq, parse=forms.parse_answer, to="/admin/orders/{result.id}?side=seller")

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
+from coopnode.modules.goal_rooms.schemas import RoomResponse
 from coopnode.modules.rfqs.rpc_schemas import (
     AcceptRfqResponses,
     AddRfq,
@@ -14,6 +17,7 @@ from coopnode.modules.rfqs.rpc_schemas import (
     ListRfqQuotes,
     ListRfqResponses,
     ListRfqs,
+    OpenRfqList,
     QuotedItemInput,
     QuoteRfq,
     RemoveRfq,
@@ -34,11 +38,7 @@ def rfq() -> None:
     """Post and respond to requests for quotation."""
 
 
-@add_command(rfq, "list")
-def list_requests(state: CliContext) -> None:
-    """List all members' requests."""
-    response = state.execute(ListRfqs())
-    output.exit_if_json(response)
+def _print_requests(response: OpenRfqList) -> None:
     for kind, heading in (("", ""), ("help", "Help wanted:"), ("offer", "Help offered:")):
         rows = [_format_rfq_row(request) for request in response.rfqs if request.kind == kind]
         if rows:
@@ -60,40 +60,7 @@ def _format_rfq_row(request: RfqSchema) -> tuple[str, ...]:
     )
 
 
-@add_command(
-    rfq,
-    "respond",
-    "bakery 'less energy' --text 'Let us look at your ovens first.' --kind goal",
-    "mill rye --text 'From Monday on.' --sku rye-25kg",
-)
-@click.argument("member")
-@click.argument("rfq", metavar="REQUEST")
-@click.option("--text", required=True, help="Your message.")
-@click.option(
-    "--kind",
-    type=click.Choice(["offer", "goal", "help"]),
-    default="offer",
-    show_default=True,
-    help="Offer a product, propose to discuss the goal first, or offer help.",
-)
-@click.option("--sku", "skus", multiple=True, help="One of your products that fits the request. Repeatable.")
-def respond_to_request(state: CliContext, member: str, rfq: str, text: str, kind: str, skus: tuple[str, ...]) -> None:
-    """Respond privately to a request from MEMBER."""
-    response = state.execute(RespondToRfq(member, rfq, text, kind, skus))
-    output.exit_if_json(response)
-    output.print_line(f"Response sent to {response.member_name}: {response.title}")
-
-
-@add_command(rfq, "accept", "solar", "7c1f9a02 heat --title 'Less energy'")
-@click.argument("responses", nargs=-1, required=True)
-@click.option("--title", default="", help="Title of the room. Default: that of your request.")
-def accept_responses(state: CliContext, responses: tuple[str, ...], title: str) -> None:
-    """Open a goal room with the authors of RESPONSES.
-
-    Identify each response by its ID or its author.
-    """
-    room = state.execute(AcceptRfqResponses(responses, title))
-    output.exit_if_json(room)
+def _print_room(room: RoomResponse) -> None:
     names = ", ".join(participant.name for participant in room.participants if participant.is_active)
     output.print_line(f"{room.title}: {names}. coopnode room show {room.room[:SHORT_ID_LENGTH]}")
 
@@ -104,11 +71,9 @@ def accept_responses(state: CliContext, responses: tuple[str, ...], title: str) 
 @click.option("--item", "items", multiple=True, required=True, help="Quantity and description. Repeatable.")
 @click.option("--text", default="", help="Your message.")
 @click.option("--days", default=7, show_default=True, type=click.IntRange(1, 365), help="Days to answer.")
-def send_request(
-    state: CliContext, title: str, members: tuple[str, ...], items: tuple[str, ...], text: str, days: int
-) -> None:
+def send_request(state: CliContext, /, **fields: Any) -> None:
     """Ask MEMBERS for prices, without telling them who else is asked."""
-    _print_rfq(state.execute(SendRfq(members, title, items, text, days)))
+    _print_rfq(state.execute(SendRfq(**fields)))
 
 
 @add_command(rfq, "quote", "7c1f9a02 --line 1 rye-25kg 8 21.50 --shipping 0")
@@ -127,14 +92,7 @@ def send_request(
 @click.option("--currency", default="", help="Default: that of the products.")
 @click.option("--text", default="", help="Your message.")
 def quote_request(
-    state: CliContext,
-    order: str,
-    lines: tuple[tuple[int, str, str, str], ...],
-    shipping: str,
-    *,
-    days: int,
-    currency: str,
-    text: str,
+    state: CliContext, lines: tuple[tuple[int, str, str, str], ...], shipping: str, **fields: Any
 ) -> None:
     """Answer the request in ORDER with your prices.
 
@@ -146,7 +104,7 @@ def quote_request(
         else QuotedItemInput(item, sku, price, quantity)
         for item, sku, quantity, price in lines
     ]
-    _print_rfq(state.execute(QuoteRfq(order, items, days, shipping, currency, text)))
+    _print_rfq(state.execute(QuoteRfq(lines=items, shipping_fee=shipping, **fields)))
 
 
 def _print_responses(result: RfqResponseList) -> None:
@@ -192,6 +150,15 @@ add_operation(
     "'less energy' --purpose 'Halve the bill of our ovens' --budget '12000 EUR' --location Basel",
     "'setting up a node' --kind offer",
 )
+add_operation(
+    rfq,
+    RespondToRfq,
+    "Response sent to {result.member_name}: {result.title}",
+    "bakery 'less energy' --text 'Let us look at your ovens first.' --kind goal",
+    "mill rye --text 'From Monday on.' --sku rye-25kg",
+)
+add_operation(rfq, ListRfqs, _print_requests)
+add_operation(rfq, AcceptRfqResponses, _print_room, "solar", "7c1f9a02 heat --title 'Less energy'")
 add_operation(rfq, RemoveRfq, "Withdrew request: {rfq}", "rye")
 add_operation(rfq, ListRfqResponses, _print_responses)
 add_operation(rfq, ListRfqQuotes, _print_quotes)

@@ -17,8 +17,6 @@ def build_notification(
     """Build the notification for a response. Returns None if the response was deleted."""
     if tx.table(RfqResponseTable).get(notice.thread_id) is None:
         return None
-    summary, details = (
-        _("You have a new response to your request."),
-        {"kind": "rfq", "response": notice.thread_id.hex()},
-    )
+    summary = _("You have a new response to your request.")
+    details = {"kind": "rfq", "response": notice.thread_id.hex()}
     return build_link_notification(context, notice, summary, f"{url}/admin/rfqs", details)

@@ -68,7 +68,7 @@ def build_answer_form(terms: SellerTerms, order: OrderState, offer: SellerOffer 
     return form
 
 
-def parse_answer(order: str, form: Mapping[str, str]) -> QuoteRfq:
+def parse_answer(form: Mapping[str, str]) -> QuoteRfq:
     """Return the answer in a form, not yet validated. An item without a price is not offered."""
     numbers = sorted(
         {parse_count(name[5:]) for name, text in form.items() if name.startswith("price") and text.strip()}
@@ -78,4 +78,4 @@ def parse_answer(order: str, form: Mapping[str, str]) -> QuoteRfq:
         for number in numbers
     ]
     days = parse_count(form.get("days", ""))
-    return QuoteRfq(order, lines, days, *(form.get(name, "") for name in ("shipping_fee", "currency", "text")))
+    return QuoteRfq(form["order"], lines, days, *(form.get(name, "") for name in ("shipping_fee", "currency", "text")))

@@ -57,12 +57,9 @@ def _admit_message(mailbox: MessageBox, message: DirectMessage) -> None:
         raise ProtocolError(RejectionReason.UNSOLICITED, "this request is no longer open")
     if message.number >= MAX_RESPONSE_REVISIONS:
         raise ProtocolError(RejectionReason.QUOTA, f"a response can be revised at most {MAX_RESPONSE_REVISIONS} times")
-    recent = [
-        response
-        for response in tx.table(RfqResponseTable).list_all()
-        if response.responder == author and response.at_ms > now_ms - DAY_MS
-    ]
-    if len(recent) >= MAX_RESPONSES_PER_DAY and all(response.thread_id != message.thread_id for response in recent):
+    responses = tx.table(RfqResponseTable).list_all()
+    recent = {row.thread_id for row in responses if row.responder == author and row.at_ms > now_ms - DAY_MS}
+    if len(recent) >= MAX_RESPONSES_PER_DAY and message.thread_id not in recent:
         raise ProtocolError(
             RejectionReason.QUOTA, f"a member can respond to at most {MAX_RESPONSES_PER_DAY} requests per day"
         )
@@ -82,9 +79,8 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     )
     if previous is None and requester_id == mailbox.context.member_id:
         # The admin pages list all open responses, so there is no seen state to track.
-        channels = order_notifications.get_notification_channels(mailbox, is_guest=False, has_email=False) - {
-            DeliveryChannel.WEB
-        }
+        channels = order_notifications.get_notification_channels(mailbox, is_guest=False, has_email=False)
+        channels -= {DeliveryChannel.WEB}
         mailbox.tx.notifications.add(
             thread_id, NOTIFICATION_SCOPE, NOTIFICATION_KIND, mailbox.context.env.now_ms(), channels
         )
@@ -110,13 +106,10 @@ def _run_maintenance(mailbox: MessageBox) -> None:
 def repost_response(mailbox: MessageBox, room_id: bytes, _: Sequence[bytes]) -> None:
     """Copy this member's response to an RFQ into the RFQ's goal room, once the member is invited to it."""
     own_id, tx = mailbox.context.member_id, mailbox.tx
-    responses = [
-        response
-        for response in tx.table(RfqResponseTable).list_all()
-        if response.responder == own_id and response.room_id is None
-    ]
+    table, own_party = tx.table(RfqResponseTable), messages.make_party_id(own_id)
+    responses = [row for row in table.list_all() if row.responder == own_id and row.room_id is None]
     loaded = service.load_room(tx, room_id)[0] if responses else None
-    if loaded is None or loaded.room.get_active_participant(messages.make_party_id(own_id)) is None:
+    if loaded is None or loaded.room.get_active_participant(own_party) is None:
         return
     requester_id, rfq_key = messages.get_party_member_id(loaded.room.buyer), loaded.room.rfq_key
     response = next(
@@ -127,13 +120,8 @@ def repost_response(mailbox: MessageBox, room_id: bytes, _: Sequence[bytes]) -> 
     if not mailbox.can_auto_reply:
         tx.table(GoalRoomTable).set_delivery_pending(room_id)
         return
-    tx.table(RfqResponseTable).set_room(
-        response.thread_id, room_id
-    )  # Do this first: the write below re-enters this hook.
-    if any(
-        chat_message.text == response.text and chat_message.author == messages.make_party_id(own_id)
-        for chat_message in loaded.room.chat
-    ):
+    table.set_room(response.thread_id, room_id)  # Do this first: the write below re-enters this hook.
+    if any(message.text == response.text and message.author == own_party for message in loaded.room.chat):
         return  # Already posted before a restore.
     try:
         service.append_entry(mailbox, loaded, {"type": ChangeKind.COMMENT, "text": response.text})

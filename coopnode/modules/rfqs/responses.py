@@ -10,6 +10,7 @@ from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH, resolve_current_
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.money import format_minor
+from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms import operations, service
@@ -36,7 +37,7 @@ from coopnode.protocol.goal_rooms import rfq_response
 from coopnode.protocol.goal_rooms.changes import RoomRole
 from coopnode.protocol.goal_rooms.rfq_response import RFQ_RESPONSE_KIND, RfqResponseKind
 from coopnode.protocol.goal_rooms.visibility import get_active_members
-from coopnode.protocol.messaging import messages
+from coopnode.protocol.messaging.messages import make_party_id
 from coopnode.storage import Transaction
 
 # Responder
@@ -59,15 +60,10 @@ def respond_to_rfq(tx: Transaction, context: NodeContext, request: RespondToRfq)
     previous = tx.table(RfqResponseTable).get(thread_id)
     if previous is not None and has_open_room(tx, previous):
         raise InvalidInputError("You already share a goal room for this request. Write there instead.")
-    body = {"rfq": rfq.key, "kind": str(kind), "text": text.strip().replace("\r\n", "\n")}
-    mailbox = MessageBox(tx, context)
+    body: Json = {"rfq": rfq.key, "kind": str(kind), "text": text.strip().replace("\r\n", "\n")}
+    body |= {"skus": skus} if skus else {}
     try:
-        mailbox.send(
-            RFQ_RESPONSE_KIND,
-            body | ({"skus": skus} if skus else {}),
-            thread_id=thread_id,
-            to=[messages.make_party_id(requester_id)],
-        )
+        MessageBox(tx, context).send(RFQ_RESPONSE_KIND, body, thread_id=thread_id, to=[make_party_id(requester_id)])
     except ProtocolError as error:
         raise InvalidInputError(
             "The response could not be sent: {detail}.", detail=error.detail, code=error.reason.value
@@ -79,25 +75,17 @@ def _resolve_rfq(tx: Transaction, context: NodeContext, requester_id: bytes, tex
     """Return a member's RFQ by key or title prefix. Raises NotFoundError or InvalidInputError."""
     catalog, query = CatalogReader(tx, context), " ".join(text.split()).casefold()
     rfqs = list(postings.iter_member_rfqs(tx, catalog, requester_id, context.env.now_ms()))
+    name = catalog.get_member_name(requester_id)
     exact = [rfq for rfq in rfqs if query in (rfq.key, rfq.title.casefold())]
     matches = exact or [rfq for rfq in rfqs if query and rfq.title.casefold().startswith(query)]
     if not matches:
-        raise NotFoundError(
-            "{name} has no open request '{text}'. See `coopnode rfq list`.",
-            name=catalog.get_member_name(requester_id),
-            text=text,
-        )
+        raise NotFoundError("{name} has no open request '{text}'. See `coopnode rfq list`.", name=name, text=text)
     if len(matches) > 1:
         raise InvalidInputError(
-            "{name} has several requests that begin with '{text}'. Enter more of the title.",
-            name=catalog.get_member_name(requester_id),
-            text=text,
+            "{name} has several requests that begin with '{text}'. Enter more of the title.", name=name, text=text
         )
     if matches[0].kind == postings.HELP_OFFER:
-        raise InvalidInputError(
-            "{name} is offering this help. Invite them with `coopnode room add`.",
-            name=catalog.get_member_name(requester_id),
-        )
+        raise InvalidInputError("{name} is offering this help. Invite them with `coopnode room add`.", name=name)
     return matches[0]
 
 
@@ -179,11 +167,7 @@ def _resolve_response(tx: Transaction, context: NodeContext, text: str) -> RfqRe
         response for response in tx.table(RfqResponseTable).list_all() if response.requester == context.member_id
     ]
     query = text.strip().casefold()
-    matches = [
-        response
-        for response in responses
-        if len(query) >= MIN_ID_PREFIX_LENGTH and response.thread_id.hex().startswith(query)
-    ]
+    matches = [row for row in responses if len(query) >= MIN_ID_PREFIX_LENGTH and row.thread_id.hex().startswith(query)]
     if not matches:
         author = resolve_current_member(tx, context, text)
         matches = [response for response in responses if response.responder == author]

@@ -189,7 +189,7 @@ class RemoveRfq(RpcRequest[PublishResult], tag="rfq.remove"):
 
 
 class ListRfqs(RpcRequest[OpenRfqList], tag="rfq.list"):
-    """Return all members' open requests for quotation (RFQs)."""
+    """List all members' requests."""
 
     permission = Permission.PURCHASING_READ
 
@@ -204,16 +204,22 @@ class SentRfqResponse(Struct, kw_only=True):
 
 
 class RespondToRfq(RpcRequest[SentRfqResponse], tag="rfq.respond"):
-    """Respond to a member's RFQ, replacing any earlier response to it."""
+    """Respond privately to a request from MEMBER."""
 
     permission = Permission.PURCHASING_WRITE
     member: str
-    rfq: str
-    """Key or title prefix."""
-    text: str
-    kind: str = "offer"
-    """`offer`, `help`, or `goal` to discuss the goal first."""
-    skus: Sequence[str] = ()
+    rfq: Annotated[str, Argument("REQUEST")]
+    """Key or title prefix. Any earlier response to it is replaced."""
+    text: Annotated[str, Option("Your message.")]
+    kind: Annotated[
+        str,
+        Option(
+            "Offer a product, propose to discuss the goal first, or offer help.",
+            choices=("offer", "goal", "help"),
+            show_default=True,
+        ),
+    ] = "offer"
+    skus: Annotated[Sequence[str], Option("One of your products that fits the request. Repeatable.", "--sku")] = ()
 
 
 class RfqResponseView(Struct, kw_only=True):
@@ -250,9 +256,11 @@ class ListRfqResponses(RpcRequest[RfqResponseList], tag="rfq.responses"):
 
 
 class AcceptRfqResponses(RpcRequest[RoomResponse], tag="rfq.accept"):
-    """Invite the authors of responses to one RFQ to its goal room, creating the room if necessary."""
+    """Open a goal room with the authors of RESPONSES.
+
+    Identify each response by its ID or its author.
+    """
 
     permission = Permission.PURCHASING_WRITE
     responses: Sequence[str]
-    """Each identified by its ID or author."""
-    title: str = ""
+    title: Annotated[str, Option("Title of the room. Default: that of your request.")] = ""

@@ -64,15 +64,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         key, content = request.match_info["key"], request.query.get("content", "")
         kind, _unused, name = content.partition(":")
         view = await admin.execute(request, rpc_schemas.GetStorefront(key))
-        snippet = await admin.execute(
-            request,
-            rpc_schemas.GetEmbedSnippet(
-                key,
-                f"{request.scheme}://{request.host}",
-                section=name if kind == "section" else "",
-                product=tuple(name.split(":", 1)) if kind == "product" else (),
-            ),
-        )
+        embed = rpc_schemas.GetEmbedSnippet(key, f"{request.scheme}://{request.host}")
+        embed.section = name if kind == "section" else ""
+        embed.product = tuple(name.split(":", 1)) if kind == "product" else ()
+        snippet = await admin.execute(request, embed)
         stored = {"domain": view.storefront.domain, "origins": "\n".join(snippet.origins), "content": content}
         return {
             **asdict(view),

@@ -103,19 +103,8 @@ def _print_storefront(result: rpc_schemas.StorefrontView) -> None:
             f"Domain {result.storefront.domain}: {status.state.replace('_', ' ')}. {status.problem or ''}"
         )
     if result.months:
-        output.print_table(
-            ("month", ">visits", ">embed views", ">orders", ">commission"),
-            [
-                (
-                    format_month(row.month),
-                    str(row.visits),
-                    str(row.embed_views),
-                    str(row.orders),
-                    " + ".join(amount.text for amount in row.earnings),
-                )
-                for row in result.months
-            ],
-        )
+        columns = ("month", ">visits", ">embed views", ">orders", ">commission")
+        output.print_table(columns, map(_format_month_row, result.months))
         output.print_line()
     for section in result.sections:
         output.print_line(section.name)
@@ -138,7 +127,7 @@ def _print_storefront(result: rpc_schemas.StorefrontView) -> None:
     "set",
     "coopnode storefront section set corner 'For your first loaf' --text 'Everything you need' --bundle",
 )
-@click.argument("key", metavar="STOREFRONT")
+@click.argument("storefront")
 @click.argument("name")
 @click.option("--text", help="Description of the section.")
 @click.option("--position", type=click.IntRange(0, 1_000_000), help="Sort position. Default: last.")
@@ -146,23 +135,12 @@ def _print_storefront(result: rpc_schemas.StorefrontView) -> None:
 @click.option("--accessory-for", nargs=2, metavar="MEMBER SKU", help="Show the items as accessories for this product.")
 @click.option("--alternative-to", nargs=2, metavar="MEMBER SKU", help="Show the items as alternatives to this product.")
 def set_section(
-    state: CliContext,
-    key: str,
-    name: str,
-    *,
-    accessory_for: tuple[str, str] | None,
-    alternative_to: tuple[str, str] | None,
-    **fields: Any,
+    state: CliContext, accessory_for: tuple[str, str] | None, alternative_to: tuple[str, str] | None, **fields: Any
 ) -> None:
     """Create or update the section NAME in STOREFRONT."""
-    request = rpc_schemas.SetSection(
-        storefront=key,
-        name=name,
-        related_listing=alternative_to or accessory_for,
-        relation="alternative" if alternative_to else "accessory",
-        **fields,
-    )
-    output.print_published(state.execute(request), f"Saved section '{name}'.")
+    relation = "alternative" if alternative_to else "accessory"
+    request = rpc_schemas.SetSection(related_listing=alternative_to or accessory_for, relation=relation, **fields)
+    output.print_published(state.execute(request), f"Saved section '{request.name}'.")
 
 
 # Licenses
@@ -242,6 +220,11 @@ def _print_commissions(result: rpc_schemas.CommissionList) -> None:
 
 
 # Output
+
+
+def _format_month_row(row: rpc_schemas.StorefrontMonth) -> tuple[object, ...]:
+    earnings = " + ".join(amount.text for amount in row.earnings)
+    return format_month(row.month), row.visits, row.embed_views, row.orders, earnings
 
 
 def _format_item_row(item: rpc_schemas.StorefrontItemView[ListingSchema]) -> tuple[str, ...]:

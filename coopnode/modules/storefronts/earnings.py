@@ -62,12 +62,8 @@ def iter_unconfirmed(
         is_owed, dispute = row.seller == context.member_id, disputes.get(_get_dispute_thread(row), "")
         if dispute or (not is_owed and (row.pending_minor or context.env.now_ms() < row.at_ms + ENDED_SHOWN_MS)):
             other = row.curator if is_owed else row.seller
-            order = (
-                row.thread_id.hex(),
-                row.order_number,
-                row.at_ms,
-                PriceSchema.from_minor(row.pending_minor, row.currency),
-            )
+            pending = PriceSchema.from_minor(row.pending_minor, row.currency)
+            order = row.thread_id.hex(), row.order_number, row.at_ms, pending
             yield UnconfirmedCommission(other.hex(), catalog.get_member_name(other), *order, is_owed, dispute)
 
 

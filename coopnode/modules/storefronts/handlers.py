@@ -67,9 +67,8 @@ def _notify(mailbox: MessageBox, request: LicenseRequestRow, at_ms: int) -> None
     """
     event = REQUESTED if request.status is LicenseRequestStatus.OPEN else REJECTED
     if mailbox.context.member_id == (request.seller if event == REQUESTED else request.curator):
-        channels = order_notifications.get_notification_channels(mailbox, is_guest=False, has_email=False) - {
-            DeliveryChannel.WEB
-        }
+        channels = order_notifications.get_notification_channels(mailbox, is_guest=False, has_email=False)
+        channels -= {DeliveryChannel.WEB}
         now_ms, sender = mailbox.context.env.now_ms(), request.curator if event == REQUESTED else request.seller
         channels = limit_email(mailbox.tx, EmailTopic.MEMBER_MESSAGES, channels, now_ms, sender)
         mailbox.tx.notifications.withdraw(request.thread_id, LICENSE_NOTIFICATION_SIDE, event)

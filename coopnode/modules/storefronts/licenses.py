@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from itertools import count
 
+from msgspec import convert
 from msgspec.structs import asdict
 
 from coopnode.catalog.member_names import resolve_current_member
@@ -152,22 +153,15 @@ def _list_outgoing_requests(tx: Transaction, context: NodeContext) -> list[Licen
 
 def _generate_name(tx: Transaction, context: NodeContext, catalog: CatalogReader, member_ids: list[bytes]) -> str:
     """Name a storefront license after the members it is granted to, adding a number if the name is taken."""
-    names = (
-        ", ".join(catalog.get_member_name(member_id) for member_id in member_ids[:_MAX_NAMED_MEMBERS]) or _DEFAULT_NAME
-    )
+    names = ", ".join(map(catalog.get_member_name, member_ids[:_MAX_NAMED_MEMBERS])) or _DEFAULT_NAME
     if not slugify(names):
         names = "members"
-    policies = {
-        key: records.decode_record(POLICY, key, row)
-        for key, row in own_records.get_own_records(tx, context, POLICY).items()
-    }
-    candidates = (names if number == 1 else f"{names} {number}" for number in count(1))
-    return next(
-        candidate
-        for candidate in candidates
-        if policies.get(_make_key(candidate), {}).get("members", []) == member_ids
-        or _make_key(candidate) not in policies
-    )
+    for number in count(1):
+        name = names if number == 1 else f"{names} {number}"
+        value = own_records.get_own_record(tx, context, POLICY, key := _make_key(name))
+        if value is None or records.decode_record(POLICY, key, value).get("members", []) == member_ids:
+            break
+    return name
 
 
 def _make_key(name: str) -> bytes:
@@ -175,17 +169,8 @@ def _make_key(name: str) -> bytes:
 
 
 def _build_license_view(rule: LicenseRule, catalog: CatalogReader) -> LicenseView:
-    return LicenseView(
-        name=rule.get("name", _DEFAULT_NAME),
-        is_unnamed="name" not in rule,
-        members=list(map(catalog.get_named_member, rule.get("members", ()))),
-        commission_bp=rule.get("commission_bp", 0),
-        category=rule.get("category", []),
-        tag=rule.get("tag", ""),
-        skus=rule.get("skus", []),
-        countries=rule.get("countries", []),
-        until_ms=rule.get("until_ms"),
-    )
+    members = list(map(catalog.get_named_member, rule.get("members", ())))
+    return convert({"name": _DEFAULT_NAME, **rule, "is_unnamed": "name" not in rule, "members": members}, LicenseView)
 
 
 def _build_request_view(

@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Mapping
+from html import escape
 from typing import Any
+from urllib.parse import urlencode
 
 from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.publication_status import get_publication_status
@@ -19,7 +21,7 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.core.rpc import mutation, query
-from coopnode.modules.storefronts import embeds, guides, operations, views
+from coopnode.modules.storefronts import operations, views
 from coopnode.modules.storefronts.rpc_schemas import (
     AddSectionItem,
     EmbedSnippet,
@@ -29,6 +31,7 @@ from coopnode.modules.storefronts.rpc_schemas import (
     SavedKey,
     SetSection,
 )
+from coopnode.modules.storefronts.schemas import StorefrontSchema
 from coopnode.modules.storefronts.views import StorefrontSection
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import SECTION
@@ -61,8 +64,8 @@ def set_section(tx: Transaction, context: NodeContext, request: SetSection) -> S
         "is_bundle": request.is_bundle,
     }
     record |= {field: value for field, value in updates.items() if value is not None}
-    linked_before = guides.list_inline_products("" if existing is None else existing.record.get("text", ""))
-    for member, sku in guides.list_inline_products(request.text or ""):
+    linked_before = views.list_inline_products("" if existing is None else existing.record.get("text", ""))
+    for member, sku in views.list_inline_products(request.text or ""):
         seller, items = bytes.fromhex(member), record.get("items", [])
         if (member, sku) not in linked_before and [seller, sku] not in (item[:2] for item in items):
             record["items"] = _put_item(tx, context, items, [seller, sku, 1, ""])
@@ -130,7 +133,7 @@ def get_embed_snippet(tx: Transaction, context: NodeContext, request: GetEmbedSn
     site_url = context.config.public_url.rstrip("/") or request.site_url
     if not site_url:
         raise InvalidInputError("Your site has no public address yet. Set one in the settings first.")
-    html = embeds.build_snippet(site_url, storefront, section=section, product=product)
+    html = build_snippet(site_url, storefront, section=section, product=product)
     return EmbedSnippet(html, list(storefront.embed_origins))
 
 
@@ -188,6 +191,26 @@ def _make_key(storefront_key: str, name: str) -> str:
     if len(f"{storefront_key}/{slug}".encode()) <= MAX_KEY_BYTES:
         return slug
     return hashlib.sha256(slug.encode()).hexdigest()[:_HASH_KEY_CHARS]
+
+
+# The HTML snippet that shows a product, a section or a whole storefront on another site.
+
+PRODUCT_HEIGHT_PX, COLLECTION_HEIGHT_PX = 260, 640
+"""The frame's height on sites that remove the script, which otherwise fits it to its content."""
+
+
+def build_snippet(site_url: str, storefront: StorefrontSchema, *, section: str = "", product: str = "") -> str:
+    """Return the snippet for a section's key, for a product given as "member:sku", or else for the storefront.
+
+    It points to *site_url* even if the storefront has a domain, so that it outlives a change of domain.
+    """
+    query = urlencode({name: value for name, value in (("section", section), ("product", product)) if value})
+    url = f"{site_url}{storefront.path}/embed{'?' if query else ''}{query}"
+    return (
+        f'<iframe src="{escape(url)}" title="{escape(storefront.name)}" width="100%" '
+        f'height="{PRODUCT_HEIGHT_PX if product else COLLECTION_HEIGHT_PX}" frameborder="0" loading="lazy" '
+        f'referrerpolicy="origin"></iframe><script async src="{escape(site_url)}/static/embed.js"></script>'
+    )
 
 
 OPERATIONS = (

@@ -23,7 +23,7 @@ from coopnode.common.i18n import Message, _
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_member_id
-from coopnode.modules.storefronts import guides, views
+from coopnode.modules.storefronts import views
 from coopnode.modules.storefronts.rpc_schemas import (
     StorefrontItemView,
     StorefrontSectionView,
@@ -56,11 +56,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
 
 def _parse_storefront(node: NodeRuntime, request: web.Request) -> StorefrontReferral:
-    member, name = request.match_info.get("member"), request.match_info.get("name")
-    return StorefrontReferral(
-        node.context.member_id if member is None else parse_member_id(member),
-        name or request[DOMAIN_STOREFRONT_KEY],
-    )
+    member_id = parse_member_id(member) if (member := request.match_info.get("member")) else node.context.member_id
+    return StorefrontReferral(member_id, request.match_info.get("name") or request[DOMAIN_STOREFRONT_KEY])
 
 
 async def show_storefront(node: NodeRuntime, request: web.Request) -> web.Response:
@@ -147,7 +144,7 @@ def _prepare(node: NodeRuntime, request: web.Request) -> ContextBuilder:
             "referral": referral,
             "is_embed": False,
             "to_card": partial(_to_card, catalog),
-            "build_guide": guides.build_guide,
+            "build_guide": views.build_guide,
             "all_sections": sections,
             "search_text": text,
             "category": category,

@@ -85,9 +85,8 @@ class StorefrontTable(ModuleTable):
     def list_commissions(self) -> list[CommissionRow]:
         """Return all commissions that this member earns or owes, newest first."""
         rows = self._execute("SELECT * FROM commissions ORDER BY at_ms DESC, seller, thread")
-        return [
-            replace(CommissionRow(*row), is_due=bool(row[7]), on_statement=bool(row[9])) for row in rows
-        ]  # SQLite stores booleans as integers.
+        # SQLite stores booleans as integers.
+        return [replace(CommissionRow(*row), is_due=bool(row[7]), on_statement=bool(row[9])) for row in rows]
 
     def save_dispute(self, thread_id: bytes, reason: str) -> None:
         """Store the latest reason in a dispute's thread."""

@@ -6,9 +6,12 @@ seller's catalog each time, so a listing disappears once its seller revokes the 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import re
+from collections.abc import Callable, Mapping, Sequence
 from functools import cache
+from itertools import groupby
 from typing import Any
+from urllib.parse import unquote
 
 from msgspec import Struct
 
@@ -17,6 +20,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.visibility import load_visibility
 from coopnode.common.errors import NotFoundError
 from coopnode.common.i18n import Message
+from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.modules.storefronts.rpc_schemas import (
@@ -32,7 +36,6 @@ from coopnode.p2p import remote_catalogs
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import SECTION, STOREFRONT
-from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.sales.cart.models import ShoppingCart
 from coopnode.sales.cart.pricing_inputs import SellerTerms
@@ -101,12 +104,8 @@ def resolve_sections(
         for seller, sku, quantity, note in section.items:
             listing = catalog.get_listing(seller, sku)
             if listing is None:
-                title = sku
-                reason = (
-                    HiddenReason.NOT_REPLICATED
-                    if remote_catalogs.is_unreachable(seller, sku)
-                    else HiddenReason.DISCONTINUED
-                )
+                is_unreachable = remote_catalogs.is_unreachable(seller, sku)
+                title, reason = sku, HiddenReason.NOT_REPLICATED if is_unreachable else HiddenReason.DISCONTINUED
             elif (commission_bp := get_terms(seller).get_commission_bp(curator, sku, listing)) is None:
                 title, reason = listing["title"], HiddenReason.UNLICENSED
             else:
@@ -140,15 +139,13 @@ def list_revoked_items(
     notices, keys = [], {item.key for item in cart.items}
     for seller, referral in cart.referrals.items():
         terms, curator = SellerTerms(tx, context, seller), referral.member_id
-        storefront = next(
-            (entry for entry in list_storefronts(tx, context, curator) if entry.key == referral.storefront), None
-        )
-        if storefront is None:
+        try:
+            storefront = get_storefront(tx, context, curator, referral.storefront)
+        except NotFoundError:
             continue
         sections = load_sections(tx, context, curator, storefront.key)
-        for sku in sorted(
-            {row[1] for section in sections for row in section.items if row[0] == seller and (seller, row[1]) in keys}
-        ):
+        listed = {(seller, row[1]) for section in sections for row in section.items if row[0] == seller}
+        for _, sku in sorted(listed & keys):
             listing = terms.get_listing(sku)
             if listing is not None and terms.get_commission_bp(curator, sku, listing) is None:
                 notices.append(
@@ -191,10 +188,44 @@ def _load_records(
         rows = own_records.get_own_records(tx, context, collection)
     else:
         rows = dict(tx.catalogs.list_bounded(StreamId(member_id, STREAM_PUBLIC), collection))
-    parsed = []
-    for key, value in sorted(rows.items()):
-        try:
-            parsed.append((key, records.decode_record(collection, key, value)))
-        except ProtocolError:
-            continue  # invalid records are ignored
-    return parsed
+    parsed = ((key, records.try_decode_record(collection, key, value)) for key, value in sorted(rows.items()))
+    return [(key, record) for key, record in parsed if record is not None]  # invalid records are ignored
+
+
+# The text of a storefront section: the markup of the co-op's guides, in which a product's link becomes its card.
+
+_PRODUCT_LINE = re.compile(r"(?:https?://\S+?)?/listing/([0-9a-f]{40})/([^\s?#]+)\S*")
+"""The address of a listing's page on any member's site."""
+_PRODUCT_LINK = re.compile(r"(?<=\]\()https?://[^\s()]+?(/listing/[0-9a-f]{40}/[^\s?#()]+)[^\s()]*")
+"""That address as the target of a link. Its path alone keeps the reader in the storefront, and so the commission."""
+
+
+class SectionGuide(Struct, frozen=True):
+    """A section as it is shown."""
+
+    parts: Sequence[str | StorefrontItemView[Json]]
+    other_items: Sequence[StorefrontItemView[Json]]
+    """The section's products that its text does not show."""
+
+
+def list_inline_products(text: str) -> list[tuple[str, str]]:
+    """Return the (member ID in hex, SKU) of each product whose link stands on a line of its own."""
+    return list(dict.fromkeys(filter(None, map(_parse_product_line, text.splitlines()))))
+
+
+def build_guide(section: StorefrontSectionView[Json]) -> SectionGuide:
+    """Parse a section's text. A product that the storefront may not show is left out."""
+    items = {(item.listing["member"], item.listing["sku"]): item for item in section.items}
+    parts: list[str | StorefrontItemView[Json]] = []
+    for product, lines in groupby(section.text.splitlines(), key=_parse_product_line):
+        if product is None:
+            parts.append(_PRODUCT_LINK.sub(r"\1", "\n".join(lines)))
+        elif product in items:
+            parts.append(items[product])
+    inline = list_inline_products(section.text)
+    return SectionGuide(parts, [item for key, item in items.items() if key not in inline])
+
+
+def _parse_product_line(line: str) -> tuple[str, str] | None:
+    match = _PRODUCT_LINE.fullmatch(line.strip())
+    return None if match is None else (match[1], unquote(match[2]))

@@ -156,6 +156,14 @@ def decode_record(collection: str, key: bytes, value: bytes) -> dict[str, Any]:
     return decoded
 
 
+def try_decode_record(collection: str, key: bytes, value: bytes | None) -> dict[str, Any] | None:
+    """Like `decode_record`, but return None for a missing or invalid record."""
+    try:
+        return None if value is None else decode_record(collection, key, value)
+    except ProtocolError:
+        return None
+
+
 def decode_listing(key: bytes, value: bytes) -> ListingRecord:
     """Like `decode_record`, for a listing."""
     return cast(ListingRecord, decode_record(LISTING, key, value))

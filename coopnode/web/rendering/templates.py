@@ -37,7 +37,7 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.discounts.pricing import open_catalog
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
-from coopnode.treasury import sponsors
+from coopnode.treasury import reports
 from coopnode.web.hooks import page_frame
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.middleware.redirects import see_other
@@ -268,7 +268,7 @@ async def render_page(
             "images": node.context.config.images,
             "geocoder_host": urlsplit(node.context.config.geocoder_url).hostname,
             "map_credit": node.context.config.map_attribution if node.context.config.map_tile_url else None,
-            "sponsors": membership and sponsors.list_sponsors(tx, node.context, catalog),
+            "sponsors": membership and reports.list_sponsors(tx, node.context, catalog),
             "is_logged_in": is_logged_in,
             "business": sign_in.find_business(tx, node.context, visitor.buyer_token),
             "can": can,

@@ -10,7 +10,7 @@ import pytest
 from coopnode.catalog.queries import CatalogReader
 from coopnode.core import own_records
 from coopnode.protocol.governance import parameters
-from coopnode.treasury import sponsors
+from coopnode.treasury import reports
 from coopnode.treasury.rpc_schemas import RecordJournalEntry
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
@@ -29,7 +29,7 @@ def net(tmp_path: Path) -> InMemoryCoop:
 
 def list_sponsors(net: InMemoryCoop) -> list[tuple[str, str]]:
     context = net["bert"].context
-    return context.database.read(lambda tx: sponsors.list_sponsors(tx, context, CatalogReader(tx, context)))
+    return context.database.read(lambda tx: reports.list_sponsors(tx, context, CatalogReader(tx, context)))
 
 
 def set_sponsor_policy(net: InMemoryCoop, value: str, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -24,8 +24,9 @@ from coopnode.modules.goal_rooms.rpc_schemas import ActionFields, ActionValue, P
 from coopnode.modules.goal_rooms.schemas import RoomActionResponse
 
 Decorator = Callable[[Callable[..., None]], Callable[..., None]]
-COMMANDS: dict[str, click.Command] = {}
-"""The subcommands of `coopnode room`, by name."""
+COMMANDS: list[click.Command] = []
+"""The subcommands of `coopnode room` that are in none of the groups."""
+GROUPS: dict[str, click.Group] = {}
 _GROUP_HELP = {
     "scenario": "Compare options with each other and with the goal.",
     "task": "Plan who does what by when.",
@@ -74,15 +75,11 @@ def _add_command(
     group_name, _, name = path.rpartition(" ")
     # Unknown options are arguments where a value such as -18 is expected.
     command = click.command(name, context_settings={"ignore_unknown_options": action == "add_reading"})(function)
-    if not group_name:
-        COMMANDS[name] = command
-        return
-    if group_name not in COMMANDS:
-        help_with_example = f"{_GROUP_HELP[group_name]}\n\n\b\nExample:\n  {usage}"
-        COMMANDS[group_name] = click.Group(group_name, help=help_with_example)
-    group = COMMANDS[group_name]
-    assert isinstance(group, click.Group), "groups and commands have different names"
-    group.add_command(command)
+    if group_name:
+        group = click.Group(group_name, help=f"{_GROUP_HELP[group_name]}\n\n\b\nExample:\n  {usage}")
+        GROUPS.setdefault(group_name, group).add_command(command)
+    else:
+        COMMANDS.append(command)
 
 
 def goal_options(function: Callable[..., None]) -> Callable[..., None]:

@@ -6,7 +6,13 @@ import textwrap
 from collections.abc import Iterable, Sequence
 
 from coopnode.cli import output
-from coopnode.modules.goal_rooms.schemas import GoalMetricSchema, RoomResponse, RoomScenarioSchema, RoomTermsSchema
+from coopnode.modules.goal_rooms.schemas import (
+    GoalMetricSchema,
+    RoomCommitmentSchema,
+    RoomResponse,
+    RoomTaskSchema,
+    RoomTermsSchema,
+)
 
 KEY_LENGTH = 8
 PENDING_MESSAGES = {
@@ -49,20 +55,14 @@ def print_room(room: RoomResponse, max_messages: int) -> None:
         output.print_line(f"Not yet delivered to: {', '.join(room.unreachable_members)}. Your node keeps retrying.")
     for print_section in (print_goal, print_scenarios, print_plan, print_offers, print_handovers, print_participants):
         print_section(room)
-    _print_table(
-        "Files",
-        ("key", "name", ">bytes", "from"),
-        [(file.key[:KEY_LENGTH], file.name, file.size, file.author) for file in room.files],
-    )
+    files = [(file.key[:KEY_LENGTH], file.name, file.size, file.author) for file in room.files]
+    _print_table("Files", ("key", "name", ">bytes", "from"), files)
     if room.messages and max_messages:
         _print_heading("Messages")
         for message in room.messages[-max_messages:]:
             _print_text(f"{output.format_time(message.at_ms)[:16]} {message.author}", message.text)
-    _print_table(
-        "Rejected entries",
-        ("author", "date", "reason"),
-        [(item.author, format_day(item.at_ms), item.reason) for item in room.rejected_changes],
-    )
+    rejected = [(item.author, format_day(item.at_ms), item.reason) for item in room.rejected_changes]
+    _print_table("Rejected entries", ("author", "date", "reason"), rejected)
 
 
 def print_goal(room: RoomResponse) -> None:
@@ -81,35 +81,27 @@ def print_goal(room: RoomResponse) -> None:
 
 def print_scenarios(room: RoomResponse, key: str | None = None) -> None:
     """Print the scenarios, or the one with *key*, and how each compares with the goal."""
-    for scenario in room.scenarios:
-        if key in (None, scenario.key):
-            _print_scenario(scenario)
-
-
-def _print_scenario(scenario: RoomScenarioSchema) -> None:
-    _print_heading(f"Scenario {scenario.key[:KEY_LENGTH]}: {scenario.name}{' (chosen)' if scenario.chosen else ''}")
-    rows = [(row.name, row.low, row.likely, row.high, row.error_message or row.source) for row in scenario.rows]
-    output.print_table(("", ">low", ">likely", ">high", "input"), rows)
-    if names := ", ".join(row.name for row in scenario.rows if row.is_outer_bound):
-        output.print_line(f"Outer bound only, the true range may be narrower: {names}.")
-    for comparison in scenario.comparisons:
-        output.print_line(f"{comparison.metric}: {_VERDICTS[comparison.verdict]} of {comparison.target}.")
+    for scenario in (scenario for scenario in room.scenarios if key in (None, scenario.key)):
+        _print_heading(f"Scenario {scenario.key[:KEY_LENGTH]}: {scenario.name}{' (chosen)' if scenario.chosen else ''}")
+        rows = [(row.name, row.low, row.likely, row.high, row.error_message or row.source) for row in scenario.rows]
+        output.print_table(("", ">low", ">likely", ">high", "input"), rows)
+        if names := ", ".join(row.name for row in scenario.rows if row.is_outer_bound):
+            output.print_line(f"Outer bound only, the true range may be narrower: {names}.")
+        for comparison in scenario.comparisons:
+            output.print_line(f"{comparison.metric}: {_VERDICTS[comparison.verdict]} of {comparison.target}.")
 
 
 def print_plan(room: RoomResponse) -> None:
     """Print the tasks and commitments."""
-    rows = [
-        *((task, task.title, task.due_ms, "overdue" if task.is_overdue else task.status) for task in room.tasks),
-        *((item, item.text, item.due_ms, f"commitment, {item.response or 'pending'}") for item in room.commitments),
+    rows = [_format_plan_row(task, task.title, "overdue" if task.is_overdue else task.status) for task in room.tasks]
+    rows += [
+        _format_plan_row(item, item.text, f"commitment, {item.response or 'pending'}") for item in room.commitments
     ]
-    _print_table(
-        "Plan",
-        ("key", "what", "assignee", "due", "status"),
-        [
-            (item.key[:KEY_LENGTH], " ".join(text.split()), item.assignee, format_day(due_ms), status)
-            for item, text, due_ms, status in rows
-        ],
-    )
+    _print_table("Plan", ("key", "what", "assignee", "due", "status"), rows)
+
+
+def _format_plan_row(item: RoomTaskSchema | RoomCommitmentSchema, text: str, status: str) -> tuple[str, ...]:
+    return item.key[:KEY_LENGTH], " ".join(text.split()), item.assignee, format_day(item.due_ms), status
 
 
 def print_offers(room: RoomResponse) -> None:
@@ -145,28 +137,19 @@ def print_handovers(room: RoomResponse) -> None:
 def print_participants(room: RoomResponse) -> None:
     """Print the participants by side."""
     names = {participant.party: participant.name for participant in room.participants}
-    rows = [
-        (
-            other.name,
-            other.role if other.is_active else "left",
-            names[other.side],
-            other.member_name if other.is_guest else "",
-        )
-        for other in room.participants
-    ]
+    rows = []
+    for other in room.participants:
+        host = other.member_name if other.is_guest else ""
+        rows.append((other.name, other.role if other.is_active else "left", names[other.side], host))
     _print_table("Participants", ("name", "role", "side", "guest of"), rows)
 
 
 def _print_terms(heading: str, terms: RoomTermsSchema) -> None:
     _print_heading(heading)
-    budget = terms.budget.text if terms.budget else ""
-    for label, text in (
-        ("Goal", terms.goal),
-        ("Problem", terms.problem),
-        ("Constraints", terms.constraints),
-        ("Budget", budget),
-    ):
-        _print_text(label, text)
+    _print_text("Goal", terms.goal)
+    _print_text("Problem", terms.problem)
+    _print_text("Constraints", terms.constraints)
+    _print_text("Budget", terms.budget.text if terms.budget else "")
     _print_metrics(terms.metrics)
     output.print_line(f"Signed by {', '.join(signature.name for signature in terms.signatures) or 'nobody'}.")
 

@@ -6,31 +6,37 @@ Commands from `room_actions` are added at the end of this module.
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import click
 
+from coopnode.catalog.schemas import TestimonialSchema
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
-from coopnode.modules.goal_rooms.cli import room_actions, testimonial
+from coopnode.modules.goal_rooms.cli import room_actions
 from coopnode.modules.goal_rooms.cli.room_actions import drop_unset_options, goal_options
 from coopnode.modules.goal_rooms.cli.room_output import KEY_LENGTH, format_day, print_participants, print_room
 from coopnode.modules.goal_rooms.rpc_schemas import (
-    ActionValue,
     AttachRoomFile,
     CreateRoom,
     EraseRoomGuest,
     GetCalendarUrl,
     GetRoom,
     GetRoomFile,
+    HideTestimonial,
     HostedGuestList,
     InviteToRoom,
     ListRoomGuests,
     ListRooms,
+    ListTestimonials,
     MarkRoomSeen,
+    PublishTestimonial,
     RemoveRoom,
     ResetGuestLink,
     RoomList,
+    WriteTestimonial,
+    WrittenTestimonial,
 )
 from coopnode.protocol.limits import MAX_FILE_BYTES
 
@@ -54,7 +60,7 @@ def room() -> None:
     "'Growth plan' --prospect 'Lind Bakeries' --template sales",
 )
 @click.argument("title")
-@click.option("--invite", "invited", multiple=True, metavar="MEMBER", help="Invite a member as a seller. Repeatable.")
+@click.option("--invite", multiple=True, metavar="MEMBER", help="Invite a member as a seller. Repeatable.")
 @click.option("--name", default="", help="Your display name in the room. Default: your shop's name.")
 @click.option("--prospect", default="", metavar="NAME", help="Open the room as a seller, for a buyer without a node.")
 @click.option("--email", default="", help="With --prospect: their address for notifications.")
@@ -64,21 +70,10 @@ def room() -> None:
 )
 @click.option("--goal", help="The goal in your own words. You can add it later.")
 @goal_options
-def add_room(
-    state: CliContext,
-    /,
-    title: str,
-    invited: tuple[str, ...],
-    name: str,
-    prospect: str,
-    email: str,
-    buyer: str,
-    template: str,
-    **goal: ActionValue | None,
-) -> None:
+def add_room(state: CliContext, /, **options: Any) -> None:
     """Create a room with you as its buyer, or as a seller for a prospect or member."""
-    terms = drop_unset_options(goal) or None
-    request = CreateRoom(title, invited, terms, name, template=template, buyer=buyer, prospect=prospect, email=email)
+    goal = {name: options.pop(name) for name in ("goal", "problem", "constraints", "budget", "metrics")}
+    request = CreateRoom(goal=drop_unset_options(goal) or None, **options)
     response = state.execute_and_broadcast(request)
     output.exit_if_json(response)
     output.print_line(f"Room {response.room[:KEY_LENGTH]} created: {response.title}")
@@ -88,14 +83,7 @@ def add_room(
 
 @add_command(room, "show", "energy", "energy --messages 100")
 @click.argument("room")
-@click.option(
-    "--messages",
-    "messages",
-    default=20,
-    show_default=True,
-    type=click.IntRange(0),
-    help="Number of messages to show.",
-)
+@click.option("--messages", default=20, show_default=True, type=click.IntRange(0), help="Number of messages to show.")
 def show_room(state: CliContext, room: str, messages: int) -> None:
     """Show ROOM with its goal, plan, messages and participants."""
     with state.open_client() as client:
@@ -148,11 +136,9 @@ def get_file(state: CliContext, room: str, key: str, target: Path) -> None:
 )
 @click.option("--email", default="", help="With --guest: email address for notifications.")
 @click.option("--hide-chat-history", is_flag=True, help="Hide earlier messages from the new participant.")
-def invite_participant(
-    state: CliContext, room: str, member: str, guest: str, role: str | None, email: str, *, hide_chat_history: bool
-) -> None:
+def invite_participant(state: CliContext, /, role: str | None, **fields: Any) -> None:
     """Invite MEMBER, one of your users or a guest to your side of ROOM. Only the buyer can invite sellers."""
-    response = state.execute_and_broadcast(InviteToRoom(room, member, guest, role or "", email, hide_chat_history))
+    response = state.execute_and_broadcast(InviteToRoom(role=role or "", **fields))
     output.exit_if_json(response)
     print_participants(response)
     if response.access_token:
@@ -179,7 +165,6 @@ def reset_guest_link(state: CliContext, room: str, guest: str) -> None:
 
 
 def _print_rooms(response: RoomList) -> None:
-    rooms = response.rooms
     rows = [
         (
             summary.room[:KEY_LENGTH],
@@ -191,7 +176,7 @@ def _print_rooms(response: RoomList) -> None:
             format_day(summary.due_ms),
             "yes" if summary.unread else "",
         )
-        for summary in rooms
+        for summary in response.rooms
     ]
     if rows:
         output.print_table(
@@ -201,7 +186,6 @@ def _print_rooms(response: RoomList) -> None:
 
 
 def _print_guests(response: HostedGuestList) -> None:
-    guests = response.guests
     rows = [
         (
             guest.name,
@@ -212,11 +196,11 @@ def _print_guests(response: HostedGuestList) -> None:
             format_day(guest.created_ms),
             guest.email,
         )
-        for guest in guests
+        for guest in response.guests
     ]
     if rows:
         output.print_table(("guest", "role", "room", "title", "status", "started", "email"), rows)
-    output.print_line(f"{output.pluralize(len(guests), 'guest')}.")
+    output.print_line(f"{output.pluralize(len(rows), 'guest')}.")
 
 
 def _print_link(state: CliContext, access_token: str) -> None:
@@ -239,7 +223,7 @@ def _print_link(state: CliContext, access_token: str) -> None:
         )
 
 
-for command in (*room_actions.COMMANDS.values(), testimonial.give_testimonial):
+for command in (*room_actions.COMMANDS, *room_actions.GROUPS.values()):
     room.add_command(command)
 
 
@@ -250,3 +234,59 @@ add_operation(
     guest_group, EraseRoomGuest, "The guest's data has been erased.", "coopnode room guest erase energy 'Rosa Lind'"
 )
 add_operation(room, RemoveRoom, "The room was deleted from your node.", "energy")
+
+
+# The `coopnode testimonial` and `coopnode room testimonial` commands: buyer testimonials.
+
+
+@click.group("testimonial")
+@with_examples("coopnode testimonial list", "coopnode testimonial publish 7be2")
+def testimonial_group() -> None:
+    """Publish or hide testimonials from your buyers."""
+
+
+@add_command(testimonial_group, "list", "", "'Valley Solar'")
+@click.argument("member", default="")
+def list_testimonials(state: CliContext, member: str) -> None:
+    """List your testimonials, or those published by MEMBER."""
+    response = state.execute(ListTestimonials(member))
+    output.exit_if_json(response)
+    rows = [
+        (
+            testimonial.key,
+            testimonial.goal,
+            testimonial.result.replace("_", " "),
+            f"a guest of {testimonial.buyer_name}" if testimonial.is_guest else testimonial.buyer_name,
+            output.format_age(testimonial.age_s),
+            *(() if member else ("everybody" if testimonial.is_published else "only you",)),
+        )
+        for testimonial in response.testimonials
+    ]
+    if rows:
+        columns = ("key", "goal", "result", "buyer", "age", *(() if member else ("visible to",)))
+        output.print_table(columns, rows)
+    output.print_line(f"{output.pluralize(len(rows), 'testimonial')} for {response.name}.")
+
+
+@add_command(testimonial_group, "publish", "7be2")
+@click.argument("key")
+def publish_testimonial(state: CliContext, key: str) -> None:
+    """Publish a testimonial. KEY is a key or prefix from `list`."""
+    response = state.execute(PublishTestimonial(key))
+    output.print_published(
+        response,
+        f"Published the testimonial from {response.testimonial.buyer_name}: {_format_summary(response.testimonial)}",
+    )
+
+
+def _print_written(response: WrittenTestimonial) -> None:
+    output.print_line(f"{response.participant} can now publish: {_format_summary(response.testimonial)}")
+
+
+def _format_summary(testimonial: TestimonialSchema) -> str:
+    return f"'{testimonial.goal}' {testimonial.result.replace('_', ' ')}"
+
+
+add_operation(testimonial_group, HideTestimonial, "Testimonial {result.key} is now hidden.", "7be2")
+
+add_operation(room, WriteTestimonial, _print_written, "Energy 'Valley Solar' --text 'Quick, clean, and it works'")

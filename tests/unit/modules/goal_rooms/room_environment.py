@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import msgspec
+from msgspec import structs
 
 from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import AddListing
@@ -92,7 +93,8 @@ class RoomEnvironment:
         def show(tx: Transaction) -> Any:
             loaded_room, _ = room_service.load_room(tx, bytes.fromhex(room))
             assert loaded_room is not None
-            return room_views.serialize_room(tx, context, loaded_room.room, loaded_room.room.buyer)
+            view = room_views.serialize_room(tx, context, loaded_room.room, loaded_room.room.buyer)
+            return structs.replace(view, unreachable_members=())  # the node's own state, not the room's
 
         return to_plain_data(context.database.read(show))
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.modules.goal_rooms.action_registry import ROOM_ACTIONS
+from coopnode.modules.goal_rooms.operations import ROOM_ACTIONS
 from tests.unit.cli.runner import NodeCli
 from tests.unit.modules.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from coopnode.modules.goal_rooms import emails as goal_rooms
-from coopnode.modules.goal_rooms import guest_links
+from coopnode.modules.goal_rooms import seats
 from coopnode.modules.goal_rooms.notifications import RoomNotificationKind
 from coopnode.modules.goal_rooms.rpc_schemas import MarkRoomSeen, RemoveRoom
 from coopnode.node.notifications import scheduler
@@ -152,7 +152,7 @@ def test_notifications_resume_after_viewing_and_stop_on_removal(room_coop: RoomE
     configure(room_coop, "bakery", smtp_server="mail.example", email="bea@example.org")
     room = room_coop.open_room("bakery", "solar")
     room_coop.invite("bakery", room, guest="Gil", email="gil@example.org")
-    subscription = EmailSubscription(guest_links.get_subscription_id(bytes.fromhex(room), 1), "")
+    subscription = EmailSubscription(seats.get_subscription_id(bytes.fromhex(room), 1), "")
     room_coop.net["bakery"].context.write(email_consent.confirm_subscription, subscription)
     room_coop.perform("solar", room, "comment", {"text": "One"})
     room_coop.net.run_operation("bakery", rpc(MarkRoomSeen), room=room, seat=1)

@@ -10,7 +10,7 @@ import pytest
 
 from coopnode.common.errors import NotFoundError
 from coopnode.core.context import NodeContext
-from coopnode.modules.goal_rooms import guest_links, guests
+from coopnode.modules.goal_rooms import guests, seats
 from coopnode.modules.goal_rooms.rpc_schemas import EraseRoomGuest
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -105,7 +105,7 @@ def test_invited_guest_leaves_and_the_room_stays(rooms: RoomEnvironment) -> None
         "solar",
     ]
     with pytest.raises(NotFoundError):
-        rooms.net["bakery"].context.database.read(guest_links.require_guest_by_token, token)
+        rooms.net["bakery"].context.database.read(seats.require_guest_by_token, token)
     with pytest.raises(NotFoundError, match="No guest of this site has the address"):
         rooms.post.execute("bakery", rpc(EraseGuestData), email=TYPED[1])
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.modules.goal_rooms import guest_links, guests
+from coopnode.modules.goal_rooms import guests, seats
 from coopnode.modules.goal_rooms import notifications as room_notifications
 from coopnode.modules.goal_rooms.rpc_schemas import ListRoomGuests, ListRooms, ResetGuestLink
 from tests.support.rpc import rpc
@@ -28,7 +28,7 @@ def open_guest_room(room_env: RoomEnvironment, **overrides: Any) -> Any:
 
 def is_link_valid(room_env: RoomEnvironment, link: str) -> bool:
     try:
-        return bool(room_env.net["bakery"].context.database.read(guest_links.require_guest_by_token, link))
+        return bool(room_env.net["bakery"].context.database.read(seats.require_guest_by_token, link))
     except NotFoundError:
         return False
 
@@ -80,8 +80,8 @@ def test_guest_email_can_be_set_only_once(room_env: RoomEnvironment) -> None:
 
     def set_email(email: str) -> Any:
         def run(tx: Any, context: Any) -> Any:
-            guests.set_guest_email(tx, context, guest_links.require_guest_by_token(tx, link), email)
-            return guest_links.require_guest_by_token(tx, link)
+            guests.set_guest_email(tx, context, seats.require_guest_by_token(tx, link), email)
+            return seats.require_guest_by_token(tx, link)
 
         return room_env.net.run_operation("bakery", run)
 

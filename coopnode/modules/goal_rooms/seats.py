@@ -1,4 +1,6 @@
-"""Private links that let non-members take part in a goal room from a browser.
+"""The people who take part in a goal room through this node: guests and staff.
+
+Private links let non-members take part in a goal room from a browser.
 
 The link's token is the guest's only credential. The node stores its hash for lookup and an encrypted copy for emails
 and sharing, so reading the database grants no access.
@@ -9,7 +11,9 @@ from __future__ import annotations
 import hashlib
 from base64 import urlsafe_b64encode
 
+from coopnode.accounts.users import normalize_username
 from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.permissions import ROLE_PERMISSIONS, Permission, Role
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
@@ -32,10 +36,7 @@ def find_free_seat(context: NodeContext, room: GoalRoom, seats: range = GUEST_SE
 
 def issue_guest_token(tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str = "") -> str:
     """Create and return a guest's token, revoking any previous one."""
-    token = urlsafe_b64encode(context.env.random_bytes(TOKEN_BYTES)).decode()
-    ciphertext = keystore.encrypt_secret(
-        context.keys, token.encode(), _get_encryption_context(room_id, seat), context.env.random_bytes
-    )
+    token, ciphertext = create_token(context, _get_encryption_context(room_id, seat))
     tx.table(GoalRoomTable).save_guest(RoomGuestRow(_hash_token(token), room_id, seat, ciphertext, email))
     return token
 
@@ -52,10 +53,19 @@ def load_guest_token(tx: Transaction, context: NodeContext, room_id: bytes, seat
     """Return a guest's token, or "" if there is no such guest or it cannot be decrypted."""
     if (guest := tx.table(GoalRoomTable).get_guest_by_seat(room_id, seat)) is None:
         return ""
+    return decrypt_token(context, guest.encrypted_token, _get_encryption_context(room_id, seat))
+
+
+def create_token(context: NodeContext, purpose: str) -> tuple[str, bytes]:
+    """Return a new token for a private link, and its ciphertext."""
+    token = urlsafe_b64encode(context.env.random_bytes(TOKEN_BYTES))
+    return token.decode(), keystore.encrypt_secret(context.keys, token, purpose, context.env.random_bytes)
+
+
+def decrypt_token(context: NodeContext, ciphertext: bytes | None, purpose: str) -> str:
+    """Return a token, or "" if there is none or it cannot be decrypted."""
     try:
-        return keystore.decrypt_secret(
-            context.keys, guest.encrypted_token, _get_encryption_context(room_id, seat)
-        ).decode()
+        return "" if ciphertext is None else keystore.decrypt_secret(context.keys, ciphertext, purpose).decode()
     except keystore.SecretDecryptionError:
         return ""
 
@@ -83,3 +93,21 @@ def _hash_token(token: str) -> bytes:
 
 def _get_encryption_context(room_id: bytes, seat: int) -> str:
     return f"link of room {room_id.hex()} seat {seat}"
+
+
+# Staff in goal rooms: a member's users, who take part as its colleagues under their usernames.
+#
+# Only the room's log records who has which seat, so that a restore loses nothing.
+
+
+def find_party(room: GoalRoom, lead: bytes, user: str) -> bytes:
+    """Return the party of one of a member's users, or the member's own (*lead*) if they are not in the room."""
+    return next((other.party for other in room.list_staff(lead) if other.name == normalize_username(user)), lead)
+
+
+def list_invitable(tx: Transaction, room: GoalRoom, lead: bytes) -> list[str]:
+    """Return the users whom a participant can bring in. Guests have none."""
+    names = {other.name.casefold() for other in room.participants.values() if other.is_active}
+    users = tx.users.list_all() if room.is_signer(lead) and not lead[-1] else []
+    allowed = (user for user in users if Permission.PURCHASING_WRITE in ROLE_PERMISSIONS[Role(user.role)])
+    return [user.username for user in allowed if not user.is_disabled and user.username.casefold() not in names]

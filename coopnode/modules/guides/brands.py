@@ -10,7 +10,8 @@ from collections import defaultdict
 from collections.abc import Mapping
 from typing import Any
 
-from msgspec import Struct
+from msgspec import Struct, convert
+from msgspec.structs import asdict
 
 from coopnode.catalog import publication_status
 from coopnode.catalog.listing_views import ListingView
@@ -19,8 +20,10 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.inputs import parse_last_day_ms
+from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
+from coopnode.core.own_records import omit_empty
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import office_records, offices
 from coopnode.governance.guide_markup import get_image_name
@@ -99,7 +102,12 @@ def get_listing_brand(
 
 def build_brand_views(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[rpc_schemas.BrandView]:
     """Return all brands with the licenses of current members."""
-    now_ms = context.env.now_ms()
+    now_ms, members = context.env.now_ms(), {key.hex(): key for key in context.require_membership().roster.current}
+
+    def build_license(member: str, fields: Mapping[str, Any]) -> rpc_schemas.BrandLicense:
+        holder, is_expired = asdict(catalog.get_named_member(members[member])), now_ms > fields.get("until_ms", now_ms)
+        return convert({**fields, **holder, "is_expired": is_expired}, rpc_schemas.BrandLicense)
+
     return [
         rpc_schemas.BrandView(
             key=coop_brand.key,
@@ -108,19 +116,7 @@ def build_brand_views(tx: Transaction, context: NodeContext, catalog: CatalogRea
             logo_version=coop_brand.logo_version,
             description=coop_brand.fields.get("text", ""),
             guide=coop_brand.fields.get("guide", ""),
-            licenses=[
-                rpc_schemas.BrandLicense(
-                    member=member,
-                    member_name=catalog.get_member_name(bytes.fromhex(member)),
-                    category=fields.get("category", []),
-                    tag=fields.get("tag", ""),
-                    skus=fields.get("skus", []),
-                    until_ms=fields.get("until_ms"),
-                    is_expired=now_ms > fields.get("until_ms", now_ms),
-                )
-                for member, fields in coop_brand.licenses.items()
-                if _is_member(context, member)
-            ],
+            licenses=[build_license(key, fields) for key, fields in coop_brand.licenses.items() if key in members],
         )
         for coop_brand in load_brands(tx, context).values()
     ]
@@ -153,17 +149,14 @@ def set_brand(tx: Transaction, context: NodeContext, request: rpc_schemas.SetBra
         "logo_url": request.logo_url,
     }
     fields |= {field: value.strip() for field, value in updates.items() if value is not None}
-    fields = {field: value for field, value in fields.items() if value != ""}
-    _publish_record(tx, context, BRAND, key, fields)
-    return rpc_schemas.SavedBrand(publication_status.get_publication_status(tx, context), key)
+    return rpc_schemas.SavedBrand(_publish_record(tx, context, BRAND, key, fields).publication, key)
 
 
 def remove_brand(tx: Transaction, context: NodeContext, request: rpc_schemas.RemoveBrand) -> PublishResult:
     """Remove a brand. Its logo disappears from all listings."""
     _require_steward(tx, context)
     coop_brand = _get_brand(tx, context, request.brand)
-    _publish_record(tx, context, BRAND, coop_brand.key, {"name": coop_brand.name, "withdrawn": True})
-    return PublishResult(publication_status.get_publication_status(tx, context))
+    return _publish_record(tx, context, BRAND, coop_brand.key, {"name": coop_brand.name, "withdrawn": True})
 
 
 def grant_brand_license(tx: Transaction, context: NodeContext, request: rpc_schemas.GrantBrandLicense) -> PublishResult:
@@ -176,11 +169,9 @@ def grant_brand_license(tx: Transaction, context: NodeContext, request: rpc_sche
         "skus": [sku.strip() for sku in request.skus if sku.strip()],
         "until_ms": parse_last_day_ms(request.until, "until") if request.until else "",
     }
-    fields = {field: value for field, value in fields.items() if value not in ("", [])}
-    if "until_ms" in fields and fields["until_ms"] < context.env.now_ms():
+    if request.until and fields["until_ms"] < context.env.now_ms():
         raise InvalidInputError("The end date is in the past. Choose a later date.")
-    _publish_record(tx, context, BRAND_LICENSE, f"{coop_brand.key}/{member_id.hex()}", fields)
-    return PublishResult(publication_status.get_publication_status(tx, context))
+    return _publish_record(tx, context, BRAND_LICENSE, f"{coop_brand.key}/{member_id.hex()}", fields)
 
 
 def revoke_brand_license(
@@ -191,8 +182,7 @@ def revoke_brand_license(
     coop_brand, member_id = _get_brand(tx, context, request.brand), resolve_current_member(tx, context, request.member)
     if member_id.hex() not in coop_brand.licenses:
         raise NotFoundError("This member has no license for this brand.")
-    _publish_record(tx, context, BRAND_LICENSE, f"{coop_brand.key}/{member_id.hex()}", {"withdrawn": True})
-    return PublishResult(publication_status.get_publication_status(tx, context))
+    return _publish_record(tx, context, BRAND_LICENSE, f"{coop_brand.key}/{member_id.hex()}", {"withdrawn": True})
 
 
 # Helpers
@@ -219,17 +209,12 @@ def _get_brand(tx: Transaction, context: NodeContext, text: str) -> CoopBrand:
 
 
 def _publish_record(
-    tx: Transaction, context: NodeContext, collection: str, subject: str, fields: dict[str, Any]
-) -> None:
+    tx: Transaction, context: NodeContext, collection: str, subject: str, fields: Json
+) -> PublishResult:
     versions = office_records.load_office_records(tx, context, STEWARD, (BRAND, BRAND_LICENSE)).get(subject, ())
-    office_records.publish_office_records(
-        tx, context, [(collection, subject, fields)], versions[0].at_ms if versions else 0
-    )
-
-
-def _is_member(context: NodeContext, member: str) -> bool:
-    """Return whether a hex member ID belongs to a current member."""
-    return any(member_id.hex() == member for member_id in context.require_membership().roster.current)
+    rows = [(collection, subject, omit_empty(fields))]
+    office_records.publish_office_records(tx, context, rows, versions[0].at_ms if versions else 0)
+    return PublishResult(publication_status.get_publication_status(tx, context))
 
 
 OPERATIONS = (

@@ -1,1 +1,0 @@
-"""The co-op's shared brands."""
