@@ -13,13 +13,7 @@ from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog.head import StreamId, decode_head
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.limits import STREAM_MEMBERS
-from coopnode.protocol.treasury.journal import (
-    INCOME_KINDS,
-    PER_MEMBER_KINDS,
-    JournalEntry,
-    JournalSummary,
-    summarize_journal,
-)
+from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy, MemberTotals, TradeKey
 from coopnode.sales.orders.treasury_reporting import PUBLISH_INTERVAL_MS
@@ -28,7 +22,13 @@ from coopnode.storage.tables.treasury_totals import AuditRow
 from coopnode.treasury import reports, rpc_schemas
 from coopnode.treasury.billing_statements import build_discrepancy_view
 from coopnode.treasury.payouts import PayoutCheck
-from coopnode.treasury.rpc_schemas import DisputedTradeView, JournalEntryView, MemberTotalsView, TreasuryMonthView
+from coopnode.treasury.rpc_schemas import (
+    DisputedTradeView,
+    JournalEntryView,
+    MemberTotalsView,
+    ReversalView,
+    TreasuryMonthView,
+)
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
 
 
@@ -74,9 +74,9 @@ class TreasuryReport:
 
     def _build_currency_view(self, currency: str) -> rpc_schemas.CurrencyReportView:
         price, period = partial(PriceSchema.from_minor, currency=currency), self._period
-        summary = summarize_journal(self._journal.valid_entries, currency, period.first, period.last)
+        summary = journal.summarize_journal(self._journal.valid_entries, currency, period.first, period.last)
         by_kind = summary.totals_by_kind
-        income_minor = sum(minor for kind, minor in by_kind.items() if kind in INCOME_KINDS)
+        income_minor = sum(minor for kind, minor in by_kind.items() if kind in journal.INCOME_KINDS)
         costs = {member_id: price(minor) for member_id, minor, code in self._costs if code == currency}
         entries = [
             row for row in self._journal.entries if row.currency == currency and period.contains(row.payment_month)
@@ -106,17 +106,17 @@ class TreasuryReport:
             ),
         )
 
-    def _iter_months(self, entries: list[JournalEntry], currency: str) -> Iterator[TreasuryMonthView]:
+    def _iter_months(self, entries: list[journal.JournalEntry], currency: str) -> Iterator[TreasuryMonthView]:
         """Yield fees due, income and expenses for each month with activity."""
         rows = {month: [minor, 0, 0] for (month, code), minor in self._reconciliation.fees.items() if code == currency}
         for entry in entries:
             if entry.reversal is None and entry.affects_surplus:
-                column = 1 if entry.kind in INCOME_KINDS else 2
+                column = 1 if entry.kind in journal.INCOME_KINDS else 2
                 rows.setdefault(entry.payment_month, [0, 0, 0])[column] += entry.amount_minor
         for month, amounts in sorted(rows.items()):
             yield TreasuryMonthView(month, *(PriceSchema.from_minor(minor, currency) for minor in amounts))
 
-    def _iter_members(self, summary: JournalSummary, currency: str) -> Iterator[MemberTotalsView]:
+    def _iter_members(self, summary: journal.JournalSummary, currency: str) -> Iterator[MemberTotalsView]:
         price, year = partial(PriceSchema.from_minor, currency=currency), self._period.first // 100
         shares = self._payouts.get_refunds(year, currency)
         by_member = {
@@ -162,18 +162,18 @@ def _build_dispute_view(
     return view
 
 
-def _build_entry_view(entry: JournalEntry, catalog: CatalogReader) -> JournalEntryView:
+def _build_entry_view(entry: journal.JournalEntry, catalog: CatalogReader) -> JournalEntryView:
     row, get_name = entry.reversal, catalog.get_member_name
     return JournalEntryView(
         id=entry.entry_id.hex(),
         kind=entry.kind.value,
         at_ms=entry.at_ms,
         amount=PriceSchema.from_minor(entry.amount_minor, entry.currency),
-        is_income=entry.kind in INCOME_KINDS,
+        is_income=entry.kind in journal.INCOME_KINDS,
         payee=reports.get_payee(entry, catalog),
         recorded_by=get_name(entry.treasurer_id),
-        month=entry.month if entry.kind in PER_MEMBER_KINDS else 0,
+        month=entry.month if entry.kind in journal.PER_MEMBER_KINDS else 0,
         description=entry.record.get("description", ""),
         proposal=None if entry.poll_id is None else entry.poll_id.hex(),
-        reversal=row and ReversalView(row.entry_id.hex(), row.at_ms, get_name(row.treasurer_id), row.reason),
+        reversal=ReversalView(row.entry_id.hex(), row.at_ms, get_name(row.treasurer_id), row.reason) if row else None,
     )

@@ -15,11 +15,7 @@ from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_money
 from coopnode.modules.goal_rooms import notifications, parsing, what_if_tables
-from coopnode.modules.goal_rooms.notifications import (
-    get_pending_handovers,
-    get_pending_proposals,
-    is_unanswered_by,
-)
+from coopnode.modules.goal_rooms.notifications import get_pending_handovers, get_pending_proposals, is_unanswered_by
 from coopnode.modules.goal_rooms.parsing import ActionInput, get_line, get_text, require_text, resolve_item
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS

@@ -13,7 +13,7 @@ import unicodedata
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.modules.goal_rooms import parsing, service
+from coopnode.modules.goal_rooms import parsing, seats, service
 from coopnode.modules.goal_rooms.actions import RoomActor
 from coopnode.modules.goal_rooms.rpc_schemas import AttachRoomFile, GetRoomFile, RoomFile, RoomReference
 from coopnode.modules.goal_rooms.tables import GoalRoomTable

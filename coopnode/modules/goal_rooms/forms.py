@@ -20,25 +20,9 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.modules.goal_rooms import (
-    files,
-    operations,
-    parsing,
-    seats,
-    service,
-    testimonial_operations,
-    views,
-)
+from coopnode.modules.goal_rooms import files, operations, parsing, seats, service, testimonial_operations, views
+from coopnode.modules.goal_rooms import rpc_schemas as schemas
 from coopnode.modules.goal_rooms.operations import ROOM_ACTIONS
-from coopnode.modules.goal_rooms.rpc_schemas import (
-    GetRoom,
-    GetRoomFile,
-    InviteToRoom,
-    PerformRoomAction,
-    PublishTestimonial,
-    RoomInvitation,
-    WriteTestimonial,
-)
 from coopnode.modules.goal_rooms.schemas import FormFields
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
 from coopnode.protocol.limits import KIB, MAX_FILE_BYTES, MIB
@@ -48,11 +32,7 @@ from coopnode.storage import Transaction
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.headers import download_response
-from coopnode.web.request_bodies import (
-    MultipartBody,
-    PostedForm,
-    check_resubmission,
-)
+from coopnode.web.request_bodies import MultipartBody, PostedForm, check_resubmission
 
 Form = Mapping[str, str]
 TABS = ("overview", "scenarios", "plan", "offers", "messages", "people")
@@ -116,12 +96,12 @@ def parse_action(room: str, form: Form, seat: int = MEMBER_SEAT, user: str = "")
     if action == "invite":
         email = form.get("email", "") if seat == MEMBER_SEAT else ""  # Guests must not make this node send email.
         member, guest, role = (form.get(name, "") for name in ("member", "guest", "role"))
-        return InviteToRoom(room, member, guest, role, email, "hide_chat_history" in form, seat)
+        return schemas.InviteToRoom(room, member, guest, role, email, "hide_chat_history" in form, seat)
     if action == "write_testimonial":
-        return WriteTestimonial(room, key, form.get("text", ""), seat)
+        return schemas.WriteTestimonial(room, key, form.get("text", ""), seat)
     if action == "publish_testimonial" and seat == MEMBER_SEAT:
-        return PublishTestimonial(key)
-    return PerformRoomAction(room, action, parse_action_fields(form), seat, user)
+        return schemas.PublishTestimonial(key)
+    return schemas.PerformRoomAction(room, action, parse_action_fields(form), seat, user)
 
 
 async def read_upload(request: web.Request, session_token: str | None = None) -> tuple[str, bytes]:
@@ -209,19 +189,19 @@ def build_room_context(
 
 def redirect_to_result(base_path: str, tab: str, result: object = None) -> web.Response:
     """After a goal room action, redirect to its tab, showing the private link of a guest who was just added."""
-    if isinstance(result, RoomInvitation) and result.access_token:
+    if isinstance(result, schemas.RoomInvitation) and result.access_token:
         return see_other(base_path, tab=tab, link=str(result.seat))
     return see_other(base_path) if tab == TABS[0] else see_other(base_path, tab=tab)
 
 
 def export_response(tx: Transaction, context: NodeContext, room: str, seat: int = MEMBER_SEAT) -> web.Response:
     """Return a goal room's contents as a JSON download."""
-    view = operations.get_room(tx, context, GetRoom(room, seat, is_complete=True))
+    view = operations.get_room(tx, context, schemas.GetRoom(room, seat, is_complete=True))
     text = msgspec.json.format(msgspec.json.encode(view)).decode()
     return download_response(text, f"goal-{view.room[:8]}.json", "application/json")
 
 
-def file_response(tx: Transaction, context: NodeContext, request: GetRoomFile) -> web.Response:
+def file_response(tx: Transaction, context: NodeContext, request: schemas.GetRoomFile) -> web.Response:
     """Return an attachment as a download that no browser renders, whatever it contains."""
     file = files.get_file(tx, context, request)
     headers = {

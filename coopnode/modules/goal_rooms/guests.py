@@ -15,14 +15,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.goal_rooms import notifications, seats, service, testimonial_operations
-from coopnode.modules.goal_rooms.rpc_schemas import (
-    EraseRoomGuest,
-    GuestLink,
-    HostedGuest,
-    HostedGuestList,
-    ListRoomGuests,
-    ResetGuestLink,
-)
+from coopnode.modules.goal_rooms import rpc_schemas as schemas
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, RoomGuestRow, RoomSummaryRow
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -39,20 +32,22 @@ MAX_LISTED_GUESTS = 200
 """Guests of the most recently changed rooms are listed first."""
 
 
-def list_guests(tx: Transaction, context: NodeContext, request: ListRoomGuests) -> HostedGuestList:
+def list_guests(tx: Transaction, context: NodeContext, request: schemas.ListRoomGuests) -> schemas.HostedGuestList:
     """Return the goal room guests that this node hosts, even in rooms that this member is not part of."""
     summaries = tx.table(GoalRoomTable).list_guest_summaries()[:MAX_LISTED_GUESTS]
-    return HostedGuestList(list(_iter_guests(tx, context, summaries)))
+    return schemas.HostedGuestList(list(_iter_guests(tx, context, summaries)))
 
 
-def _iter_guests(tx: Transaction, context: NodeContext, summaries: Iterable[RoomSummaryRow]) -> Iterator[HostedGuest]:
+def _iter_guests(
+    tx: Transaction, context: NodeContext, summaries: Iterable[RoomSummaryRow]
+) -> Iterator[schemas.HostedGuest]:
     for summary in summaries:
         loaded, _ = service.load_room(tx, summary.room_id)
         party = messages.make_party_id(context.member_id, summary.seat)
         if loaded is None or (participant := loaded.room.get_active_participant(party)) is None:
             continue
         guest = tx.table(GoalRoomTable).get_guest_by_seat(summary.room_id, summary.seat)
-        yield HostedGuest(
+        yield schemas.HostedGuest(
             room=summary.room_id.hex(),
             title=summary.title,
             seat=summary.seat,
@@ -65,7 +60,7 @@ def _iter_guests(tx: Transaction, context: NodeContext, summaries: Iterable[Room
         )
 
 
-def reset_guest_link(tx: Transaction, context: NodeContext, request: ResetGuestLink) -> GuestLink:
+def reset_guest_link(tx: Transaction, context: NodeContext, request: schemas.ResetGuestLink) -> schemas.GuestLink:
     """Issue a new link for a guest, revoke the old one and notify the guest by email."""
     guest = _find_guest(tx, context, request.room, request.guest)
     room_id = bytes.fromhex(guest.room)
@@ -73,10 +68,10 @@ def reset_guest_link(tx: Transaction, context: NodeContext, request: ResetGuestL
     mailbox = MessageBox(tx, context)
     if guest.email:
         notifications.queue_notifications(mailbox, room_id, guest.seat, [notifications.RoomNotificationKind.LINK])
-    return GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
+    return schemas.GuestLink(access_token=token, room=guest.room, seat=guest.seat, name=guest.name)
 
 
-def erase_room_guest(tx: Transaction, context: NodeContext, request: EraseRoomGuest) -> ErasedGuestData:
+def erase_room_guest(tx: Transaction, context: NodeContext, request: schemas.EraseRoomGuest) -> ErasedGuestData:
     """Erase one guest of a room; see `erase_guest`. Raises NotFoundError or InvalidInputError."""
     hosted, mailbox = _find_guest(tx, context, request.room, request.guest), MessageBox(tx, context)
     erase_guest(mailbox, bytes.fromhex(hosted.room), hosted.seat)
@@ -123,7 +118,7 @@ def _matches_room(summary: RoomSummaryRow, text: str) -> bool:
     return by_id or " ".join(summary.title.split()).casefold().startswith(room_query)
 
 
-def _find_guest(tx: Transaction, context: NodeContext, room: str, name: str) -> HostedGuest:
+def _find_guest(tx: Transaction, context: NodeContext, room: str, name: str) -> schemas.HostedGuest:
     """Return the guest matching a name prefix. Raises NotFoundError or InvalidInputError."""
     summaries = tx.table(GoalRoomTable).list_guest_summaries()  # Search all guests, not only the listed ones.
     guests = _iter_guests(tx, context, (summary for summary in summaries if _matches_room(summary, room)))
@@ -208,7 +203,7 @@ def _delete_guest(mailbox: MessageBox, room_id: bytes, seat: int) -> None:
 
 
 OPERATIONS = (
-    query(ListRoomGuests, list_guests),
-    mutation(ResetGuestLink, reset_guest_link),
-    mutation(EraseRoomGuest, erase_room_guest),
+    query(schemas.ListRoomGuests, list_guests),
+    mutation(schemas.ResetGuestLink, reset_guest_link),
+    mutation(schemas.EraseRoomGuest, erase_room_guest),
 )

@@ -29,21 +29,10 @@ from coopnode.modules.goal_rooms import (
     testimonial_operations,
     views,
 )
+from coopnode.modules.goal_rooms import rpc_schemas as schemas
 from coopnode.modules.goal_rooms.actions import ChangeDict, RoomActor
 from coopnode.modules.goal_rooms.parsing import ActionInput
 from coopnode.modules.goal_rooms.room_templates import TEMPLATES
-from coopnode.modules.goal_rooms.rpc_schemas import (
-    CreateRoom,
-    GetRoom,
-    InviteToRoom,
-    ListRooms,
-    MarkRoomSeen,
-    PerformRoomAction,
-    RemoveRoom,
-    RoomInvitation,
-    RoomList,
-    RoomReference,
-)
 from coopnode.modules.goal_rooms.schemas import OpenRoomRequest, OpenRoomResponse, RoomActionResponse, RoomResponse
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
@@ -59,29 +48,31 @@ ID_SUFFIX_LENGTH = 6
 _BUSINESS_ACTIONS = ("propose", "agree", "decline", "close", "choose_scenario", "accept_offer", "remove_participant")
 
 
-def list_rooms(tx: Transaction, context: NodeContext, request: ListRooms) -> RoomList:
+def list_rooms(tx: Transaction, context: NodeContext, request: schemas.ListRooms) -> schemas.RoomList:
     """Return this member's rooms, most recently changed first."""
     summaries = tx.table(GoalRoomTable).list_summaries()
     room_ids = [summary.room_id for summary in summaries]
     unseen = tx.notifications.get_unseen(notifications.NOTIFICATION_SCOPE, room_ids) if room_ids else {}
-    return RoomList([views.serialize_room_summary(summary, unseen.get(summary.room_id, ())) for summary in summaries])
+    return schemas.RoomList(
+        [views.serialize_room_summary(summary, unseen.get(summary.room_id, ())) for summary in summaries]
+    )
 
 
-def get_room(tx: Transaction, context: NodeContext, request: GetRoom) -> RoomResponse:
+def get_room(tx: Transaction, context: NodeContext, request: schemas.GetRoom) -> RoomResponse:
     """Return a room as one participant sees it."""
     loaded = service.resolve_room(tx, context, request.room, request.seat)
     viewer = messages.make_party_id(context.member_id, request.seat)
     return views.serialize_room(tx, context, loaded.room, viewer, is_complete=request.is_complete)
 
 
-def mark_room_seen(tx: Transaction, context: NodeContext, request: MarkRoomSeen) -> RoomReference:
+def mark_room_seen(tx: Transaction, context: NodeContext, request: schemas.MarkRoomSeen) -> schemas.RoomReference:
     """Mark a room as viewed, so that new changes trigger notifications again."""
     loaded = service.resolve_room(tx, context, request.room, request.seat)
     tx.notifications.mark_seen(loaded.room_id, notifications.get_notification_scope(request.seat))
-    return RoomReference(loaded.room_id.hex())
+    return schemas.RoomReference(loaded.room_id.hex())
 
 
-def create_room(tx: Transaction, context: NodeContext, request: CreateRoom) -> RoomInvitation:
+def create_room(tx: Transaction, context: NodeContext, request: schemas.CreateRoom) -> schemas.RoomInvitation:
     """Create a goal room, invite the sellers, propose the goal and add the template's plan."""
     context.require_member()
     mailbox, seat, prospect = MessageBox(tx, context), request.seat, " ".join(request.prospect.split())
@@ -100,14 +91,14 @@ def create_room(tx: Transaction, context: NodeContext, request: CreateRoom) -> R
     loaded = service.create_room(mailbox, fields | ({"rfq": request.rfq} if request.rfq else {}), seat=seat)
     token = guests.register_guest(tx, context, loaded.room_id, guest_seat, request.email) if prospect else ""
     for member in request.invite:
-        loaded = _invite(mailbox, loaded, InviteToRoom("", member, role=RoomRole.SELLER, seat=seat))[0]
+        loaded = _invite(mailbox, loaded, schemas.InviteToRoom("", member, role=RoomRole.SELLER, seat=seat))[0]
     if request.goal:
         loaded, _ = _apply_action(mailbox, loaded, "propose", request.goal, seat)
     if request.template:
         actor = RoomActor(mailbox, loaded.room, messages.make_party_id(context.member_id, seat))
         loaded = service.append_entry(mailbox, loaded, *_build_plan(actor, request.template), seat=seat)
     view = views.serialize_room(tx, context, loaded.room, messages.make_party_id(context.member_id, seat))
-    return RoomInvitation(**structs.asdict(view), access_token=token, seat=guest_seat)
+    return schemas.RoomInvitation(**structs.asdict(view), access_token=token, seat=guest_seat)
 
 
 def _build_plan(actor: RoomActor, template: str) -> list[ChangeDict]:
@@ -132,7 +123,9 @@ def _build_plan(actor: RoomActor, template: str) -> list[ChangeDict]:
     return changes
 
 
-def perform_room_action(tx: Transaction, context: NodeContext, request: PerformRoomAction) -> RoomActionResponse:
+def perform_room_action(
+    tx: Transaction, context: NodeContext, request: schemas.PerformRoomAction
+) -> RoomActionResponse:
     """Run a named action in a goal room; return the room and the key of the affected item, such as a task."""
     mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, request.room, request.seat)
     lead, user = messages.make_party_id(context.member_id, request.seat), normalize_username(request.user)
@@ -141,22 +134,22 @@ def perform_room_action(tx: Transaction, context: NodeContext, request: PerformR
     author = _choose_author(loaded.room, lead, request)
     colleague = parsing.get_text(request.data, "participant" if request.action == "hand_over" else "assignee")
     if colleague and normalize_username(colleague) in seats.list_invitable(tx, loaded.room, lead):
-        loaded = _invite(mailbox, loaded, InviteToRoom("", colleague))[0]
+        loaded = _invite(mailbox, loaded, schemas.InviteToRoom("", colleague))[0]
     loaded, changes = _apply_action(mailbox, loaded, request.action, request.data, author[-1])
     key = next((change["key"].hex() for change in reversed(changes) if "key" in change), None)
     view = views.serialize_room(tx, context, loaded.room, lead, user=user)
     return RoomActionResponse(**structs.asdict(view), key=key)
 
 
-def invite_participant(tx: Transaction, context: NodeContext, request: InviteToRoom) -> RoomInvitation:
+def invite_participant(tx: Transaction, context: NodeContext, request: schemas.InviteToRoom) -> schemas.RoomInvitation:
     """Invite a member or guest to a goal room. For a guest, also return their access token and number in the room."""
     mailbox = MessageBox(tx, context)
     loaded, token, seat = _invite(mailbox, service.resolve_room(tx, context, request.room, request.seat), request)
     view = views.serialize_room(tx, context, loaded.room, messages.make_party_id(context.member_id, request.seat))
-    return RoomInvitation(**structs.asdict(view), access_token=token, seat=seat)
+    return schemas.RoomInvitation(**structs.asdict(view), access_token=token, seat=seat)
 
 
-def remove_room(tx: Transaction, context: NodeContext, request: RemoveRoom) -> RoomReference:
+def remove_room(tx: Transaction, context: NodeContext, request: schemas.RemoveRoom) -> schemas.RoomReference:
     """Delete this node's copy of a closed or left room. Other nodes keep theirs."""
     loaded = service.resolve_room(tx, context, request.room)
     if loaded.can_edit(messages.make_party_id(context.member_id)):
@@ -177,7 +170,7 @@ def remove_room(tx: Transaction, context: NodeContext, request: RemoveRoom) -> R
     for guest in tx.table(GoalRoomTable).list_guests(loaded.room_id):
         tx.email_subscriptions.delete(seats.get_subscription_id(loaded.room_id, guest.seat))
     tx.table(GoalRoomTable).delete_room(loaded.room_id)
-    return RoomReference(loaded.room_id.hex())
+    return schemas.RoomReference(loaded.room_id.hex())
 
 
 def create_guest_room(
@@ -187,7 +180,9 @@ def create_guest_room(
     if not request.name.strip():
         raise InvalidInputError("Enter your name.")
     seat = MEMBER_SEAT + 1
-    room = CreateRoom(request.title, request.invite, request.goal, request.name, seat=seat, template=request.template)
+    room = schemas.CreateRoom(
+        request.title, request.invite, request.goal, request.name, seat=seat, template=request.template
+    )
     view = create_room(tx, context, room)
     token = guests.register_guest(tx, context, bytes.fromhex(view.room), seat, request.email)
     fields = {name: getattr(view, name) for name in RoomResponse.__struct_fields__}
@@ -236,7 +231,7 @@ ROOM_ACTIONS: Mapping[str, RoomAction] = {
 # Helpers
 
 
-def _choose_author(room: GoalRoom, lead: bytes, request: PerformRoomAction) -> bytes:
+def _choose_author(room: GoalRoom, lead: bytes, request: schemas.PerformRoomAction) -> bytes:
     """Return in whose name an action is written. What only the business can do, its staff do in its name."""
     if request.action in ("remove_item", "answer_commitment") and (team := room.list_staff(lead)):
         item = parsing.resolve_item(room, parsing.get_text(request.data, "key"))
@@ -261,7 +256,7 @@ def _apply_action(
     return service.append_entry(mailbox, loaded, *changes, seat=seat), changes
 
 
-def _invite(mailbox: MessageBox, loaded: LoadedRoom, request: InviteToRoom) -> tuple[LoadedRoom, str, int]:
+def _invite(mailbox: MessageBox, loaded: LoadedRoom, request: schemas.InviteToRoom) -> tuple[LoadedRoom, str, int]:
     """Return the room after an invitation, with the token and seat of a guest."""
     tx, context, room = mailbox.tx, mailbox.context, loaded.room
     name, token, seat = " ".join(request.guest.split()), "", MEMBER_SEAT
@@ -304,11 +299,11 @@ def _identify_member(mailbox: MessageBox, text: str, taken_names: Iterable[str])
 
 
 OPERATIONS = (
-    query(ListRooms, list_rooms),
-    query(GetRoom, get_room),
-    mutation(MarkRoomSeen, mark_room_seen),
-    mutation(CreateRoom, create_room),
-    mutation(PerformRoomAction, perform_room_action),
-    mutation(InviteToRoom, invite_participant),
-    mutation(RemoveRoom, remove_room),
+    query(schemas.ListRooms, list_rooms),
+    query(schemas.GetRoom, get_room),
+    mutation(schemas.MarkRoomSeen, mark_room_seen),
+    mutation(schemas.CreateRoom, create_room),
+    mutation(schemas.PerformRoomAction, perform_room_action),
+    mutation(schemas.InviteToRoom, invite_participant),
+    mutation(schemas.RemoveRoom, remove_room),
 )

@@ -14,24 +14,7 @@ from coopnode.common.money import parse_quantity_input
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RequestT, parse_request
 from coopnode.common.schemas import Json
-from coopnode.modules.group_buys.rpc_schemas import (
-    MAX_CHOSEN_PRODUCTS,
-    PAGE_SIZE,
-    CancelGroupBuy,
-    CloseGroupBuy,
-    CreateGroupBuy,
-    ExportGroupBuy,
-    GetGroupBuy,
-    GroupBuyProductDraft,
-    ImportSupplierList,
-    JoinGroupBuy,
-    LeaveGroupBuy,
-    ListGroupBuys,
-    ListOutsideSuppliers,
-    ReceiveDelivery,
-    RemoveSupplierList,
-    SendPurchaseOrder,
-)
+from coopnode.modules.group_buys import rpc_schemas as schemas
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import parse_form
@@ -62,8 +45,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load_list(request: web.Request, _form: Form) -> PageValues:
         """List group buys."""
-        group_buys = (await admin.execute(request, ListGroupBuys())).group_buys
-        outside = [(name, name) for name in (await admin.execute(request, ListOutsideSuppliers())).names]
+        group_buys = (await admin.execute(request, schemas.ListGroupBuys())).group_buys
+        outside = [(name, name) for name in (await admin.execute(request, schemas.ListOutsideSuppliers())).names]
         values = {"group_buys": group_buys, "outside": outside}
         return lambda _tx, catalog: {**values, "sellers": [*outside, *list_sellers(catalog).items()]}
 
@@ -73,28 +56,28 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         if not isinstance(file := (await read_posted_form(request)).get_file("file"), web.FileField):
             raise InvalidInputError("Choose a file first.")
-        defaults, day = await admin.execute(request, ListOutsideSuppliers()), form.get("day", "")
+        defaults, day = await admin.execute(request, schemas.ListOutsideSuppliers()), form.get("day", "")
         listings, questions = await read_upload(
             file, lambda path: read_price_list(node.context.data_dir, path, defaults, day)
         )
         if questions and "confirmed" not in form:
             return await overview.render(request, form, questions=questions)
-        imported = await admin.execute(request, parse_form(ImportSupplierList, form, listings=listings))
+        imported = await admin.execute(request, parse_form(schemas.ImportSupplierList, form, listings=listings))
         return await overview.render(request, {"member": form.get("supplier", "")}, imported=imported)
 
     async def load_group_buy(request: web.Request, form: Form) -> PageValues:
         """Show the products and shares of `group_buy`, or download a `document` in a `format`."""
         if "document" in request.query:
-            export = parse_request(ExportGroupBuy, dict(request.query))
+            export = parse_request(schemas.ExportGroupBuy, dict(request.query))
             content = (await admin.execute(request, export)).content
             return download_response(content, f"{export.document}.{export.format}", "application/octet-stream")
-        shown = parse_form(GetGroupBuy, form or request.query)
-        return {"group_buy": await admin.execute(request, shown), "shown": shown, "page_size": PAGE_SIZE}
+        shown = parse_form(schemas.GetGroupBuy, form or request.query)
+        return {"group_buy": await admin.execute(request, shown), "shown": shown, "page_size": schemas.PAGE_SIZE}
 
     async def load_new(request: web.Request, form: Form) -> PageValues:
         """Show the form for a group buy from `member`, with the product `sku` selected."""
         form = form or {"member": request.query.get("member", ""), f"selected:{request.query.get('sku', '')}": "1"}
-        if form.get("member") in (await admin.execute(request, ListOutsideSuppliers())).names:
+        if form.get("member") in (await admin.execute(request, schemas.ListOutsideSuppliers())).names:
             return {"form": form, "listings": None, "seller_name": form["member"]}
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
@@ -105,7 +88,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             query = SearchQuery(form.get("q", ""), seller=seller, limit=SEARCH_RESULTS)
             products = SearchService(node.indexer, node.context).search(tx, query, merge_equivalent=False).products
             found = sorted(product.offer.sku for product in products)
-            skus = dict.fromkeys([*_list_skus(form, "selected")[:MAX_CHOSEN_PRODUCTS], *found])
+            skus = dict.fromkeys([*_list_skus(form, "selected")[: schemas.MAX_CHOSEN_PRODUCTS], *found])
             catalog.prefetch_listings((seller, sku) for sku in skus)
             listings = [row for sku in skus if (row := catalog.get_listing(seller, sku)) and row["price"]]
             return values | {"seller_name": name, "listings": listings}
@@ -127,45 +110,45 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return admin.form_route(f"{PATH}/{action}", page.catch(handler), request_type)
 
     overview = AdminPage(admin, PATH, "admin/group_buys.html", load_list)
-    yield overview.route(ListGroupBuys)
-    yield overview.form("/import", import_price_list, ImportSupplierList, max_bytes=MAX_UPLOAD_BYTES)
-    yield overview.action("/remove", RemoveSupplierList, SAVED)
+    yield overview.route(schemas.ListGroupBuys)
+    yield overview.form("/import", import_price_list, schemas.ImportSupplierList, max_bytes=MAX_UPLOAD_BYTES)
+    yield overview.action("/remove", schemas.RemoveSupplierList, SAVED)
     page = AdminPage(admin, f"{PATH}/view", "admin/group_buy.html", load_group_buy)
-    yield page.route(GetGroupBuy)
-    editor = AdminPage(admin, f"{PATH}/new", "admin/group_buy_new.html", load_new, inputs=CreateGroupBuy)
+    yield page.route(schemas.GetGroupBuy)
+    editor = AdminPage(admin, f"{PATH}/new", "admin/group_buy_new.html", load_new, inputs=schemas.CreateGroupBuy)
     yield editor.route(Permission.PURCHASING_READ)
-    yield admin.form_route(PATH, editor.catch(create_group_buy), CreateGroupBuy)
-    yield action_route("join", JoinGroupBuy, _GROUP_BUY_JOINED, _parse_share)
-    yield action_route("leave", LeaveGroupBuy, flash("group_buy_left", "You left the group buy."))
-    yield action_route("close", CloseGroupBuy, _GROUP_BUY_CLOSED)
-    yield action_route("send", SendPurchaseOrder, SAVED)
-    yield action_route("receive", ReceiveDelivery, SAVED, _parse_delivery)
-    yield action_route("cancel", CancelGroupBuy, _GROUP_BUY_CLOSED)
+    yield admin.form_route(PATH, editor.catch(create_group_buy), schemas.CreateGroupBuy)
+    yield action_route("join", schemas.JoinGroupBuy, _GROUP_BUY_JOINED, _parse_share)
+    yield action_route("leave", schemas.LeaveGroupBuy, flash("group_buy_left", "You left the group buy."))
+    yield action_route("close", schemas.CloseGroupBuy, _GROUP_BUY_CLOSED)
+    yield action_route("send", schemas.SendPurchaseOrder, SAVED)
+    yield action_route("receive", schemas.ReceiveDelivery, SAVED, _parse_delivery)
+    yield action_route("cancel", schemas.CancelGroupBuy, _GROUP_BUY_CLOSED)
 
 
 def _list_skus(form: Form, field: str) -> list[str]:
     return [sku for name in form if name.startswith(f"{field}:") and (sku := name.partition(":")[2])]
 
 
-def _parse_share(form: Form) -> JoinGroupBuy:
+def _parse_share(form: Form) -> schemas.JoinGroupBuy:
     pieces = {sku: parse_quantity_input(form[f"pieces:{sku}"].strip() or "0") for sku in _list_skus(form, "pieces")}
     prices = {sku: form[f"shown:{sku}"] for sku in _list_skus(form, "shown")}
-    return JoinGroupBuy(form.get("group_buy", ""), pieces, prices)
+    return schemas.JoinGroupBuy(form.get("group_buy", ""), pieces, prices)
 
 
-def _parse_delivery(form: Form) -> ReceiveDelivery:
+def _parse_delivery(form: Form) -> schemas.ReceiveDelivery:
     pieces = {sku: parse_quantity_input(form[f"received:{sku}"]) for sku in _list_skus(form, "received")}
     prices = {sku: form[f"price:{sku}"] for sku in _list_skus(form, "price")}
-    return parse_form(ReceiveDelivery, form, pieces=pieces, prices=prices)
+    return parse_form(schemas.ReceiveDelivery, form, pieces=pieces, prices=prices)
 
 
-def _parse_form(form: Form) -> CreateGroupBuy:
+def _parse_form(form: Form) -> schemas.CreateGroupBuy:
     """Parse the form for a new group buy. Raises InvalidInputError."""
     products = []
     for sku in _list_skus(form, "selected"):
-        fields = {name: form.get(f"{name}:{sku}", "") for name in GroupBuyProductDraft.__struct_fields__}
+        fields = {name: form.get(f"{name}:{sku}", "") for name in schemas.GroupBuyProductDraft.__struct_fields__}
         pieces = {
             name: parse_quantity_input(text) for name, text in fields.items() if text and name.endswith("_pieces")
         }
-        products.append(parse_form(GroupBuyProductDraft, fields, sku=sku, **pieces))
-    return parse_form(CreateGroupBuy, form, products=tuple(products))
+        products.append(parse_form(schemas.GroupBuyProductDraft, fields, sku=sku, **pieces))
+    return parse_form(schemas.CreateGroupBuy, form, products=tuple(products))

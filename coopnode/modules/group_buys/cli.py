@@ -13,24 +13,7 @@ from coopnode.cli.operations import add_operation
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.money import parse_price_input, parse_quantity_input
 from coopnode.common.rpc import parse_request
-from coopnode.modules.group_buys.rpc_schemas import (
-    CancelGroupBuy,
-    CloseGroupBuy,
-    CreateGroupBuy,
-    ExportGroupBuy,
-    GetGroupBuy,
-    GroupBuyList,
-    GroupBuyProductDraft,
-    GroupBuyView,
-    ImportSupplierList,
-    JoinGroupBuy,
-    LeaveGroupBuy,
-    ListGroupBuys,
-    ListOutsideSuppliers,
-    ReceiveDelivery,
-    RemoveSupplierList,
-    SendPurchaseOrder,
-)
+from coopnode.modules.group_buys import rpc_schemas as schemas
 from coopnode.protocol.decimals import Quantity
 
 
@@ -72,14 +55,14 @@ def add_group_buy(state: CliContext, /, member: str, products: tuple[str, ...], 
     The options on quantities and price apply to each product. When it closes, your node places the order and
     distributes the shares. Without products, it offers an outside supplier's whole price list.
     """
-    terms = {name: options.pop(name) for name in GroupBuyProductDraft.__struct_fields__[2:]}
+    terms = {name: options.pop(name) for name in schemas.GroupBuyProductDraft.__struct_fields__[2:]}
     terms |= {name: parse_quantity_input(text) for name, text in terms.items() if name.endswith("_pieces")}
     terms["title"] = options["title"] if len(products) == 1 else ""
     drafts = [
-        GroupBuyProductDraft(sku, **terms | ({} if pieces is None else {"pieces_per_unit": pieces}))
+        schemas.GroupBuyProductDraft(sku, **terms | ({} if pieces is None else {"pieces_per_unit": pieces}))
         for sku, pieces in map(_split_item, products)
     ]
-    request = CreateGroupBuy(member, tuple(drafts), **options)
+    request = schemas.CreateGroupBuy(member, tuple(drafts), **options)
     result = state.execute(request)
     output.exit_if_json(result)
     view = result.group_buy
@@ -97,12 +80,12 @@ def join_group_buy(state: CliContext, key: str, items: tuple[str, ...], limits: 
 
     This is binding: your node orders automatically when the goods are bought.
     """
-    view = state.execute(GetGroupBuy(key))
+    view = state.execute(schemas.GetGroupBuy(key))
     if len(items) == len(view.products) == 1 and "=" not in items[0]:
         items = (f"{view.products[0].sku}={items[0]}",)
     pieces, currency = _parse_pieces(items), view.freight.currency
     prices = {sku: str(parse_price_input(text, currency, "max_price")) for sku, text in _parse_pairs(limits).items()}
-    view = state.execute(JoinGroupBuy(key, pieces, prices))
+    view = state.execute(schemas.JoinGroupBuy(key, pieces, prices))
     output.exit_if_json(view)
     output.print_line(_format_own_share(view))
 
@@ -118,12 +101,12 @@ def import_price_list(state: CliContext, /, file: Path, day: str, *, yes: bool, 
     """Import or replace an outside SUPPLIER's price list, which only members see."""
     from coopnode.modules.group_buys.files import read_price_list
 
-    listings, questions = read_price_list(state.data_dir, file, state.execute(ListOutsideSuppliers()), day)
+    listings, questions = read_price_list(state.data_dir, file, state.execute(schemas.ListOutsideSuppliers()), day)
     for question in questions:
         output.print_note(str(question))
     if questions and not yes:
         raise InvalidInputError("Nothing was imported. To import despite these warnings, add --yes.")
-    result = state.execute(ImportSupplierList(listings=listings, **fields))
+    result = state.execute(schemas.ImportSupplierList(listings=listings, **fields))
     output.exit_if_json(result)
     for line in (f"Imported {output.pluralize(result.count, 'product')}.", *result.notes):
         output.print_line(line)
@@ -138,7 +121,7 @@ def receive_delivery(
     state: CliContext, key: str, items: tuple[str, ...], prices: tuple[str, ...], freight: str
 ) -> None:
     """Record or correct an outside supplier's delivery, and divide it. Name only what differs from the order."""
-    view = state.execute(ReceiveDelivery(key, _parse_pieces(items), _parse_pairs(prices), freight))
+    view = state.execute(schemas.ReceiveDelivery(key, _parse_pieces(items), _parse_pairs(prices), freight))
     output.exit_if_json(view)
     _print_group_buy(view)
 
@@ -150,7 +133,7 @@ def receive_delivery(
 def export_document(state: CliContext, /, file: Path, **fields: str) -> None:
     """Write the purchase order or the distribution list to FILE: as CSV if it ends in .csv, or else as PDF."""
     fields["format"] = "csv" if file.suffix.lower() == ".csv" else "pdf"
-    file.write_bytes(state.execute(parse_request(ExportGroupBuy, fields)).content)
+    file.write_bytes(state.execute(parse_request(schemas.ExportGroupBuy, fields)).content)
     output.exit_if_json({"file": str(file)})
     output.print_line(f"Wrote {file}.")
 
@@ -166,7 +149,7 @@ def _parse_pieces(items: tuple[str, ...]) -> dict[str, Quantity]:
     return {sku: parse_quantity_input(text) for sku, text in _parse_pairs(items).items()}
 
 
-def _print_group_buys(result: GroupBuyList) -> None:
+def _print_group_buys(result: schemas.GroupBuyList) -> None:
     rows = []
     for view in result.group_buys:
         closes, yours = output.format_time(view.closes_ms), sum(product.own_pieces for product in view.products) or ""
@@ -176,7 +159,7 @@ def _print_group_buys(result: GroupBuyList) -> None:
     output.print_line(f"{output.pluralize(len(rows), 'group buy')}.")
 
 
-def _print_group_buy(view: GroupBuyView) -> None:
+def _print_group_buy(view: schemas.GroupBuyView) -> None:
     output.print_line(f"{view.title}, from {view.seller.member_name}, organized by {view.organizer.member_name}")
     _print_products(view)
     if view.text:
@@ -197,7 +180,7 @@ def _split_item(text: str) -> tuple[str, int | None]:
     return (sku, int(digits)) if sku and digits.isascii() and digits.isdigit() and len(digits) < 10 else (text, None)
 
 
-def _print_products(view: GroupBuyView) -> None:
+def _print_products(view: schemas.GroupBuyView) -> None:
     rows = [
         (
             row.sku,
@@ -221,12 +204,12 @@ def _print_products(view: GroupBuyView) -> None:
         output.print_line(line)
 
 
-def _format_pieces(view: GroupBuyView, pieces: dict[str, Quantity]) -> str:
+def _format_pieces(view: schemas.GroupBuyView, pieces: dict[str, Quantity]) -> str:
     units = {row.sku: row.unit for row in view.products}
     return ", ".join(f"{count} {units.get(sku) or 'x'} {sku}" for sku, count in pieces.items() if count) or "nothing"
 
 
-def _format_own_share(view: GroupBuyView) -> str:
+def _format_own_share(view: schemas.GroupBuyView) -> str:
     share = view.own_share
     if share is not None and share.total and share.allotted is not None:
         return f"Your share: {_format_pieces(view, share.allotted)}, {share.total.text} ({share.status})."
@@ -234,15 +217,15 @@ def _format_own_share(view: GroupBuyView) -> str:
     return f"Your share: {_format_pieces(view, pieces)}. This is binding."
 
 
-add_operation(group_buy, ListGroupBuys, _print_group_buys)
-add_operation(group_buy, GetGroupBuy, _print_group_buy, "olive")
-add_operation(group_buy, LeaveGroupBuy, "You left the group buy: {result.title}", "olive")
-add_operation(group_buy, CloseGroupBuy, "{result.summary}", "olive")
-add_operation(group_buy, CancelGroupBuy, "{result.summary}", "olive")
-add_operation(group_buy, SendPurchaseOrder, _print_group_buy, "spring")
-add_operation(group_buy, RemoveSupplierList, "Removed the price list.", "'Outside Wholesale'")
+add_operation(group_buy, schemas.ListGroupBuys, _print_group_buys)
+add_operation(group_buy, schemas.GetGroupBuy, _print_group_buy, "olive")
+add_operation(group_buy, schemas.LeaveGroupBuy, "You left the group buy: {result.title}", "olive")
+add_operation(group_buy, schemas.CloseGroupBuy, "{result.summary}", "olive")
+add_operation(group_buy, schemas.CancelGroupBuy, "{result.summary}", "olive")
+add_operation(group_buy, schemas.SendPurchaseOrder, _print_group_buy, "spring")
+add_operation(group_buy, schemas.RemoveSupplierList, "Removed the price list.", "'Outside Wholesale'")
 add_operation(
     group_buy,
-    ListOutsideSuppliers,
+    schemas.ListOutsideSuppliers,
     lambda result: output.print_table(("supplier",), zip(result.names), empty="None yet."),
 )

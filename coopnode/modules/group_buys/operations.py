@@ -21,31 +21,8 @@ from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.group_buys import documents, labels, participation, price_lists, queries, service, suppliers
+from coopnode.modules.group_buys import rpc_schemas as schemas
 from coopnode.modules.group_buys.queries import GroupBuyEntry
-from coopnode.modules.group_buys.rpc_schemas import (
-    MAX_CHOSEN_PRODUCTS,
-    PAGE_SIZE,
-    CancelGroupBuy,
-    CloseGroupBuy,
-    CreatedGroupBuy,
-    CreateGroupBuy,
-    ExportGroupBuy,
-    GetGroupBuy,
-    GroupBuyFile,
-    GroupBuyList,
-    GroupBuyProductDraft,
-    GroupBuyProductView,
-    GroupBuyShareView,
-    GroupBuyView,
-    ImportSupplierList,
-    JoinGroupBuy,
-    LeaveGroupBuy,
-    ListGroupBuys,
-    ListOutsideSuppliers,
-    ReceiveDelivery,
-    RemoveSupplierList,
-    SendPurchaseOrder,
-)
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.durations import DAY_MS
@@ -70,7 +47,7 @@ MAX_OPEN_DAYS = 180
 _STATUS_ORDER = tuple(GroupBuyStatus)
 
 
-def create_group_buy(tx: Transaction, context: NodeContext, request: CreateGroupBuy) -> CreatedGroupBuy:
+def create_group_buy(tx: Transaction, context: NodeContext, request: schemas.CreateGroupBuy) -> schemas.CreatedGroupBuy:
     """Start a group buy for some of another member's listings, or with an outside supplier."""
     context.require_member()
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
@@ -86,8 +63,8 @@ def create_group_buy(tx: Transaction, context: NodeContext, request: CreateGroup
     if not 1 <= request.days <= MAX_OPEN_DAYS:
         raise InvalidInputError("A group buy must stay open for 1 to {limit} days.", limit=MAX_OPEN_DAYS)
     sku_count = len({row.sku for row in request.products})
-    if not (0 if outside else 1) <= sku_count == len(request.products) <= MAX_CHOSEN_PRODUCTS:
-        raise InvalidInputError("Choose 1 to {limit} different products.", limit=MAX_CHOSEN_PRODUCTS)
+    if not (0 if outside else 1) <= sku_count == len(request.products) <= schemas.MAX_CHOSEN_PRODUCTS:
+        raise InvalidInputError("Choose 1 to {limit} different products.", limit=schemas.MAX_CHOSEN_PRODUCTS)
     destination, customer = service.get_own_delivery_details(mailbox)
     address = customers.prepare_customer(mailbox, customer, is_guest=False).shipping_address
     if address is None:
@@ -121,29 +98,35 @@ def create_group_buy(tx: Transaction, context: NodeContext, request: CreateGroup
     stem = slugify(group_buy.title).encode()[:50].decode(errors="ignore")
     key = slugify(stem, (context.env.random_bytes(2) + context.member_id[:4]).hex())
     queries.publish_group_buy(mailbox, key, group_buy)
-    return CreatedGroupBuy(get_publication_status(tx, context), get_group_buy(tx, context, GetGroupBuy(key)))
+    return schemas.CreatedGroupBuy(
+        get_publication_status(tx, context), get_group_buy(tx, context, schemas.GetGroupBuy(key))
+    )
 
 
-def list_group_buys(tx: Transaction, context: NodeContext, request: ListGroupBuys) -> GroupBuyList:
+def list_group_buys(tx: Transaction, context: NodeContext, request: schemas.ListGroupBuys) -> schemas.GroupBuyList:
     """List all members' group buys: open ones first, by closing time."""
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
     entries = sorted(queries.list_known_group_buys(tx, context), key=lambda entry: (entry.organizer, entry.key))
     entries.sort(key=lambda entry: (_STATUS_ORDER.index(entry.group_buy.status), entry.group_buy.closes_ms))
-    return GroupBuyList([_build_view(mailbox, queries.load_products(tx, context, entry), catalog) for entry in entries])
+    return schemas.GroupBuyList(
+        [_build_view(mailbox, queries.load_products(tx, context, entry), catalog) for entry in entries]
+    )
 
 
-def get_group_buy(tx: Transaction, context: NodeContext, request: GetGroupBuy) -> GroupBuyView:
+def get_group_buy(tx: Transaction, context: NodeContext, request: schemas.GetGroupBuy) -> schemas.GroupBuyView:
     """Return a group buy. The organizer also sees the participants."""
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
     entry = _find_group_buy(tx, context, request.group_buy)
     is_offered = entry.group_buy.offers_price_list and entry.group_buy.status is GroupBuyStatus.OPEN
     skus = price_lists.search(mailbox, entry, request.search) if is_offered else []
-    start = max(0, request.page - 1) * PAGE_SIZE
-    view = _build_view(mailbox, entry, catalog, skus[start : start + PAGE_SIZE])
+    start = max(0, request.page - 1) * schemas.PAGE_SIZE
+    view = _build_view(mailbox, entry, catalog, skus[start : start + schemas.PAGE_SIZE])
     if is_offered:
         view.match_count = len(skus)
         if request.search or start:  # otherwise, what has been requested comes first
-            view.products = [product for product in view.products if product.sku in skus[start : start + PAGE_SIZE]]
+            view.products = [
+                product for product in view.products if product.sku in skus[start : start + schemas.PAGE_SIZE]
+            ]
     if view.is_organizer:
         view.supplier_email = (price_lists.get_supplier(mailbox, entry.group_buy.supplier) or {}).get("email", "")
         rows = tx.orders.list_sales_by_cart(entry.checkout_id)
@@ -155,7 +138,7 @@ def get_group_buy(tx: Transaction, context: NodeContext, request: GetGroupBuy) -
     return view
 
 
-def join_group_buy(tx: Transaction, context: NodeContext, request: JoinGroupBuy) -> GroupBuyView:
+def join_group_buy(tx: Transaction, context: NodeContext, request: schemas.JoinGroupBuy) -> schemas.GroupBuyView:
     """Commit to a share of a group buy, or change it."""
     context.require_member()
     mailbox, entry = MessageBox(tx, context), _find_group_buy(tx, context, request.group_buy)
@@ -169,7 +152,7 @@ def join_group_buy(tx: Transaction, context: NodeContext, request: JoinGroupBuy)
     return _reload_view(mailbox, entry)
 
 
-def leave_group_buy(tx: Transaction, context: NodeContext, request: LeaveGroupBuy) -> GroupBuyView:
+def leave_group_buy(tx: Transaction, context: NodeContext, request: schemas.LeaveGroupBuy) -> schemas.GroupBuyView:
     """Withdraw this member's order from a group buy, if its terms allow that."""
     mailbox, entry = MessageBox(tx, context), _find_group_buy(tx, context, request.group_buy, include_inactive=True)
     share = participation.find_own_share(tx, entry)
@@ -179,7 +162,7 @@ def leave_group_buy(tx: Transaction, context: NodeContext, request: LeaveGroupBu
     return _build_view(mailbox, entry, CatalogReader(tx, context))
 
 
-def close_group_buy(tx: Transaction, context: NodeContext, request: CloseGroupBuy) -> GroupBuyView:
+def close_group_buy(tx: Transaction, context: NodeContext, request: schemas.CloseGroupBuy) -> schemas.GroupBuyView:
     """Close one of this member's group buys early and order the goods."""
     mailbox, entry = MessageBox(tx, context), _require_organized(tx, context, request.group_buy, GroupBuyStatus.OPEN)
     if missing := min((row.missing_pieces for row in entry.group_buy.products), default=1):  # would cancel it
@@ -191,7 +174,7 @@ def close_group_buy(tx: Transaction, context: NodeContext, request: CloseGroupBu
     return _reload_view(mailbox, entry)
 
 
-def cancel_group_buy(tx: Transaction, context: NodeContext, request: CancelGroupBuy) -> GroupBuyView:
+def cancel_group_buy(tx: Transaction, context: NodeContext, request: schemas.CancelGroupBuy) -> schemas.GroupBuyView:
     """Cancel one of this member's group buys before the goods are bought."""
     mailbox = MessageBox(tx, context)
     entry = _require_organized(tx, context, request.group_buy, GroupBuyStatus.OPEN, GroupBuyStatus.BUYING)
@@ -201,7 +184,9 @@ def cancel_group_buy(tx: Transaction, context: NodeContext, request: CancelGroup
     return _reload_view(mailbox, entry)
 
 
-def send_purchase_order(tx: Transaction, context: NodeContext, request: SendPurchaseOrder) -> GroupBuyView:
+def send_purchase_order(
+    tx: Transaction, context: NodeContext, request: schemas.SendPurchaseOrder
+) -> schemas.GroupBuyView:
     """Email the purchase order. A person does this, since nobody has checked the members' quantities yet."""
     mailbox, entry = MessageBox(tx, context), _require_purchase(tx, context, request.group_buy)
     seller_automation.require_current_stock(mailbox)
@@ -217,10 +202,10 @@ def send_purchase_order(tx: Transaction, context: NodeContext, request: SendPurc
         email = emails.QueuedEmail(address, language, *texts, purpose=EmailPurpose.BILLING, event_id="purchase_order")
         emails.queue_email(tx, context, email, key=f"purchase order {entry.key}", thread_id=entry.key.encode())
     queries.publish_group_buy(mailbox, entry.key, replace(entry.group_buy, sent_ms=context.env.now_ms()))
-    return get_group_buy(tx, context, GetGroupBuy(entry.key))
+    return get_group_buy(tx, context, schemas.GetGroupBuy(entry.key))
 
 
-def receive_delivery(tx: Transaction, context: NodeContext, request: ReceiveDelivery) -> GroupBuyView:
+def receive_delivery(tx: Transaction, context: NodeContext, request: schemas.ReceiveDelivery) -> schemas.GroupBuyView:
     """Record what an outside supplier has delivered and charged, and quote or amend the shares."""
     mailbox, entry = MessageBox(tx, context), _require_purchase(tx, context, request.group_buy)
     seller_automation.require_current_stock(mailbox)
@@ -228,19 +213,19 @@ def receive_delivery(tx: Transaction, context: NodeContext, request: ReceiveDeli
     service.check_handed_out(mailbox, entry, group_buy)
     queries.publish_group_buy(mailbox, entry.key, group_buy)
     service.advance_group_buy(mailbox, entry.key, group_buy, is_received=True)
-    return get_group_buy(tx, context, GetGroupBuy(entry.key))
+    return get_group_buy(tx, context, schemas.GetGroupBuy(entry.key))
 
 
-def export_group_buy(tx: Transaction, context: NodeContext, request: ExportGroupBuy) -> GroupBuyFile:
+def export_group_buy(tx: Transaction, context: NodeContext, request: schemas.ExportGroupBuy) -> schemas.GroupBuyFile:
     """Render the purchase order or the distribution list."""
     mailbox, entry = MessageBox(tx, context), _find_group_buy(tx, context, request.group_buy)
     if request.document == "order":
         _require_purchase(tx, context, entry.key)
-        return GroupBuyFile(documents.render_order(mailbox, entry.key, entry.group_buy, request.format))
-    view = get_group_buy(tx, context, GetGroupBuy(entry.key))
+        return schemas.GroupBuyFile(documents.render_order(mailbox, entry.key, entry.group_buy, request.format))
+    view = get_group_buy(tx, context, schemas.GetGroupBuy(entry.key))
     if not view.is_organizer or view.status != GroupBuyStatus.BOUGHT:
         raise InvalidInputError("The organizer gets the distribution list once the goods are bought.")
-    return GroupBuyFile(documents.render_distribution(mailbox, entry.group_buy, view, request.format))
+    return schemas.GroupBuyFile(documents.render_distribution(mailbox, entry.group_buy, view, request.format))
 
 
 def _require_purchase(tx: Transaction, context: NodeContext, text: str) -> GroupBuyEntry:
@@ -288,7 +273,7 @@ def _find_group_buy(
 def _build_product(
     mailbox: MessageBox,
     seller: SellerTerms | str,
-    draft: GroupBuyProductDraft,
+    draft: schemas.GroupBuyProductDraft,
     destination: RequestBody,
     freight_bp: int,
 ) -> GroupBuyProduct:
@@ -344,7 +329,7 @@ def _get_fee_bp(context: NodeContext) -> int:
     return get_int_parameter(context.require_membership().roster.policy, "fee_bp")
 
 
-def _reload_view(mailbox: MessageBox, entry: GroupBuyEntry) -> GroupBuyView:
+def _reload_view(mailbox: MessageBox, entry: GroupBuyEntry) -> schemas.GroupBuyView:
     if entry.organizer == mailbox.context.member_id:
         saved = queries.get_own_group_buy(mailbox.tx, mailbox.context, entry.key)
         entry = replace(entry, group_buy=saved or entry.group_buy)
@@ -353,7 +338,7 @@ def _reload_view(mailbox: MessageBox, entry: GroupBuyEntry) -> GroupBuyView:
 
 def _build_view(
     mailbox: MessageBox, entry: GroupBuyEntry, catalog: CatalogReader, skus: Sequence[str] = ()
-) -> GroupBuyView:
+) -> schemas.GroupBuyView:
     group_buy, own_member_id = entry.group_buy, mailbox.context.member_id
     supplier, is_organizer = catalog.get_named_member(group_buy.seller), entry.organizer == own_member_id
     row = None if is_organizer else participation.find_own_share(mailbox.tx, entry)
@@ -362,7 +347,7 @@ def _build_view(
     pieces |= share.pieces if share else {}
     if group_buy.supplier:
         supplier = NamedMember("", group_buy.supplier)
-    return GroupBuyView(
+    return schemas.GroupBuyView(
         key=entry.key,
         title=group_buy.title,
         text=group_buy.text,
@@ -373,7 +358,7 @@ def _build_view(
         cancel_reason=group_buy.cancel_reason,
         summary=labels.describe_group_buy(group_buy, supplier.member_name),
         products=[
-            GroupBuyProductView(
+            schemas.GroupBuyProductView(
                 sku=product.sku,
                 title=product.title,
                 max_piece_price=PriceSchema.from_minor(product.max_piece_price_minor, group_buy.currency),
@@ -407,13 +392,13 @@ def _build_view(
 
 def _build_share_view(
     mailbox: MessageBox, entry: GroupBuyEntry, row: OrderRow, participant: NamedMember
-) -> GroupBuyShareView:
+) -> schemas.GroupBuyShareView:
     order = order_operations.load_order(mailbox, row.thread_id)
     latest, has_ended = queries.list_requests(order)[-1], order.status in (OrderStatus.REJECTED, OrderStatus.CANCELED)
     allotted = {} if has_ended else service.get_allotted(order)
     is_quoted = order.status is OrderStatus.QUOTED  # the order's own total still lacks the shipping
     total_minor = compute_quote_total(order.quote, 0).total_minor if order.quote and is_quoted else row.total_minor
-    return GroupBuyShareView(
+    return schemas.GroupBuyShareView(
         member=participant.member,
         member_name=participant.member_name,
         order=row.thread_id.hex(),
@@ -426,17 +411,17 @@ def _build_share_view(
 
 
 OPERATIONS = (
-    mutation(CreateGroupBuy, create_group_buy),
-    query(ListGroupBuys, list_group_buys),
-    query(GetGroupBuy, get_group_buy),
-    mutation(JoinGroupBuy, join_group_buy),
-    mutation(LeaveGroupBuy, leave_group_buy),
-    mutation(CloseGroupBuy, close_group_buy),
-    mutation(CancelGroupBuy, cancel_group_buy),
-    query(ListOutsideSuppliers, suppliers.list_suppliers),
-    mutation(ImportSupplierList, suppliers.import_price_list),
-    mutation(RemoveSupplierList, suppliers.remove_price_list),
-    mutation(SendPurchaseOrder, send_purchase_order),
-    mutation(ReceiveDelivery, receive_delivery),
-    query(ExportGroupBuy, export_group_buy),
+    mutation(schemas.CreateGroupBuy, create_group_buy),
+    query(schemas.ListGroupBuys, list_group_buys),
+    query(schemas.GetGroupBuy, get_group_buy),
+    mutation(schemas.JoinGroupBuy, join_group_buy),
+    mutation(schemas.LeaveGroupBuy, leave_group_buy),
+    mutation(schemas.CloseGroupBuy, close_group_buy),
+    mutation(schemas.CancelGroupBuy, cancel_group_buy),
+    query(schemas.ListOutsideSuppliers, suppliers.list_suppliers),
+    mutation(schemas.ImportSupplierList, suppliers.import_price_list),
+    mutation(schemas.RemoveSupplierList, suppliers.remove_price_list),
+    mutation(schemas.SendPurchaseOrder, send_purchase_order),
+    mutation(schemas.ReceiveDelivery, receive_delivery),
+    query(schemas.ExportGroupBuy, export_group_buy),
 )

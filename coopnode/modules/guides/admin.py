@@ -13,17 +13,7 @@ from coopnode.common import i18n
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.modules.guides import brands
-from coopnode.modules.guides.rpc_schemas import (
-    GetGuide,
-    GrantBrandLicense,
-    ListBrands,
-    ListGuides,
-    RemoveBrand,
-    RemoveGuide,
-    RevokeBrandLicense,
-    SetBrand,
-    SetGuide,
-)
+from coopnode.modules.guides import rpc_schemas as schemas
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
@@ -46,11 +36,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """List the co-op's guides, with a form to add one or to edit the one given by `name` and `language`."""
         name, language = request.query.get("name", ""), request.query.get("language", i18n.get_locale())
         if name and not form:
-            guide = await admin.execute(request, GetGuide(name, language))
+            guide = await admin.execute(request, schemas.GetGuide(name, language))
             stored = {"title": guide.title, "text": guide.text, "name": guide.name, "language": guide.language}
             stored |= {"members_only": "1"} if guide.members_only else {}
             form = stored | base_version_fields(guide.language, guide.updated_at_ms)
-        guide_list = await admin.execute(request, ListGuides(i18n.get_locale()))
+        guide_list = await admin.execute(request, schemas.ListGuides(i18n.get_locale()))
         return {
             "guides": guide_list.guides,
             "is_editor": guide_list.is_editor,
@@ -64,7 +54,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         fields = {name: form.get(name, "").replace("\r\n", "\n") for name in TEXT_FIELDS}
         base_ms = form.get("base_version_ms", "")
         has_base = re.fullmatch("[0-9]{1,16}", base_ms) and form.get("base_language") == fields["language"]
-        guide = SetGuide(**fields, members_only="members_only" in form, base_version_ms=int(base_ms) if has_base else 0)
+        guide = schemas.SetGuide(
+            **fields, members_only="members_only" in form, base_version_ms=int(base_ms) if has_base else 0
+        )
         try:
             saved = await admin.execute(request, guide)
         except NodeError as error:
@@ -76,15 +68,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def get_latest_version_ms(request: web.Request, name: str, language: str) -> int:
         try:
-            guide = await admin.execute(request, GetGuide(name, language))
+            guide = await admin.execute(request, schemas.GetGuide(name, language))
         except NotFoundError:
             return 0
         return guide.updated_at_ms if guide.language == language else 0
 
     page = AdminPage(admin, PATH, "admin/guide_editor.html", load)
-    yield page.route(SetGuide)
-    yield page.action("/remove", RemoveGuide, REMOVED, refill=False)
-    yield admin.form_route(PATH, save_guide, SetGuide)
+    yield page.route(schemas.SetGuide)
+    yield page.action("/remove", schemas.RemoveGuide, REMOVED, refill=False)
+    yield admin.form_route(PATH, save_guide, schemas.SetGuide)
     yield from _create_brand_routes(admin)
 
 
@@ -99,7 +91,7 @@ def _create_brand_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load(request: web.Request, form: Form) -> PageValues:
         """List the brands and their licenses. A steward can add a brand or edit the one given by `brand`."""
-        views = (await admin.execute(request, ListBrands())).brands
+        views = (await admin.execute(request, schemas.ListBrands())).brands
         if not form:
             edited = next((view for view in views if view.key == request.query.get("brand")), None)
             form = {} if edited is None else {name: getattr(edited, name) for name in BRAND_FIELDS}
@@ -115,8 +107,8 @@ def _create_brand_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return build
 
     page = AdminPage(admin, "/admin/brands", "admin/brands.html", load)
-    yield page.route(ListBrands)
-    yield page.action("/save", SetBrand, SAVED)
-    yield page.action("/remove", RemoveBrand, SAVED)
-    yield page.action("/grant", GrantBrandLicense, SAVED)
-    yield page.action("/revoke", RevokeBrandLicense, SAVED)
+    yield page.route(schemas.ListBrands)
+    yield page.action("/save", schemas.SetBrand, SAVED)
+    yield page.action("/remove", schemas.RemoveBrand, SAVED)
+    yield page.action("/grant", schemas.GrantBrandLicense, SAVED)
+    yield page.action("/revoke", schemas.RevokeBrandLicense, SAVED)

@@ -14,21 +14,7 @@ from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import LANGUAGE
 from coopnode.common.errors import InvalidInputError
-from coopnode.modules.guides.rpc_schemas import (
-    BrandLicense,
-    BrandList,
-    GetGuide,
-    GrantBrandLicense,
-    GuideList,
-    GuideView,
-    ListBrands,
-    ListGuides,
-    RemoveBrand,
-    RemoveGuide,
-    RevokeBrandLicense,
-    SetBrand,
-    SetGuide,
-)
+from coopnode.modules.guides import rpc_schemas as schemas
 
 
 @click.group()
@@ -37,7 +23,7 @@ def guide() -> None:
     """Read co-op guides, or write them as an elected editor."""
 
 
-def _print_guide(result: GuideView) -> None:
+def _print_guide(result: schemas.GuideView) -> None:
     output.print_line(f"# {result.title}")
     output.print_line()
     output.print_line(result.text, multiline=True)
@@ -73,11 +59,11 @@ def set_guide(state: CliContext, /, file: Path, *, title: str, name: str, **fiel
     if not title:
         raise InvalidInputError("The guide needs a title. Use --title, or a first line such as '# Opening a shop'.")
     slug = name or ("" if is_stdin else file.stem)
-    result = state.execute_and_broadcast(SetGuide(title=title, text=text, name=slug, **fields))
+    result = state.execute_and_broadcast(schemas.SetGuide(title=title, text=text, name=slug, **fields))
     output.print_published(result, f"Published at /guides/{result.name}.")
 
 
-def _print_guides(result: GuideList) -> None:
+def _print_guides(result: schemas.GuideList) -> None:
     rows = [
         (
             entry.name,
@@ -97,9 +83,9 @@ def _print_guides(result: GuideList) -> None:
     )
 
 
-add_operation(guide, ListGuides, _print_guides, "--language de")
-add_operation(guide, RemoveGuide, "Removed '{name}'.", "opening-a-shop", broadcast=True)
-add_operation(guide, GetGuide, _print_guide, "opening-a-shop", "opening-a-shop --version 1")
+add_operation(guide, schemas.ListGuides, _print_guides, "--language de")
+add_operation(guide, schemas.RemoveGuide, "Removed '{name}'.", "opening-a-shop", broadcast=True)
+add_operation(guide, schemas.GetGuide, _print_guide, "opening-a-shop", "opening-a-shop --version 1")
 
 
 # The `coopnode brand` commands: co-op brands and their licenses.
@@ -114,7 +100,7 @@ def brand() -> None:
     """
 
 
-def _print_brands(result: BrandList) -> None:
+def _print_brands(result: schemas.BrandList) -> None:
     for entry in result.brands:
         output.print_line(entry.name)
         output.print_table(
@@ -127,7 +113,7 @@ def _print_brands(result: BrandList) -> None:
         )
 
 
-def _format_scope(grant: BrandLicense) -> str:
+def _format_scope(grant: schemas.BrandLicense) -> str:
     parts = [" > ".join(grant.category), grant.tag, ", ".join(grant.skus)]
     if grant.until_ms:
         day = datetime.fromtimestamp(grant.until_ms / 1_000, UTC).strftime("%Y-%m-%d")
@@ -135,25 +121,25 @@ def _format_scope(grant: BrandLicense) -> str:
     return ", ".join(filter(None, parts)) or "everything"
 
 
-add_operation(brand, ListBrands, _print_brands)
+add_operation(brand, schemas.ListBrands, _print_brands)
 add_operation(
     brand,
-    SetBrand,
+    schemas.SetBrand,
     "Saved brand '{name}'.",
     "'Valley Bread' --description 'Baked here, from grain grown here' --guide valley-bread",
     broadcast=True,
 )
-add_operation(brand, RemoveBrand, "Removed '{brand}'.", "'Valley Bread'", broadcast=True)
+add_operation(brand, schemas.RemoveBrand, "Removed '{brand}'.", "'Valley Bread'", broadcast=True)
 add_operation(
     brand,
-    GrantBrandLicense,
+    schemas.GrantBrandLicense,
     "Licensed '{brand}' to {member}.",
     "'Valley Bread' 'The Mill' --category 'Food > Bread' --until 2027-12-31",
     broadcast=True,
 )
 add_operation(
     brand,
-    RevokeBrandLicense,
+    schemas.RevokeBrandLicense,
     "Revoked the license of {member} for '{brand}'.",
     "'Valley Bread' 'The Mill'",
     broadcast=True,

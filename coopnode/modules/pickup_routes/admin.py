@@ -8,13 +8,7 @@ from aiohttp import web
 
 from coopnode.common import money
 from coopnode.common.errors import parsing_input
-from coopnode.modules.pickup_routes.rpc_schemas import (
-    ListPickupRoutes,
-    ListRouteDeliveries,
-    PickupRouteTermsView,
-    RemovePickupRoute,
-    SetPickupRoute,
-)
+from coopnode.modules.pickup_routes import rpc_schemas as schemas
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import format_form
 from coopnode.web.admin.pages import AdminPage, PageValues
@@ -29,7 +23,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load(request: web.Request, form: Form) -> PageValues:
         """List the pickup routes, with a form to add one or to edit the one given by `name`."""
-        routes = (await admin.execute(request, ListPickupRoutes())).pickup_routes
+        routes = (await admin.execute(request, schemas.ListPickupRoutes())).pickup_routes
         if not form:
             edited = next((route for route in routes if route.name == request.query.get("name")), None)
             form = {"currency": admin.node.context.config.currency} if edited is None else _to_form_values(edited)
@@ -37,22 +31,22 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def show_deliveries(request: web.Request) -> web.StreamResponse:
         """List the open consolidated deliveries with their stops."""
-        orders = (await admin.execute(request, ListRouteDeliveries())).orders
+        orders = (await admin.execute(request, schemas.ListRouteDeliveries())).orders
         return await admin.render_page(request, "admin/route_deliveries.html", {"deliveries": orders})
 
-    yield admin.page_route(f"{PATH}/deliveries", show_deliveries, ListRouteDeliveries)
-    page = AdminPage(admin, PATH, "admin/pickup_routes.html", load, inputs=SetPickupRoute)
-    yield page.route(ListPickupRoutes)
-    yield page.button("/remove", RemovePickupRoute, REMOVED)
-    yield page.action("", SetPickupRoute, SAVED, _parse_form)
+    yield admin.page_route(f"{PATH}/deliveries", show_deliveries, schemas.ListRouteDeliveries)
+    page = AdminPage(admin, PATH, "admin/pickup_routes.html", load, inputs=schemas.SetPickupRoute)
+    yield page.route(schemas.ListPickupRoutes)
+    yield page.button("/remove", schemas.RemovePickupRoute, REMOVED)
+    yield page.action("", schemas.SetPickupRoute, SAVED, _parse_form)
 
 
-def _to_form_values(route: PickupRouteTermsView) -> Form:
+def _to_form_values(route: schemas.PickupRouteTermsView) -> Form:
     days = dict(zip(("min_days", "max_days"), map(str, route.days or ()), strict=False))
-    return {**format_form(SetPickupRoute, route), **days, "countries": " ".join(route.countries)}
+    return {**format_form(schemas.SetPickupRoute, route), **days, "countries": " ".join(route.countries)}
 
 
-def _parse_form(form: Form) -> SetPickupRoute:
+def _parse_form(form: Form) -> schemas.SetPickupRoute:
     with parsing_input("tax"):  # a tax rate can have more decimals than other percentages
         tax_bp = round(money.parse_tax_rate(form["tax"])) if form.get("tax", "").strip() else None
-    return parse_terms(SetPickupRoute, form, tax_bp=tax_bp)
+    return parse_terms(schemas.SetPickupRoute, form, tax_bp=tax_bp)

@@ -9,15 +9,7 @@ from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation, refuse_dropped_settings, replace_option
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.money import format_minor, parse_price_input
-from coopnode.modules.pickup_routes.rpc_schemas import (
-    ListPickupRoutes,
-    ListRouteDeliveries,
-    PickupRouteList,
-    PickupRouteTermsView,
-    RemovePickupRoute,
-    RouteDeliveryList,
-    SetPickupRoute,
-)
+from coopnode.modules.pickup_routes import rpc_schemas as schemas
 
 METERS_PER_KM = GRAMS_PER_KG = 1_000
 
@@ -61,7 +53,7 @@ def set_pickup_route(
     It is offered to buyers when it costs less than separate deliveries.
     """
     currency = currency or state.load_config().currency
-    request = SetPickupRoute(
+    request = schemas.SetPickupRoute(
         name=name,
         fee_minor=parse_price_input(fee, currency),
         currency=currency,
@@ -72,12 +64,12 @@ def set_pickup_route(
         tax_bp=None if tax is None else round(tax * 100),
     )
     if not replace:
-        refuse_dropped_settings(request, state.execute(ListPickupRoutes()).pickup_routes)
+        refuse_dropped_settings(request, state.execute(schemas.ListPickupRoutes()).pickup_routes)
     message = f"Saved pickup route '{name}'. It is offered to buyers when it saves them money."
     output.print_published(state.execute(request), message)
 
 
-def _print_deliveries(result: RouteDeliveryList) -> None:
+def _print_deliveries(result: schemas.RouteDeliveryList) -> None:
     rows = (
         (order.number, stop.member_name, stop.number, stop.status, ", ".join(f"{n} x {t}" for t, n in stop.goods))
         for order in result.orders
@@ -87,7 +79,7 @@ def _print_deliveries(result: RouteDeliveryList) -> None:
     output.print_table(("delivery", "seller", "order", "status", "goods"), rows, empty=empty)
 
 
-def _print_pickup_routes(result: PickupRouteList) -> None:
+def _print_pickup_routes(result: schemas.PickupRouteList) -> None:
     output.print_table(
         ("name", ">per route", ">per stop", ">per km", "range", "load"),
         map(_format_row, result.pickup_routes),
@@ -96,13 +88,13 @@ def _print_pickup_routes(result: PickupRouteList) -> None:
     output.print_publication_status(result.publication)
 
 
-def _format_row(route: PickupRouteTermsView) -> tuple[str, ...]:
+def _format_row(route: schemas.PickupRouteTermsView) -> tuple[str, ...]:
     fees = (format_minor(fee, route.currency) for fee in (route.fee_minor, route.per_stop_minor, route.per_km_minor))
     radius = "" if route.within_m is None else f"within {route.within_m / METERS_PER_KM:g} km"
     load = "" if route.max_weight_g is None else f"{route.max_weight_g / GRAMS_PER_KG:g} kg"
     return route.name, *fees, radius, load
 
 
-add_operation(pickup_route, ListPickupRoutes, _print_pickup_routes)
-add_operation(pickup_route, ListRouteDeliveries, _print_deliveries)
-add_operation(pickup_route, RemovePickupRoute, "Removed '{name}'.", "'cargo bike'")
+add_operation(pickup_route, schemas.ListPickupRoutes, _print_pickup_routes)
+add_operation(pickup_route, schemas.ListRouteDeliveries, _print_deliveries)
+add_operation(pickup_route, schemas.RemovePickupRoute, "Removed '{name}'.", "'cargo bike'")

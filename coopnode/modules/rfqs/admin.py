@@ -15,16 +15,7 @@ from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.modules.goal_rooms.rpc_schemas import CreateRoom
 from coopnode.modules.rfqs import forms, operations, service
-from coopnode.modules.rfqs.rpc_schemas import (
-    AcceptRfqResponses,
-    AddRfq,
-    CloseRfq,
-    ListRfqResponses,
-    QuoteRfq,
-    RemoveRfq,
-    RespondToRfq,
-    SendRfq,
-)
+from coopnode.modules.rfqs import rpc_schemas as schemas
 from coopnode.modules.rfqs.service import MEMBER_ACCOUNT
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.cart.pricing_inputs import SellerTerms
@@ -50,11 +41,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         room = await admin.execute(request, CreateRoom(form.get("title", ""), [form.get("member", "")], goal))
         return see_other(f"{ROOMS_PATH}/{room.room}")
 
-    yield AdminPage(admin, PATH, "admin/rfq_responses.html", ListRfqResponses).route(ListRfqResponses)
-    yield operation_route(admin, PATH, AddRfq, "/rfqs", flash("rfq_published", "Published to all members."))
-    yield operation_route(admin, f"{PATH}/remove", RemoveRfq, "/rfqs", REMOVED)
-    yield operation_route(admin, f"{PATH}/respond", RespondToRfq, "/rfqs", _RESPONSE_SENT)
-    yield operation_route(admin, f"{PATH}/accept", AcceptRfqResponses, ROOMS_PATH + "/{result.room}")
+    yield AdminPage(admin, PATH, "admin/rfq_responses.html", schemas.ListRfqResponses).route(schemas.ListRfqResponses)
+    yield operation_route(admin, PATH, schemas.AddRfq, "/rfqs", flash("rfq_published", "Published to all members."))
+    yield operation_route(admin, f"{PATH}/remove", schemas.RemoveRfq, "/rfqs", REMOVED)
+    yield operation_route(admin, f"{PATH}/respond", schemas.RespondToRfq, "/rfqs", _RESPONSE_SENT)
+    yield operation_route(admin, f"{PATH}/accept", schemas.AcceptRfqResponses, ROOMS_PATH + "/{result.room}")
     yield admin.form_route(f"{PATH}/help", request_help, CreateRoom)
     yield from _create_buyer_routes(admin)
     yield from _create_seller_routes(admin)
@@ -76,9 +67,9 @@ def _create_buyer_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     page = AdminPage(admin, QUOTES_PATH, "admin/rfq_quotes.html", load)
     yield page.route(Permission.PURCHASING_READ)
     yield admin.page_route(f"{QUOTES_PATH}/{{id}}", page.render, Permission.PURCHASING_READ)
-    send_rfq = create_handler(admin, SendRfq, QUOTES_PATH + "/{result.id}", parse=forms.parse_request)
+    send_rfq = create_handler(admin, schemas.SendRfq, QUOTES_PATH + "/{result.id}", parse=forms.parse_request)
     yield admin.form_route(f"{PATH}/send", page.catch(send_rfq), Permission.PURCHASING_WRITE)
-    yield operation_route(admin, f"{PATH}/close", CloseRfq, QUOTES_PATH)
+    yield operation_route(admin, f"{PATH}/close", schemas.CloseRfq, QUOTES_PATH)
 
 
 def _create_seller_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -101,4 +92,4 @@ def _create_seller_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     page = AdminPage(admin, ANSWER_PATH, "admin/rfq_answer.html", load)
     yield page.route(Permission.CUSTOMER_PRICES_WRITE)
-    yield page.action("", QuoteRfq, parse=forms.parse_answer, to="/admin/orders/{result.id}?side=seller")
+    yield page.action("", schemas.QuoteRfq, parse=forms.parse_answer, to="/admin/orders/{result.id}?side=seller")

@@ -10,23 +10,7 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.modules.goal_rooms.schemas import RoomResponse
-from coopnode.modules.rfqs.rpc_schemas import (
-    AcceptRfqResponses,
-    AddRfq,
-    CloseRfq,
-    ListRfqQuotes,
-    ListRfqResponses,
-    ListRfqs,
-    OpenRfqList,
-    QuotedItemInput,
-    QuoteRfq,
-    RemoveRfq,
-    RespondToRfq,
-    RfqQuoteList,
-    RfqResponseList,
-    RfqView,
-    SendRfq,
-)
+from coopnode.modules.rfqs import rpc_schemas as schemas
 from coopnode.modules.rfqs.schemas import RfqSchema
 
 SHORT_ID_LENGTH = 12
@@ -38,7 +22,7 @@ def rfq() -> None:
     """Post and respond to requests for quotation."""
 
 
-def _print_requests(response: OpenRfqList) -> None:
+def _print_requests(response: schemas.OpenRfqList) -> None:
     for kind, heading in (("", ""), ("help", "Help wanted:"), ("offer", "Help offered:")):
         rows = [_format_rfq_row(request) for request in response.rfqs if request.kind == kind]
         if rows:
@@ -73,7 +57,7 @@ def _print_room(room: RoomResponse) -> None:
 @click.option("--days", default=7, show_default=True, type=click.IntRange(1, 365), help="Days to answer.")
 def send_request(state: CliContext, /, **fields: Any) -> None:
     """Ask MEMBERS for prices, without telling them who else is asked."""
-    _print_rfq(state.execute(SendRfq(**fields)))
+    _print_rfq(state.execute(schemas.SendRfq(**fields)))
 
 
 @add_command(rfq, "quote", "7c1f9a02 --line 1 rye-25kg 8 21.50 --shipping 0")
@@ -99,15 +83,15 @@ def quote_request(
     Decline it with `coopnode order reject`.
     """
     items = [
-        QuotedItemInput(item, "", price, quantity, sku[:-1])
+        schemas.QuotedItemInput(item, "", price, quantity, sku[:-1])
         if sku.endswith("%")
-        else QuotedItemInput(item, sku, price, quantity)
+        else schemas.QuotedItemInput(item, sku, price, quantity)
         for item, sku, quantity, price in lines
     ]
-    _print_rfq(state.execute(QuoteRfq(lines=items, shipping_fee=shipping, **fields)))
+    _print_rfq(state.execute(schemas.QuoteRfq(lines=items, shipping_fee=shipping, **fields)))
 
 
-def _print_responses(result: RfqResponseList) -> None:
+def _print_responses(result: schemas.RfqResponseList) -> None:
     for heading, responses in (("Received:", result.received), ("Sent:", result.sent)):
         if responses:
             output.print_line(heading)
@@ -122,14 +106,14 @@ def _print_responses(result: RfqResponseList) -> None:
     output.print_line(f"{output.pluralize(len(result.received), 'response')} to your requests.")
 
 
-def _print_quotes(result: RfqQuoteList) -> None:
+def _print_quotes(result: schemas.RfqQuoteList) -> None:
     for heading, views in (("sent", result.sent), ("received", result.received)):
         output.print_line(f"{output.pluralize(len(views), 'request')} {heading}.")
         for view in views:
             _print_rfq(view)
 
 
-def _print_rfq(view: RfqView) -> None:
+def _print_rfq(view: schemas.RfqView) -> None:
     output.exit_if_json(view)
     quotes, rows = [answer.quote for answer in view.answers], []
     for index, text in enumerate(view.items):
@@ -144,7 +128,7 @@ def _print_rfq(view: RfqView) -> None:
 
 add_operation(
     rfq,
-    AddRfq,
+    schemas.AddRfq,
     "Posted request: {result.title}",
     "'200 kg rye'",
     "'less energy' --purpose 'Halve the bill of our ovens' --budget '12000 EUR' --location Basel",
@@ -152,14 +136,14 @@ add_operation(
 )
 add_operation(
     rfq,
-    RespondToRfq,
+    schemas.RespondToRfq,
     "Response sent to {result.member_name}: {result.title}",
     "bakery 'less energy' --text 'Let us look at your ovens first.' --kind goal",
     "mill rye --text 'From Monday on.' --sku rye-25kg",
 )
-add_operation(rfq, ListRfqs, _print_requests)
-add_operation(rfq, AcceptRfqResponses, _print_room, "solar", "7c1f9a02 heat --title 'Less energy'")
-add_operation(rfq, RemoveRfq, "Withdrew request: {rfq}", "rye")
-add_operation(rfq, ListRfqResponses, _print_responses)
-add_operation(rfq, ListRfqQuotes, _print_quotes)
-add_operation(rfq, CloseRfq, _print_rfq, "5d41402abc4b2a76b9719d911017c592")
+add_operation(rfq, schemas.ListRfqs, _print_requests)
+add_operation(rfq, schemas.AcceptRfqResponses, _print_room, "solar", "7c1f9a02 heat --title 'Less energy'")
+add_operation(rfq, schemas.RemoveRfq, "Withdrew request: {rfq}", "rye")
+add_operation(rfq, schemas.ListRfqResponses, _print_responses)
+add_operation(rfq, schemas.ListRfqQuotes, _print_quotes)
+add_operation(rfq, schemas.CloseRfq, _print_rfq, "5d41402abc4b2a76b9719d911017c592")

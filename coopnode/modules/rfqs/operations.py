@@ -15,23 +15,7 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.rfqs import postings, responses, service
-from coopnode.modules.rfqs.rpc_schemas import (
-    AcceptRfqResponses,
-    AddRfq,
-    CloseRfq,
-    ListRfqQuotes,
-    ListRfqResponses,
-    ListRfqs,
-    OpenRfqList,
-    PostedRfq,
-    QuotedItemInput,
-    QuoteRfq,
-    RemoveRfq,
-    RespondToRfq,
-    RfqQuoteList,
-    RfqView,
-    SendRfq,
-)
+from coopnode.modules.rfqs import rpc_schemas as schemas
 from coopnode.modules.rfqs.service import MEMBER_ACCOUNT
 from coopnode.modules.shopping.parser import parse
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -51,7 +35,7 @@ from coopnode.storage.tables.orders import OrderFilter, OrderRow
 MAX_RFQ_DAYS, MAX_SCANNED_QUOTES = 366, 500
 
 
-def add_rfq(tx: Transaction, context: NodeContext, request: AddRfq) -> PostedRfq:
+def add_rfq(tx: Transaction, context: NodeContext, request: schemas.AddRfq) -> schemas.PostedRfq:
     """Publish a request for quotation, replacing this member's earlier one with the same title."""
     line = parse.parse_line(request.item)
     if line is None or not (line.words or line.code):
@@ -73,10 +57,10 @@ def add_rfq(tx: Transaction, context: NodeContext, request: AddRfq) -> PostedRfq
         fields |= {"quantity_milli": line.quantity.milli, "unit": line.quantity.unit}
     key = postings.derive_rfq_key(title)
     own_records.publish_records(tx, context, [(RFQ, key, fields)])
-    return PostedRfq(get_publication_status(tx, context), key.decode(), title)
+    return schemas.PostedRfq(get_publication_status(tx, context), key.decode(), title)
 
 
-def remove_rfq(tx: Transaction, context: NodeContext, request: RemoveRfq) -> PublishResult:
+def remove_rfq(tx: Transaction, context: NodeContext, request: schemas.RemoveRfq) -> PublishResult:
     """Withdraw a request for quotation by its key or title."""
     for key in (request.rfq.encode(), postings.derive_rfq_key(request.rfq)):
         if own_records.get_own_record(tx, context, RFQ, key):
@@ -85,13 +69,13 @@ def remove_rfq(tx: Transaction, context: NodeContext, request: RemoveRfq) -> Pub
     raise NotFoundError("You have no request for '{title}'.", title=request.rfq)
 
 
-def list_rfqs(tx: Transaction, context: NodeContext, request: ListRfqs) -> OpenRfqList:
+def list_rfqs(tx: Transaction, context: NodeContext, request: schemas.ListRfqs) -> schemas.OpenRfqList:
     """Return all members' requests for quotation, newest first."""
     rfqs = postings.list_rfqs(tx, context, CatalogReader(tx, context))
-    return OpenRfqList([postings.serialize_rfq(rfq, context.env.now_ms()) for rfq in rfqs])
+    return schemas.OpenRfqList([postings.serialize_rfq(rfq, context.env.now_ms()) for rfq in rfqs])
 
 
-def send_rfq(tx: Transaction, context: NodeContext, request: SendRfq) -> RfqView:
+def send_rfq(tx: Transaction, context: NodeContext, request: schemas.SendRfq) -> schemas.RfqView:
     """Send an RFQ in this member's name."""
     mailbox, sellers = MessageBox(tx, context), [resolve_current_member(tx, context, name) for name in request.members]
     customer = {"shipping_address": msgspec.to_builtins(request.shipping_address)} if request.shipping_address else {}
@@ -99,14 +83,14 @@ def send_rfq(tx: Transaction, context: NodeContext, request: SendRfq) -> RfqView
     return service.load_rfq(mailbox, MEMBER_ACCOUNT, rfq_id.hex())
 
 
-def close_rfq(tx: Transaction, context: NodeContext, request: CloseRfq) -> RfqView:
+def close_rfq(tx: Transaction, context: NodeContext, request: schemas.CloseRfq) -> schemas.RfqView:
     """Close one of this member's RFQs."""
     mailbox = MessageBox(tx, context)
     service.close_rfq(mailbox, MEMBER_ACCOUNT, request.rfq)
     return service.load_rfq(mailbox, MEMBER_ACCOUNT, request.rfq)
 
 
-def list_quotes(tx: Transaction, context: NodeContext, _request: ListRfqQuotes) -> RfqQuoteList:
+def list_quotes(tx: Transaction, context: NodeContext, _request: schemas.ListRfqQuotes) -> schemas.RfqQuoteList:
     """Return the RFQs that this member has sent, and the open ones that it has received."""
     mailbox, received = MessageBox(tx, context), []
     for status in service.OPEN_STATUSES:
@@ -114,7 +98,7 @@ def list_quotes(tx: Transaction, context: NodeContext, _request: ListRfqQuotes) 
             is_candidate = status is OrderStatus.REQUESTED or tx.offers.find_answer(row.thread_id) is not None
             if is_candidate and "rfq" in (order_operations.load_order(mailbox, row.thread_id).request or {}):
                 received.append(service.build_view(mailbox, row.thread_id, [row]))
-    return RfqQuoteList(service.list_rfqs(mailbox, MEMBER_ACCOUNT), received)
+    return schemas.RfqQuoteList(service.list_rfqs(mailbox, MEMBER_ACCOUNT), received)
 
 
 def find_received(mailbox: MessageBox, reference: str) -> tuple[OrderRow, OrderState]:
@@ -126,7 +110,7 @@ def find_received(mailbox: MessageBox, reference: str) -> tuple[OrderRow, OrderS
     return row, order
 
 
-def quote_rfq(tx: Transaction, context: NodeContext, request: QuoteRfq) -> RfqView:
+def quote_rfq(tx: Transaction, context: NodeContext, request: schemas.QuoteRfq) -> schemas.RfqView:
     """Answer an RFQ with an offer, and withdraw any earlier one."""
     mailbox, terms = MessageBox(tx, context), SellerTerms(tx, context, context.member_id)
     row, order = find_received(mailbox, request.order)
@@ -164,7 +148,7 @@ def quote_rfq(tx: Transaction, context: NodeContext, request: QuoteRfq) -> RfqVi
     return service.build_view(mailbox, row.thread_id, [row])
 
 
-def _parse_line(order: OrderState, line: QuotedItemInput, currency: str) -> OfferItem:
+def _parse_line(order: OrderState, line: schemas.QuotedItemInput, currency: str) -> OfferItem:
     request = order.request or {}
     requested = list(zip(request["items"], request["rfq"]["descriptions"], strict=False))
     if not 0 < line.item <= len(requested):
@@ -181,14 +165,14 @@ def _parse_line(order: OrderState, line: QuotedItemInput, currency: str) -> Offe
 
 
 OPERATIONS = (
-    mutation(AddRfq, add_rfq),
-    mutation(RemoveRfq, remove_rfq),
-    query(ListRfqs, list_rfqs),
-    mutation(RespondToRfq, responses.respond_to_rfq),
-    query(ListRfqResponses, responses.list_rfq_responses),
-    mutation(AcceptRfqResponses, responses.accept_rfq_responses),
-    mutation(SendRfq, send_rfq),
-    query(ListRfqQuotes, list_quotes),
-    mutation(QuoteRfq, quote_rfq),
-    mutation(CloseRfq, close_rfq),
+    mutation(schemas.AddRfq, add_rfq),
+    mutation(schemas.RemoveRfq, remove_rfq),
+    query(schemas.ListRfqs, list_rfqs),
+    mutation(schemas.RespondToRfq, responses.respond_to_rfq),
+    query(schemas.ListRfqResponses, responses.list_rfq_responses),
+    mutation(schemas.AcceptRfqResponses, responses.accept_rfq_responses),
+    mutation(schemas.SendRfq, send_rfq),
+    query(schemas.ListRfqQuotes, list_quotes),
+    mutation(schemas.QuoteRfq, quote_rfq),
+    mutation(schemas.CloseRfq, close_rfq),
 )

@@ -5,14 +5,7 @@ from __future__ import annotations
 from typing import Annotated
 
 from coopnode.catalog.schemas import PriceSchema
-from coopnode.common.schemas import (
-    AgeSeconds,
-    ApiResponse,
-    MemberId,
-    PaginatedResponse,
-    TimestampMs,
-    describe_field,
-)
+from coopnode.common.schemas import AgeSeconds, ApiResponse, MemberId, PaginatedResponse, TimestampMs, describe_field
 
 
 class RfqSchema(ApiResponse, frozen=True, kw_only=True):

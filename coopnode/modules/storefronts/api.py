@@ -15,9 +15,7 @@ from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.modules.storefronts import views
 from coopnode.modules.storefronts.endpoints import STOREFRONT, STOREFRONTS
-from coopnode.modules.storefronts.rpc_schemas import (
-    StorefrontSectionView,
-)
+from coopnode.modules.storefronts.rpc_schemas import StorefrontSectionView
 from coopnode.modules.storefronts.schemas import StorefrontSectionSchema
 from coopnode.storage import Transaction
 from coopnode.web.api.catalog import require_coop, respond_from_snapshot

@@ -18,15 +18,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.bills import service as bills
 from coopnode.modules.bills.tables import BillKey, BillRecord
-from coopnode.modules.storefronts.rpc_schemas import (
-    CommissionList,
-    CommissionPayment,
-    CommissionSummary,
-    DisputeCommission,
-    ListCommissions,
-    MarkCommissionsPaid,
-    UnconfirmedCommission,
-)
+from coopnode.modules.storefronts import rpc_schemas as schemas
 from coopnode.modules.storefronts.tables import CommissionRow, StorefrontTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
@@ -39,14 +31,14 @@ from coopnode.storage import Transaction
 ENDED_SHOWN_MS = 90 * DAY_MS
 
 
-def list_commissions(tx: Transaction, context: NodeContext, request: ListCommissions) -> CommissionList:
+def list_commissions(tx: Transaction, context: NodeContext, request: schemas.ListCommissions) -> schemas.CommissionList:
     """Return commissions earned and owed, by member, month and currency."""
     commissions, catalog = tx.table(StorefrontTable).list_commissions(), CatalogReader(tx, context)
     earned = [row for row in commissions if row.curator == context.member_id]
     owed = [row for row in commissions if row.seller == context.member_id and row.curator != context.member_id]
     payments = bills.list_payments(tx)
     received, paid = ([row for row in payments if row.event == event] for event in (RECEIVED, PAID))
-    return CommissionList(
+    return schemas.CommissionList(
         _summarize_commissions(earned, received, catalog, is_owed=False),
         _summarize_commissions(owed, paid, catalog, is_owed=True),
         list(iter_unconfirmed(tx, context, commissions)),
@@ -55,7 +47,7 @@ def list_commissions(tx: Transaction, context: NodeContext, request: ListCommiss
 
 def iter_unconfirmed(
     tx: Transaction, context: NodeContext, rows: Iterable[CommissionRow]
-) -> Iterator[UnconfirmedCommission]:
+) -> Iterator[schemas.UnconfirmedCommission]:
     """Yield the unpaid orders that this member referred, and those of its own sales that a keeper disputes."""
     disputes, catalog = tx.table(StorefrontTable).get_disputes(), CatalogReader(tx, context)
     for row in (row for row in rows if row.pending_minor or not row.amount_minor):
@@ -64,10 +56,10 @@ def iter_unconfirmed(
             other = row.curator if is_owed else row.seller
             pending = PriceSchema.from_minor(row.pending_minor, row.currency)
             order = row.thread_id.hex(), row.order_number, row.at_ms, pending
-            yield UnconfirmedCommission(other.hex(), catalog.get_member_name(other), *order, is_owed, dispute)
+            yield schemas.UnconfirmedCommission(other.hex(), catalog.get_member_name(other), *order, is_owed, dispute)
 
 
-def dispute_commission(tx: Transaction, context: NodeContext, request: DisputeCommission) -> NamedMember:
+def dispute_commission(tx: Transaction, context: NodeContext, request: schemas.DisputeCommission) -> NamedMember:
     """Send the seller a signed objection. It creates no debt, and ends when they confirm the payment."""
     seller, reason = resolve_current_member(tx, context, request.member), " ".join(request.reason.split())
     if len(reason) > 500 or not reason.isprintable():
@@ -87,7 +79,9 @@ def _get_dispute_thread(row: CommissionRow) -> bytes:
     return make_thread_id(COMMISSION_DISPUTE, row.curator, row.seller, row.thread_id)
 
 
-def mark_commissions_paid(tx: Transaction, context: NodeContext, request: MarkCommissionsPaid) -> CommissionPayment:
+def mark_commissions_paid(
+    tx: Transaction, context: NodeContext, request: schemas.MarkCommissionsPaid
+) -> schemas.CommissionPayment:
     """Mark the commissions due from a seller, or due to a storefront, as paid."""
     counterparty, own_member_id = resolve_current_member(tx, context, request.member), context.member_id
     if counterparty == own_member_id:
@@ -107,7 +101,7 @@ def mark_commissions_paid(tx: Transaction, context: NodeContext, request: MarkCo
     if not due:
         raise NotFoundError("No commission is due between you and this member.")
     name = CatalogReader(tx, context).get_member_name(counterparty)
-    return CommissionPayment(counterparty.hex(), name, len(rows))
+    return schemas.CommissionPayment(counterparty.hex(), name, len(rows))
 
 
 def sum_commissions(tx: Transaction) -> Counter[BillKey]:
@@ -126,7 +120,7 @@ def _get_key(row: CommissionRow) -> BillKey:
 
 def _summarize_commissions(
     commissions: Iterable[CommissionRow], payments: Iterable[BillRecord], catalog: CatalogReader, *, is_owed: bool
-) -> list[CommissionSummary]:
+) -> list[schemas.CommissionSummary]:
     groups: defaultdict[tuple[int, bytes, str], list[CommissionRow]] = defaultdict(list)
     for row in commissions:
         groups[to_month(row.at_ms), row.curator if is_owed else row.seller, row.currency].append(row)
@@ -140,7 +134,7 @@ def _summarize_commissions(
         on_statement_minor = sum(row.amount_minor for row in rows if row.is_due and row.on_statement)
         paid_minor = paid[month, member_id, currency]
         summaries.append(
-            CommissionSummary(
+            schemas.CommissionSummary(
                 member=member_id.hex(),
                 member_name=catalog.get_member_name(member_id),
                 month=month,
@@ -156,7 +150,7 @@ def _summarize_commissions(
 
 
 OPERATIONS = (
-    query(ListCommissions, list_commissions),
-    mutation(DisputeCommission, dispute_commission),
-    mutation(MarkCommissionsPaid, mark_commissions_paid),
+    query(schemas.ListCommissions, list_commissions),
+    mutation(schemas.DisputeCommission, dispute_commission),
+    mutation(schemas.MarkCommissionsPaid, mark_commissions_paid),
 )

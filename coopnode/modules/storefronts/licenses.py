@@ -23,17 +23,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.storefronts import operations, views
-from coopnode.modules.storefronts.rpc_schemas import (
-    GrantedLicense,
-    GrantLicense,
-    LicenseList,
-    LicenseRequestView,
-    LicenseView,
-    ListLicenses,
-    RejectLicenseRequest,
-    RequestLicense,
-    RevokeLicense,
-)
+from coopnode.modules.storefronts import rpc_schemas as schemas
 from coopnode.modules.storefronts.tables import LicenseRequestRow, LicenseRequestStatus, StorefrontTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
@@ -51,7 +41,7 @@ _MAX_NAMED_MEMBERS = 3
 """How many members are named in a generated license name."""
 
 
-def grant_license(tx: Transaction, context: NodeContext, request: GrantLicense) -> GrantedLicense:
+def grant_license(tx: Transaction, context: NodeContext, request: schemas.GrantLicense) -> schemas.GrantedLicense:
     """Let members show this member's listings in their storefronts, and mark their open requests as granted."""
     member_ids = sorted({resolve_current_member(tx, context, member) for member in request.members})
     if context.member_id in member_ids:
@@ -72,10 +62,10 @@ def grant_license(tx: Transaction, context: NodeContext, request: GrantLicense) 
     for row in _list_incoming_requests(tx, context):
         if row.curator in member_ids or not member_ids:
             tx.table(StorefrontTable).set_license_request_status(row.seller, row.curator, LicenseRequestStatus.GRANTED)
-    return GrantedLicense(get_publication_status(tx, context), name)
+    return schemas.GrantedLicense(get_publication_status(tx, context), name)
 
 
-def revoke_license(tx: Transaction, context: NodeContext, request: RevokeLicense) -> PublishResult:
+def revoke_license(tx: Transaction, context: NodeContext, request: schemas.RevokeLicense) -> PublishResult:
     """Revoke a license to show this member's listings in storefronts."""
     key = _make_key(request.name)
     if own_records.get_own_record(tx, context, POLICY, key) is None:
@@ -84,12 +74,12 @@ def revoke_license(tx: Transaction, context: NodeContext, request: RevokeLicense
     return PublishResult(get_publication_status(tx, context))
 
 
-def list_licenses(tx: Transaction, context: NodeContext, request: ListLicenses) -> LicenseList:
+def list_licenses(tx: Transaction, context: NodeContext, request: schemas.ListLicenses) -> schemas.LicenseList:
     """Return the storefront licenses that this member has granted, and its incoming and outgoing requests."""
     catalog = CatalogReader(tx, context)
     policies = own_records.get_own_records(tx, context, POLICY)
     rules = (records.decode_record(POLICY, key, value) for key, value in policies.items())
-    return LicenseList(
+    return schemas.LicenseList(
         licenses=[_build_license_view(rule, catalog) for rule in rules if rule["kind"] == LICENSE],
         incoming_requests=[
             _build_request_view(row, row.curator, (), catalog) for row in _list_incoming_requests(tx, context)
@@ -103,7 +93,7 @@ def list_licenses(tx: Transaction, context: NodeContext, request: ListLicenses) 
     )
 
 
-def request_license(tx: Transaction, context: NodeContext, request: RequestLicense) -> NamedMember:
+def request_license(tx: Transaction, context: NodeContext, request: schemas.RequestLicense) -> NamedMember:
     """Ask a seller for permission to show their listings in a storefront."""
     seller = resolve_current_member(tx, context, request.member)
     if seller == context.member_id:
@@ -128,7 +118,7 @@ def request_license(tx: Transaction, context: NodeContext, request: RequestLicen
     return CatalogReader(tx, context).get_named_member(seller)
 
 
-def reject_license_request(tx: Transaction, context: NodeContext, request: RejectLicenseRequest) -> NamedMember:
+def reject_license_request(tx: Transaction, context: NodeContext, request: schemas.RejectLicenseRequest) -> NamedMember:
     """Reject a member's license request."""
     curator, reason = resolve_current_member(tx, context, request.member), request.reason.strip()
     thread_id = next((row.thread_id for row in _list_incoming_requests(tx, context) if row.curator == curator), None)
@@ -168,15 +158,17 @@ def _make_key(name: str) -> bytes:
     return f"{_KEY_PREFIX}{slugify(name)}".encode()
 
 
-def _build_license_view(rule: LicenseRule, catalog: CatalogReader) -> LicenseView:
+def _build_license_view(rule: LicenseRule, catalog: CatalogReader) -> schemas.LicenseView:
     members = list(map(catalog.get_named_member, rule.get("members", ())))
-    return convert({"name": _DEFAULT_NAME, **rule, "is_unnamed": "name" not in rule, "members": members}, LicenseView)
+    return convert(
+        {"name": _DEFAULT_NAME, **rule, "is_unnamed": "name" not in rule, "members": members}, schemas.LicenseView
+    )
 
 
 def _build_request_view(
     row: LicenseRequestRow, counterparty: bytes, rules: Iterable[LicenseRule], catalog: CatalogReader
-) -> LicenseRequestView:
-    return LicenseRequestView(
+) -> schemas.LicenseRequestView:
+    return schemas.LicenseRequestView(
         member=counterparty.hex(),
         member_name=catalog.get_member_name(counterparty),
         storefront=row.storefront,
@@ -189,9 +181,9 @@ def _build_request_view(
 
 
 OPERATIONS = (
-    mutation(GrantLicense, grant_license),
-    mutation(RevokeLicense, revoke_license),
-    query(ListLicenses, list_licenses),
-    mutation(RequestLicense, request_license),
-    mutation(RejectLicenseRequest, reject_license_request),
+    mutation(schemas.GrantLicense, grant_license),
+    mutation(schemas.RevokeLicense, revoke_license),
+    query(schemas.ListLicenses, list_licenses),
+    mutation(schemas.RequestLicense, request_license),
+    mutation(schemas.RejectLicenseRequest, reject_license_request),
 )

@@ -17,18 +17,8 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.core.rpc import mutation, query
+from coopnode.modules.storefronts import rpc_schemas as schemas
 from coopnode.modules.storefronts import views
-from coopnode.modules.storefronts.rpc_schemas import (
-    MAX_DOMAINS,
-    MAX_EMBED_ORIGINS,
-    GetStorefront,
-    ListStorefronts,
-    RemoveStorefront,
-    SavedKey,
-    SetStorefront,
-    StorefrontMonth,
-    StorefrontView,
-)
 from coopnode.modules.storefronts.schemas import StorefrontListResponse
 from coopnode.modules.storefronts.tables import StorefrontTable
 from coopnode.node.https import addresses
@@ -42,7 +32,7 @@ from coopnode.storage import Transaction
 _HEX_COLOR = re.compile(r"#?([0-9a-fA-F]{6})")
 
 
-def set_storefront(tx: Transaction, context: NodeContext, request: SetStorefront) -> SavedKey:
+def set_storefront(tx: Transaction, context: NodeContext, request: schemas.SetStorefront) -> schemas.SavedKey:
     """Create or update a storefront."""
     slug = request.storefront.strip() or slugify(request.name)
     if not slug or slug != slugify(slug):
@@ -63,10 +53,12 @@ def set_storefront(tx: Transaction, context: NodeContext, request: SetStorefront
         "embed_origins": request.embed_origins and sorted(set(map(addresses.parse_origin, request.embed_origins))),
     }
     record |= {field: value for field, value in updates.items() if value is not None}
-    if len(record.get("embed_origins", ())) > MAX_EMBED_ORIGINS:
-        raise InvalidInputError("A storefront can be embedded in at most {limit} sites.", limit=MAX_EMBED_ORIGINS)
+    if len(record.get("embed_origins", ())) > schemas.MAX_EMBED_ORIGINS:
+        raise InvalidInputError(
+            "A storefront can be embedded in at most {limit} sites.", limit=schemas.MAX_EMBED_ORIGINS
+        )
     own_records.publish_records(tx, context, [(STOREFRONT, slug.encode(), omit_empty(record))])
-    return SavedKey(get_publication_status(tx, context), slug)
+    return schemas.SavedKey(get_publication_status(tx, context), slug)
 
 
 def _parse_domain(tx: Transaction, context: NodeContext, key: str, text: str) -> str:
@@ -75,12 +67,12 @@ def _parse_domain(tx: Transaction, context: NodeContext, key: str, text: str) ->
     taken = [storefront.domain for storefront in storefronts if storefront.domain and storefront.key != key]
     if domain in taken:
         raise InvalidInputError("This domain is already in use on this site.")
-    if len(taken) >= MAX_DOMAINS:
-        raise InvalidInputError("At most {limit} of your storefronts can have a domain.", limit=MAX_DOMAINS)
+    if len(taken) >= schemas.MAX_DOMAINS:
+        raise InvalidInputError("At most {limit} of your storefronts can have a domain.", limit=schemas.MAX_DOMAINS)
     return domain
 
 
-def remove_storefront(tx: Transaction, context: NodeContext, request: RemoveStorefront) -> PublishResult:
+def remove_storefront(tx: Transaction, context: NodeContext, request: schemas.RemoveStorefront) -> PublishResult:
     """Delete a storefront and its sections. The listings are not affected."""
     key = request.storefront
     require_own_storefront(tx, context, key)
@@ -93,12 +85,12 @@ def remove_storefront(tx: Transaction, context: NodeContext, request: RemoveStor
     return PublishResult(get_publication_status(tx, context))
 
 
-def list_storefronts(tx: Transaction, context: NodeContext, request: ListStorefronts) -> StorefrontListResponse:
+def list_storefronts(tx: Transaction, context: NodeContext, request: schemas.ListStorefronts) -> StorefrontListResponse:
     """List this member's storefronts."""
     return StorefrontListResponse(storefronts=views.list_storefronts(tx, context, context.member_id))
 
 
-def get_storefront(tx: Transaction, context: NodeContext, request: GetStorefront) -> StorefrontView:
+def get_storefront(tx: Transaction, context: NodeContext, request: schemas.GetStorefront) -> schemas.StorefrontView:
     """Return a storefront's sections, including hidden items and why they are hidden."""
     require_own_storefront(tx, context, request.storefront)
     storefront = views.get_storefront(tx, context, context.member_id, request.storefront)
@@ -108,17 +100,17 @@ def get_storefront(tx: Transaction, context: NodeContext, request: GetStorefront
     status = addresses.load_domain_status(context.data_dir, storefront.domain) or DomainStatus(
         DomainState.NEEDS_HOST_APPROVAL if context.config.hosting_url else DomainState.PENDING
     )
-    return StorefrontView(
+    return schemas.StorefrontView(
         storefront, sections, status if storefront.domain else None, _list_months(tx, context, storefront.key)
     )
 
 
-def _list_months(tx: Transaction, context: NodeContext, key: str) -> list[StorefrontMonth]:
+def _list_months(tx: Transaction, context: NodeContext, key: str) -> list[schemas.StorefrontMonth]:
     """Return a storefront's figures. A commission counts in the month of its order."""
-    months: dict[int, StorefrontMonth] = {}
+    months: dict[int, schemas.StorefrontMonth] = {}
 
-    def get_month(at_ms: int) -> StorefrontMonth:
-        return months.setdefault(to_month(at_ms), StorefrontMonth(to_month(at_ms)))
+    def get_month(at_ms: int) -> schemas.StorefrontMonth:
+        return months.setdefault(to_month(at_ms), schemas.StorefrontMonth(to_month(at_ms)))
 
     for day, visits, embed_views in tx.table(StorefrontTable).list_views(key):
         get_month(day * DAY_MS).visits += visits
@@ -150,8 +142,8 @@ def parse_color(text: str) -> int:
 
 
 OPERATIONS = (
-    mutation(SetStorefront, set_storefront),
-    mutation(RemoveStorefront, remove_storefront),
-    query(ListStorefronts, list_storefronts),
-    query(GetStorefront, get_storefront),
+    mutation(schemas.SetStorefront, set_storefront),
+    mutation(schemas.RemoveStorefront, remove_storefront),
+    query(schemas.ListStorefronts, list_storefronts),
+    query(schemas.GetStorefront, get_storefront),
 )

@@ -22,15 +22,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.storefronts import operations, views
-from coopnode.modules.storefronts.rpc_schemas import (
-    AddSectionItem,
-    EmbedSnippet,
-    GetEmbedSnippet,
-    RemoveSection,
-    RemoveSectionItem,
-    SavedKey,
-    SetSection,
-)
+from coopnode.modules.storefronts import rpc_schemas as schemas
 from coopnode.modules.storefronts.schemas import StorefrontSchema
 from coopnode.modules.storefronts.views import StorefrontSection
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -45,7 +37,7 @@ UNLICENSED = "unlicensed"
 _HASH_KEY_CHARS = 12
 
 
-def set_section(tx: Transaction, context: NodeContext, request: SetSection) -> SavedKey:
+def set_section(tx: Transaction, context: NodeContext, request: schemas.SetSection) -> schemas.SavedKey:
     """Create or update a storefront section, and add the products that its text newly links to."""
     operations.require_own_storefront(tx, context, request.storefront)
     related = request.related_listing
@@ -80,14 +72,14 @@ def set_section(tx: Transaction, context: NodeContext, request: SetSection) -> S
     return _save_section(tx, context, request.storefront, key, record)
 
 
-def remove_section(tx: Transaction, context: NodeContext, request: RemoveSection) -> PublishResult:
+def remove_section(tx: Transaction, context: NodeContext, request: schemas.RemoveSection) -> PublishResult:
     """Delete a section from a storefront."""
     key = _require_section(tx, context, request.storefront, request.section).key
     own_records.publish_records(tx, context, [(SECTION, f"{request.storefront}/{key}".encode(), None)])
     return PublishResult(get_publication_status(tx, context))
 
 
-def add_section_item(tx: Transaction, context: NodeContext, request: AddSectionItem) -> SavedKey:
+def add_section_item(tx: Transaction, context: NodeContext, request: schemas.AddSectionItem) -> schemas.SavedKey:
     """Add a listing to a storefront section, or update it there.
 
     Raises InvalidInputError if its seller has not licensed it for this storefront.
@@ -119,7 +111,7 @@ def _require_license(tx: Transaction, context: NodeContext, seller: bytes, sku: 
         )
 
 
-def get_embed_snippet(tx: Transaction, context: NodeContext, request: GetEmbedSnippet) -> EmbedSnippet:
+def get_embed_snippet(tx: Transaction, context: NodeContext, request: schemas.GetEmbedSnippet) -> schemas.EmbedSnippet:
     """Return the HTML that embeds a storefront, a section or a product. Raises NotFoundError or InvalidInputError."""
     operations.require_own_storefront(tx, context, request.storefront)
     storefront, product = views.get_storefront(tx, context, context.member_id, request.storefront), ""
@@ -134,10 +126,10 @@ def get_embed_snippet(tx: Transaction, context: NodeContext, request: GetEmbedSn
     if not site_url:
         raise InvalidInputError("Your site has no public address yet. Set one in the settings first.")
     html = build_snippet(site_url, storefront, section=section, product=product)
-    return EmbedSnippet(html, list(storefront.embed_origins))
+    return schemas.EmbedSnippet(html, list(storefront.embed_origins))
 
 
-def remove_section_item(tx: Transaction, context: NodeContext, request: RemoveSectionItem) -> SavedKey:
+def remove_section_item(tx: Transaction, context: NodeContext, request: schemas.RemoveSectionItem) -> schemas.SavedKey:
     """Remove a listing from a storefront section."""
     section = _require_section(tx, context, request.storefront, request.section)
     # The seller may have left the co-op, in which case lookup by name fails.
@@ -179,10 +171,10 @@ def _find_section(tx: Transaction, context: NodeContext, storefront_key: str, se
 
 def _save_section(
     tx: Transaction, context: NodeContext, storefront_key: str, section_key: str, record: Mapping[str, Any]
-) -> SavedKey:
+) -> schemas.SavedKey:
     key = f"{storefront_key}/{section_key}".encode()
     own_records.publish_records(tx, context, [(SECTION, key, omit_empty(record))])
-    return SavedKey(get_publication_status(tx, context), section_key)
+    return schemas.SavedKey(get_publication_status(tx, context), section_key)
 
 
 def _make_key(storefront_key: str, name: str) -> str:
@@ -214,9 +206,9 @@ def build_snippet(site_url: str, storefront: StorefrontSchema, *, section: str =
 
 
 OPERATIONS = (
-    query(GetEmbedSnippet, get_embed_snippet),
-    mutation(SetSection, set_section),
-    mutation(RemoveSection, remove_section),
-    mutation(AddSectionItem, add_section_item),
-    mutation(RemoveSectionItem, remove_section_item),
+    query(schemas.GetEmbedSnippet, get_embed_snippet),
+    mutation(schemas.SetSection, set_section),
+    mutation(schemas.RemoveSection, remove_section),
+    mutation(schemas.AddSectionItem, add_section_item),
+    mutation(schemas.RemoveSectionItem, remove_section_item),
 )

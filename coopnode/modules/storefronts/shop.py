@@ -24,10 +24,7 @@ from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_member_id
 from coopnode.modules.storefronts import views
-from coopnode.modules.storefronts.rpc_schemas import (
-    StorefrontItemView,
-    StorefrontSectionView,
-)
+from coopnode.modules.storefronts.rpc_schemas import StorefrontItemView, StorefrontSectionView
 from coopnode.node.https import addresses
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart.models import StorefrontReferral

@@ -13,13 +13,6 @@ import click
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.modules.goal_rooms.cli import room_output
-from coopnode.modules.goal_rooms.cli.room_output import (
-    print_goal,
-    print_handovers,
-    print_offers,
-    print_participants,
-    print_plan,
-)
 from coopnode.modules.goal_rooms.rpc_schemas import ActionFields, ActionValue, PerformRoomAction
 from coopnode.modules.goal_rooms.schemas import RoomActionResponse
 
@@ -129,12 +122,12 @@ _add_command(
     "propose",
     "Propose a GOAL and its metrics. It takes effect once the buyer and all sellers have signed.",
     "'Halve our energy bill' --metric 'Energy [kWh]: 5200 -> 2600'",
-    print_goal,
+    room_output.print_goal,
     click.argument("goal", required=False),
     goal_options,
     _REASON,
 )
-_add_command("agree", "agree", "Sign the proposed goal and metrics of ROOM.", "", print_goal, _PROPOSAL)
+_add_command("agree", "agree", "Sign the proposed goal and metrics of ROOM.", "", room_output.print_goal, _PROPOSAL)
 _add_command(
     "decline",
     "decline",
@@ -179,7 +172,7 @@ _add_command(
     "save_task",
     "Add the task TITLE to ROOM.",
     "'Mount the panels' --assignee 'Heat Works' --due 2027-02-01",
-    print_plan,
+    room_output.print_plan,
     click.argument("title"),
     *_ASSIGNMENT,
     _TEXT,
@@ -189,7 +182,7 @@ _add_command(
     "save_task",
     "Edit the task whose key or title begins with KEY.",
     "mount --status done",
-    print_plan,
+    room_output.print_plan,
     _KEY,
     click.option("--title", help="New title."),
     click.option("--status", type=click.Choice(("open", "in_progress", "done", "canceled")), help="Status."),
@@ -201,7 +194,7 @@ _add_command(
     "save_commitment",
     "Record the commitment TEXT in ROOM.",
     "'Ready before Easter' --assignee 'Heat Works'",
-    print_plan,
+    room_output.print_plan,
     click.argument("text"),
     *_ASSIGNMENT,
 )
@@ -210,7 +203,7 @@ _add_command(
     "save_commitment",
     "Edit the commitment whose key or text begins with KEY.",
     "ready --due 2027-03-20",
-    print_plan,
+    room_output.print_plan,
     _KEY,
     *_ASSIGNMENT,
     _TEXT,
@@ -220,7 +213,7 @@ _add_command(
     "answer_commitment",
     "Accept the commitment KEY, which is assigned to you.",
     "ready",
-    print_plan,
+    room_output.print_plan,
     _KEY,
 )
 _add_command(
@@ -228,7 +221,7 @@ _add_command(
     "answer_commitment",
     "Decline the commitment KEY, with a REASON.",
     "ready 'Only after Easter.'",
-    print_plan,
+    room_output.print_plan,
     _KEY,
     click.argument("reason"),
     response="declined",
@@ -238,7 +231,7 @@ _add_command(
     "add_offer",
     "Make a binding offer. Each of LINES is 'SKU: QUANTITY x PRICE', or names a service and adds its tax.",
     "'panel: 25 x 300 EUR' 'Mounting: 1.5k EUR + 19%'",
-    print_offers,
+    room_output.print_offers,
     click.argument("lines", nargs=-1, required=True),
     click.option("--shipping", help="Shipping fee. Default: nothing is shipped."),
     click.option("--payment", metavar="METHOD", help="A payment method. Default: your first other than pickup."),
@@ -251,7 +244,7 @@ _add_command(
     "accept_offer",
     "Order the offer KEY for the TOTAL and payment TERMS shown (buyer only). Goods go to your profile's address.",
     "3fa2 '9000 EUR' 'Monthly statement'",
-    print_offers,
+    room_output.print_offers,
     _KEY,
     click.argument("total"),
     click.argument("terms"),
@@ -261,7 +254,7 @@ _add_command(
     "hand_over",
     "Hand the customer over to PARTICIPANT or a user, with the goal, its metrics and your side's commitments.",
     "'Customer success' --text 'They bake at night.'",
-    print_handovers,
+    room_output.print_handovers,
     click.argument("participant"),
     _TEXT,
 )
@@ -270,14 +263,14 @@ _add_command(
     "acknowledge",
     "Acknowledge a hand-over to you, and take over its open tasks and commitments.",
     "",
-    print_handovers,
+    room_output.print_handovers,
 )
 _add_command(
     "reading add",
     "add_reading",
     "Record the current VALUE of a metric in ROOM.",
     "4100 --date 2027-02-28",
-    print_goal,
+    room_output.print_goal,
     click.argument("value"),
     click.option("--metric", metavar="NAME", help="Required if there are several."),
     click.option("--date", metavar="DATE", help="Default: today."),
@@ -291,7 +284,7 @@ _add_command(
     "remove_participant",
     "Remove PARTICIPANT, whom you invited. The buyer can remove anyone.",
     "'Heat Works'",
-    print_participants,
+    room_output.print_participants,
     click.argument("participant"),
     _REASON,
 )

@@ -14,30 +14,10 @@ from coopnode.catalog.schemas import TestimonialSchema
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
+from coopnode.modules.goal_rooms import rpc_schemas as schemas
 from coopnode.modules.goal_rooms.cli import room_actions
 from coopnode.modules.goal_rooms.cli.room_actions import drop_unset_options, goal_options
 from coopnode.modules.goal_rooms.cli.room_output import KEY_LENGTH, format_day, print_participants, print_room
-from coopnode.modules.goal_rooms.rpc_schemas import (
-    AttachRoomFile,
-    CreateRoom,
-    EraseRoomGuest,
-    GetCalendarUrl,
-    GetRoom,
-    GetRoomFile,
-    HideTestimonial,
-    HostedGuestList,
-    InviteToRoom,
-    ListRoomGuests,
-    ListRooms,
-    ListTestimonials,
-    MarkRoomSeen,
-    PublishTestimonial,
-    RemoveRoom,
-    ResetGuestLink,
-    RoomList,
-    WriteTestimonial,
-    WrittenTestimonial,
-)
 from coopnode.protocol.limits import MAX_FILE_BYTES
 
 _PENDING_LABELS = {"sign": "your signature", "commitment": "commitment confirmation", "handover": "hand-over"}
@@ -73,7 +53,7 @@ def room() -> None:
 def add_room(state: CliContext, /, **options: Any) -> None:
     """Create a room with you as its buyer, or as a seller for a prospect or member."""
     goal = {name: options.pop(name) for name in ("goal", "problem", "constraints", "budget", "metrics")}
-    request = CreateRoom(goal=drop_unset_options(goal) or None, **options)
+    request = schemas.CreateRoom(goal=drop_unset_options(goal) or None, **options)
     response = state.execute_and_broadcast(request)
     output.exit_if_json(response)
     output.print_line(f"Room {response.room[:KEY_LENGTH]} created: {response.title}")
@@ -87,9 +67,9 @@ def add_room(state: CliContext, /, **options: Any) -> None:
 def show_room(state: CliContext, room: str, messages: int) -> None:
     """Show ROOM with its goal, plan, messages and participants."""
     with state.open_client() as client:
-        response = client.execute(GetRoom(room, is_complete=output.wants_json()))
+        response = client.execute(schemas.GetRoom(room, is_complete=output.wants_json()))
         output.exit_if_json(response)
-        client.execute(MarkRoomSeen(response.room))
+        client.execute(schemas.MarkRoomSeen(response.room))
     print_room(response, messages)
 
 
@@ -105,7 +85,7 @@ def file_group() -> None:
 def add_file(state: CliContext, room: str, file: Path) -> None:
     """Attach FILE, a document or image of up to 10 MB, to ROOM."""
     with file.open("rb") as stream:
-        response = state.execute_and_broadcast(AttachRoomFile(room, file.name, stream.read(MAX_FILE_BYTES + 1)))
+        response = state.execute_and_broadcast(schemas.AttachRoomFile(room, file.name, stream.read(MAX_FILE_BYTES + 1)))
     output.exit_if_json(response)
     output.print_line(f"Attached {file.name}.")
 
@@ -116,7 +96,7 @@ def add_file(state: CliContext, room: str, file: Path) -> None:
 @click.argument("target", type=click.Path(dir_okay=False, path_type=Path))
 def get_file(state: CliContext, room: str, key: str, target: Path) -> None:
     """Save the attachment whose key or name begins with KEY as TARGET."""
-    file = state.execute(GetRoomFile(room, key))
+    file = state.execute(schemas.GetRoomFile(room, key))
     target.write_bytes(file.content)
     output.exit_if_json({"name": file.name, "size": len(file.content)})
     output.print_line(f"Saved {file.name} as {target}.")
@@ -138,7 +118,7 @@ def get_file(state: CliContext, room: str, key: str, target: Path) -> None:
 @click.option("--hide-chat-history", is_flag=True, help="Hide earlier messages from the new participant.")
 def invite_participant(state: CliContext, /, role: str | None, **fields: Any) -> None:
     """Invite MEMBER, one of your users or a guest to your side of ROOM. Only the buyer can invite sellers."""
-    response = state.execute_and_broadcast(InviteToRoom(role=role or "", **fields))
+    response = state.execute_and_broadcast(schemas.InviteToRoom(role=role or "", **fields))
     output.exit_if_json(response)
     print_participants(response)
     if response.access_token:
@@ -159,12 +139,12 @@ def reset_guest_link(state: CliContext, room: str, guest: str) -> None:
 
     The old link stops working. Verify who is asking: anyone with the link can act as this guest.
     """
-    response = state.execute(ResetGuestLink(room, guest))
+    response = state.execute(schemas.ResetGuestLink(room, guest))
     output.exit_if_json(response)
     _print_link(state, response.access_token)
 
 
-def _print_rooms(response: RoomList) -> None:
+def _print_rooms(response: schemas.RoomList) -> None:
     rows = [
         (
             summary.room[:KEY_LENGTH],
@@ -185,7 +165,7 @@ def _print_rooms(response: RoomList) -> None:
     output.print_line(f"{output.pluralize(len(rows), 'room')}.")
 
 
-def _print_guests(response: HostedGuestList) -> None:
+def _print_guests(response: schemas.HostedGuestList) -> None:
     rows = [
         (
             guest.name,
@@ -227,13 +207,16 @@ for command in (*room_actions.COMMANDS, *room_actions.GROUPS.values()):
     room.add_command(command)
 
 
-add_operation(room, ListRooms, _print_rooms)
-add_operation(room, GetCalendarUrl, "{result.url}", "", "--reset")
-add_operation(guest_group, ListRoomGuests, _print_guests, "coopnode room guest list")
+add_operation(room, schemas.ListRooms, _print_rooms)
+add_operation(room, schemas.GetCalendarUrl, "{result.url}", "", "--reset")
+add_operation(guest_group, schemas.ListRoomGuests, _print_guests, "coopnode room guest list")
 add_operation(
-    guest_group, EraseRoomGuest, "The guest's data has been erased.", "coopnode room guest erase energy 'Rosa Lind'"
+    guest_group,
+    schemas.EraseRoomGuest,
+    "The guest's data has been erased.",
+    "coopnode room guest erase energy 'Rosa Lind'",
 )
-add_operation(room, RemoveRoom, "The room was deleted from your node.", "energy")
+add_operation(room, schemas.RemoveRoom, "The room was deleted from your node.", "energy")
 
 
 # The `coopnode testimonial` and `coopnode room testimonial` commands: buyer testimonials.
@@ -249,7 +232,7 @@ def testimonial_group() -> None:
 @click.argument("member", default="")
 def list_testimonials(state: CliContext, member: str) -> None:
     """List your testimonials, or those published by MEMBER."""
-    response = state.execute(ListTestimonials(member))
+    response = state.execute(schemas.ListTestimonials(member))
     output.exit_if_json(response)
     rows = [
         (
@@ -272,14 +255,14 @@ def list_testimonials(state: CliContext, member: str) -> None:
 @click.argument("key")
 def publish_testimonial(state: CliContext, key: str) -> None:
     """Publish a testimonial. KEY is a key or prefix from `list`."""
-    response = state.execute(PublishTestimonial(key))
+    response = state.execute(schemas.PublishTestimonial(key))
     output.print_published(
         response,
         f"Published the testimonial from {response.testimonial.buyer_name}: {_format_summary(response.testimonial)}",
     )
 
 
-def _print_written(response: WrittenTestimonial) -> None:
+def _print_written(response: schemas.WrittenTestimonial) -> None:
     output.print_line(f"{response.participant} can now publish: {_format_summary(response.testimonial)}")
 
 
@@ -287,6 +270,8 @@ def _format_summary(testimonial: TestimonialSchema) -> str:
     return f"'{testimonial.goal}' {testimonial.result.replace('_', ' ')}"
 
 
-add_operation(testimonial_group, HideTestimonial, "Testimonial {result.key} is now hidden.", "7be2")
+add_operation(testimonial_group, schemas.HideTestimonial, "Testimonial {result.key} is now hidden.", "7be2")
 
-add_operation(room, WriteTestimonial, _print_written, "Energy 'Valley Solar' --text 'Quick, clean, and it works'")
+add_operation(
+    room, schemas.WriteTestimonial, _print_written, "Energy 'Valley Solar' --text 'Quick, clean, and it works'"
+)
