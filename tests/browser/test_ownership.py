@@ -6,6 +6,7 @@ from pathlib import Path
 
 from playwright.async_api import Page, expect
 
+from coopnode.core import own_records
 from coopnode.treasury.rpc_schemas import RecordJournalEntry
 from tests.browser.page_checks import check_page
 from tests.browser.test_order_admin import log_in
@@ -37,4 +38,30 @@ async def test_treasurer_divides_a_rebate(page: Page, tmp_path: Path) -> None:
         await page.locator("summary", has_text="Close without a sale").click()
         await page.get_by_role("button", name="Never collected").click()
         await expect(page.locator("main")).to_contain_text("not picked up in time")
+    market.net.close()
+
+
+async def test_treasurer_confirms_the_group_buys_that_are_left_out(page: Page, tmp_path: Path) -> None:
+    market = create_environment(tmp_path)
+    context = market.net["anna"].context
+    fields = {"at_ms": context.env.now_ms(), "currency": "EUR", "purchases": [[context.member_id, 2_400]]}
+    rows = [
+        ("supplier-purchases", b"round/1", fields | {"supplier": "Flour Works"}),
+        ("supplier-purchases", b"share/1", fields | {"supplier": "Flower Works", "total_minor": 2_640}),
+    ]
+    context.write(own_records.publish_records, context, rows)
+    async with serve_member(market.net) as shop:
+        appoint_treasurer(market.net, "anna")
+        await log_in(page, shop)
+        await shop.node.execute(RecordJournalEntry("rebate", "3000", name="Flour Works"))
+        await page.goto(f"{shop.url}/admin/ownership/rebates")
+        await expect(page.get_by_role("row", name="Flower Works")).to_contain_text("report less than you bought")
+        await page.get_by_label("group buys of the year").fill("2027")
+        await page.get_by_label("Total purchases").fill("24")
+        await page.get_by_role("button", name="Divide rebate").click()
+        await expect(page.locator("main")).to_contain_text("no rebate: Flower Works (2027) 24.00 EUR")
+        await check_page(page, "rebate-left-out")
+        await page.get_by_label("left out do not belong").check()
+        await page.get_by_role("button", name="Divide rebate").click()
+        await expect(page.get_by_role("row", name="anna")).to_contain_text("3,000.00")
     market.net.close()
