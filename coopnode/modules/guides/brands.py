@@ -106,7 +106,8 @@ def build_brand_views(tx: Transaction, context: NodeContext, catalog: CatalogRea
 
     def build_license(member: str, fields: Mapping[str, Any]) -> rpc_schemas.BrandLicense:
         holder, is_expired = asdict(catalog.get_named_member(members[member])), now_ms > fields.get("until_ms", now_ms)
-        return convert({**fields, **holder, "is_expired": is_expired}, rpc_schemas.BrandLicense)
+        unlimited: Json = {"category": [], "tag": "", "skus": [], "until_ms": None}
+        return convert({**unlimited, **fields, **holder, "is_expired": is_expired}, rpc_schemas.BrandLicense)
 
     return [
         rpc_schemas.BrandView(

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from msgspec import Struct, field
+from msgspec import Struct
 
-from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
+from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.inputs import Argument, Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
@@ -14,14 +14,16 @@ from coopnode.common.rpc import RpcRequest
 # Brands
 
 
-class BrandLicense(NamedMember):
+class BrandLicense(Struct):
     """A member's right to use a brand, for all products unless limited by category, tag or SKUs."""
 
-    category: list[str] = field(default_factory=list)
-    tag: str = ""
-    skus: list[str] = field(default_factory=list)
-    until_ms: int | None = None
-    is_expired: bool = False
+    member: str
+    member_name: str
+    category: list[str]
+    tag: str
+    skus: list[str]
+    until_ms: int | None
+    is_expired: bool
 
 
 class BrandView(Struct):

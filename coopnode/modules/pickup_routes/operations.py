@@ -63,8 +63,9 @@ def list_pickup_routes(tx: Transaction, context: NodeContext, request: ListPicku
     route_records = (
         records.decode_record(POLICY, key, value) for key, value in policies.items() if key.startswith(_KEY_PREFIX)
     )
+    defaults = asdict(SetPickupRoute("", 0, ""))
     routes = [
-        convert({"name": "", **record}, PickupRouteTermsView)
+        convert(defaults | record, PickupRouteTermsView)
         for record in route_records
         if record["kind"] == PICKUP_ROUTE_KIND and "fee_minor" in record
     ]

@@ -19,13 +19,13 @@ class PickupRouteTermsView(Struct):
     name: str
     fee_minor: int
     currency: str
-    per_stop_minor: int = 0
-    per_km_minor: int = 0
-    within_m: int | None = None
-    max_weight_g: int | None = None
-    tax_bp: int | None = None
-    countries: tuple[str, ...] = ()
-    days: tuple[int, int] | None = None
+    per_stop_minor: int
+    per_km_minor: int
+    within_m: int | None
+    max_weight_g: int | None
+    tax_bp: int | None
+    countries: tuple[str, ...]
+    days: tuple[int, int] | None
 
 
 class PickupRouteList(PublishResult):

@@ -127,7 +127,7 @@ def _print_storefront(result: rpc_schemas.StorefrontView) -> None:
     "set",
     "coopnode storefront section set corner 'For your first loaf' --text 'Everything you need' --bundle",
 )
-@click.argument("storefront")
+@click.argument("key", metavar="STOREFRONT")
 @click.argument("name")
 @click.option("--text", help="Description of the section.")
 @click.option("--position", type=click.IntRange(0, 1_000_000), help="Sort position. Default: last.")
@@ -135,11 +135,15 @@ def _print_storefront(result: rpc_schemas.StorefrontView) -> None:
 @click.option("--accessory-for", nargs=2, metavar="MEMBER SKU", help="Show the items as accessories for this product.")
 @click.option("--alternative-to", nargs=2, metavar="MEMBER SKU", help="Show the items as alternatives to this product.")
 def set_section(
-    state: CliContext, accessory_for: tuple[str, str] | None, alternative_to: tuple[str, str] | None, **fields: Any
+    state: CliContext,
+    key: str,
+    accessory_for: tuple[str, str] | None,
+    alternative_to: tuple[str, str] | None,
+    **fields: Any,
 ) -> None:
     """Create or update the section NAME in STOREFRONT."""
     relation = "alternative" if alternative_to else "accessory"
-    request = rpc_schemas.SetSection(related_listing=alternative_to or accessory_for, relation=relation, **fields)
+    request = rpc_schemas.SetSection(key, related_listing=alternative_to or accessory_for, relation=relation, **fields)
     output.print_published(state.execute(request), f"Saved section '{request.name}'.")
 
 

@@ -215,12 +215,12 @@ class LicenseView(Struct):
     is_unnamed: bool
     """Whether this is the default license for all members, whose `name` the seller did not choose."""
     members: list[NamedMember]
-    commission_bp: int = 0
-    category: list[str] = []
-    tag: str = ""
-    skus: list[str] = []
-    countries: list[str] = []
-    until_ms: int | None = None
+    commission_bp: int
+    category: list[str]
+    tag: str
+    skus: list[str]
+    countries: list[str]
+    until_ms: int | None
 
 
 class LicenseRequestView(NamedMember):
