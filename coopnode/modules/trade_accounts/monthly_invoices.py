@@ -9,7 +9,6 @@ from __future__ import annotations
 import logging
 from collections import defaultdict, deque
 from collections.abc import Hashable, Iterator, Sequence
-from dataclasses import dataclass, field
 from datetime import datetime
 
 from msgspec import Struct
@@ -18,6 +17,7 @@ from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
 from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_seller
+from coopnode.modules.trade_accounts.rpc_schemas import InvoiceRunResult
 from coopnode.modules.trade_accounts.tables import TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
@@ -39,14 +39,6 @@ _FAILED_KEY = "monthly_invoice_failed"
 """Prefix of the `meta` keys that hold the day on which a customer's invoice could last not be issued."""
 
 
-@dataclass(slots=True)
-class InvoiceRun:
-    """The numbers of the invoices that were issued, and why orders were left out."""
-
-    numbers: list[str] = field(default_factory=list)
-    problems: list[Message] = field(default_factory=list)
-
-
 class _Part(Struct, frozen=True):
     thread_id: bytes
     order: OrderState
@@ -63,9 +55,8 @@ def issue_due_invoices(mailbox: MessageBox) -> None:
     month_ms = int(datetime(now.year, now.month, 1, tzinfo=now.tzinfo).timestamp()) * 1_000
     if not mailbox.can_auto_reply or not context.publisher.is_up_to_date:
         return
-    for customer_id in dict.fromkeys(
-        row.customer_id for row in tx.table(TradeAccountTable).list_uninvoiced_orders(month_ms)
-    ):
+    table = tx.table(TradeAccountTable)
+    for customer_id in dict.fromkeys(row.customer_id for row in table.list_uninvoiced_orders(month_ms)):
         key = f"{_FAILED_KEY} {customer_id.hex()}"
         if tx.meta.get_int(key) == now_ms // DAY_MS:
             continue
@@ -73,14 +64,14 @@ def issue_due_invoices(mailbox: MessageBox) -> None:
             if problems := issue_invoices(mailbox, customer_id, month_ms).problems:
                 log.warning("A monthly invoice is incomplete: %s", problems[0])
                 tx.meta.set_int(key, now_ms // DAY_MS)
-                if (account := tx.table(TradeAccountTable).get(context.member_id, customer_id)) is not None:
+                if (account := table.get(context.member_id, customer_id)) is not None:
                     notify_seller(mailbox, account, TradeEvent.INVOICE_FAILED)
             return
 
 
-def issue_invoices(mailbox: MessageBox, customer_id: bytes, shipped_before_ms: int = MAX_INT64) -> InvoiceRun:
+def issue_invoices(mailbox: MessageBox, customer_id: bytes, shipped_before_ms: int = MAX_INT64) -> InvoiceRunResult:
     """Invoice a customer's shipped goods. Orders that cannot share a document get separate invoices."""
-    run, groups = InvoiceRun(), defaultdict[Hashable, list[_Part]](list)
+    run, groups = InvoiceRunResult([], []), defaultdict[Hashable, list[_Part]](list)
     for row in mailbox.tx.table(TradeAccountTable).list_uninvoiced_orders(shipped_before_ms):
         if row.customer_id != customer_id:
             continue
