@@ -17,6 +17,7 @@ from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
@@ -160,9 +161,9 @@ def _make_key(name: str) -> bytes:
 
 def _build_license_view(rule: LicenseRule, catalog: CatalogReader) -> schemas.LicenseView:
     members = list(map(catalog.get_named_member, rule.get("members", ())))
-    return convert(
-        {"name": _DEFAULT_NAME, **rule, "is_unnamed": "name" not in rule, "members": members}, schemas.LicenseView
-    )
+    defaults: Json = {"commission_bp": 0, "category": [], "tag": "", "skus": [], "countries": [], "until_ms": None}
+    fields = {"name": _DEFAULT_NAME, **defaults, **rule, "is_unnamed": "name" not in rule, "members": members}
+    return convert(fields, schemas.LicenseView)
 
 
 def _build_request_view(
