@@ -17,33 +17,14 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.rpc import RpcRequest, get_operation_name
+from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.modules.goal_rooms import (
-    files,
-    guest_links,
-    guests,
-    operations,
-    parsing,
-    service,
-    staff,
-    testimonial_operations,
-)
-from coopnode.modules.goal_rooms.action_registry import ROOM_ACTIONS
-from coopnode.modules.goal_rooms.rpc_schemas import (
-    GetRoom,
-    GetRoomFile,
-    InviteToRoom,
-    PerformRoomAction,
-    PublishTestimonial,
-    RoomInvitation,
-    WriteTestimonial,
-)
+from coopnode.modules.goal_rooms import files, operations, parsing, seats, service, testimonial_operations, views
+from coopnode.modules.goal_rooms import rpc_schemas as schemas
+from coopnode.modules.goal_rooms.operations import ROOM_ACTIONS
 from coopnode.modules.goal_rooms.schemas import FormFields
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
-from coopnode.modules.goal_rooms.tables import GoalRoomTable
-from coopnode.node.registry import get_operation
 from coopnode.protocol.limits import KIB, MAX_FILE_BYTES, MIB
 from coopnode.protocol.messaging import messages
 from coopnode.sales.payments.methods import list_offer_methods
@@ -51,11 +32,7 @@ from coopnode.storage import Transaction
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.headers import download_response
-from coopnode.web.request_bodies import (
-    MultipartBody,
-    PostedForm,
-    check_resubmission,
-)
+from coopnode.web.request_bodies import MultipartBody, PostedForm, check_resubmission
 
 Form = Mapping[str, str]
 TABS = ("overview", "scenarios", "plan", "offers", "messages", "people")
@@ -66,7 +43,7 @@ MAX_ITEMS_SHOWN = 100
 MAX_TITLE_CHARS = 80
 ORIGINAL_PREFIX = "original-"
 """Prefix of hidden inputs that hold a field's value at render time."""
-GUEST_SEATS = frozenset(map(str, guest_links.GUEST_SEATS))
+GUEST_SEATS = frozenset(map(str, seats.GUEST_SEATS))
 _CELL = re.compile(r"(metrics|lines)\.(\d+)\.(\w+)")
 """The name of an input in a row of a list field."""
 
@@ -119,22 +96,12 @@ def parse_action(room: str, form: Form, seat: int = MEMBER_SEAT, user: str = "")
     if action == "invite":
         email = form.get("email", "") if seat == MEMBER_SEAT else ""  # Guests must not make this node send email.
         member, guest, role = (form.get(name, "") for name in ("member", "guest", "role"))
-        return InviteToRoom(room, member, guest, role, email, "hide_chat_history" in form, seat)
+        return schemas.InviteToRoom(room, member, guest, role, email, "hide_chat_history" in form, seat)
     if action == "write_testimonial":
-        return WriteTestimonial(room, key, form.get("text", ""), seat)
+        return schemas.WriteTestimonial(room, key, form.get("text", ""), seat)
     if action == "publish_testimonial" and seat == MEMBER_SEAT:
-        return PublishTestimonial(key)
-    return PerformRoomAction(room, action, parse_action_fields(form), seat, user)
-
-
-def perform_form_action(tx: Transaction, context: NodeContext, room: str, form: Form, seat: int) -> object:
-    """Perform the `action` of a form that a guest has submitted."""
-    if form.get("action") == "set_email":
-        row = next(row for row in tx.table(GoalRoomTable).list_guests(bytes.fromhex(room)) if row.seat == seat)
-        guests.set_guest_email(tx, context, row, form.get("email", ""))
-        return None
-    request = parse_action(room, form, seat)
-    return get_operation(get_operation_name(type(request))).run(tx, context, request)
+        return schemas.PublishTestimonial(key)
+    return schemas.PerformRoomAction(room, action, parse_action_fields(form), seat, user)
 
 
 async def read_upload(request: web.Request, session_token: str | None = None) -> tuple[str, bytes]:
@@ -185,23 +152,19 @@ def build_room_context(
     The query selects the `tab`, the item to `edit`, and the seat of the guest whose private `link` is displayed.
     """
     loaded, viewer = service.resolve_room(tx, context, room, seat), messages.make_party_id(context.member_id, seat)
-    view, link = operations.build_room_response(tx, context, loaded, seat, user=user), request.query.get("link", "")
+    view, link = views.serialize_room(tx, context, loaded.room, viewer, user=user), request.query.get("link", "")
     guest_seat = int(link) if link in GUEST_SEATS else MEMBER_SEAT
-    guest_token = guest_links.get_shareable_token(tx, context, loaded.room, viewer, guest_seat) if guest_seat else ""
+    guest_token = seats.get_shareable_token(tx, context, loaded.room, viewer, guest_seat) if guest_seat else ""
     has_testimonials = bool(loaded.room.testimonials.get(viewer))
     testimonials = testimonial_operations.list_received_testimonials(tx, context, catalog) if has_testimonials else []
     active = [participant for participant in view.participants if participant.is_active]
     lists = {name: getattr(view, name) for name in ("scenarios", "tasks", "commitments", "offers", "files")}
+    for name, items in lists.items():
+        if len(items) > MAX_ITEMS_SHOWN:  # The viewer's own items are kept first, then the newest.
+            shown = sorted(items, key=lambda item: item.is_mine)[-MAX_ITEMS_SHOWN:]
+            view = msgspec.structs.replace(view, **{name: tuple(shown)})
     return {
-        # The viewer's own items are kept first, then the newest.
-        "room": msgspec.structs.replace(
-            view,
-            **{
-                name: tuple(sorted(items, key=lambda item: item.is_mine)[-MAX_ITEMS_SHOWN:])
-                for name, items in lists.items()
-                if len(items) > MAX_ITEMS_SHOWN
-            },
-        ),
+        "room": view,
         "omitted_count": sum(max(0, len(items) - MAX_ITEMS_SHOWN) for items in lists.values()),
         "base_path": base_path,
         "tab": get_tab(request),
@@ -212,7 +175,7 @@ def build_room_context(
         "active_participants": active,
         "member_choices": list_member_choices(catalog, *(other.member for other in active if not other.is_guest)),
         "viewer": viewer.hex(),
-        "staff_choices": [(name, name) for name in staff.list_invitable(tx, loaded.room, viewer)],
+        "staff_choices": [(name, name) for name in seats.list_invitable(tx, loaded.room, viewer)],
         "payment_choices": list_offer_methods(tx) if get_tab(request) == "offers" else [],
         "guest_token": guest_token,
         "guest_name": loaded.get_participant_name(messages.make_party_id(context.member_id, guest_seat)),
@@ -226,19 +189,19 @@ def build_room_context(
 
 def redirect_to_result(base_path: str, tab: str, result: object = None) -> web.Response:
     """After a goal room action, redirect to its tab, showing the private link of a guest who was just added."""
-    if isinstance(result, RoomInvitation) and result.access_token:
+    if isinstance(result, schemas.RoomInvitation) and result.access_token:
         return see_other(base_path, tab=tab, link=str(result.seat))
     return see_other(base_path) if tab == TABS[0] else see_other(base_path, tab=tab)
 
 
 def export_response(tx: Transaction, context: NodeContext, room: str, seat: int = MEMBER_SEAT) -> web.Response:
     """Return a goal room's contents as a JSON download."""
-    view = operations.get_room(tx, context, GetRoom(room, seat, is_complete=True))
+    view = operations.get_room(tx, context, schemas.GetRoom(room, seat, is_complete=True))
     text = msgspec.json.format(msgspec.json.encode(view)).decode()
     return download_response(text, f"goal-{view.room[:8]}.json", "application/json")
 
 
-def file_response(tx: Transaction, context: NodeContext, request: GetRoomFile) -> web.Response:
+def file_response(tx: Transaction, context: NodeContext, request: schemas.GetRoomFile) -> web.Response:
     """Return an attachment as a download that no browser renders, whatever it contains."""
     file = files.get_file(tx, context, request)
     headers = {

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from itertools import count
 
+from msgspec import convert
 from msgspec.structs import asdict
 
 from coopnode.catalog.member_names import resolve_current_member
@@ -16,23 +17,14 @@ from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import NamedMember, PublishResult
 from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.core.rpc import mutation, query
 from coopnode.modules.storefronts import operations, views
-from coopnode.modules.storefronts.rpc_schemas import (
-    GrantedLicense,
-    GrantLicense,
-    LicenseList,
-    LicenseRequestView,
-    LicenseView,
-    ListLicenses,
-    RejectLicenseRequest,
-    RequestLicense,
-    RevokeLicense,
-)
+from coopnode.modules.storefronts import rpc_schemas as schemas
 from coopnode.modules.storefronts.tables import LicenseRequestRow, LicenseRequestStatus, StorefrontTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
@@ -50,7 +42,7 @@ _MAX_NAMED_MEMBERS = 3
 """How many members are named in a generated license name."""
 
 
-def grant_license(tx: Transaction, context: NodeContext, request: GrantLicense) -> GrantedLicense:
+def grant_license(tx: Transaction, context: NodeContext, request: schemas.GrantLicense) -> schemas.GrantedLicense:
     """Let members show this member's listings in their storefronts, and mark their open requests as granted."""
     member_ids = sorted({resolve_current_member(tx, context, member) for member in request.members})
     if context.member_id in member_ids:
@@ -71,10 +63,10 @@ def grant_license(tx: Transaction, context: NodeContext, request: GrantLicense) 
     for row in _list_incoming_requests(tx, context):
         if row.curator in member_ids or not member_ids:
             tx.table(StorefrontTable).set_license_request_status(row.seller, row.curator, LicenseRequestStatus.GRANTED)
-    return GrantedLicense(get_publication_status(tx, context), name)
+    return schemas.GrantedLicense(get_publication_status(tx, context), name)
 
 
-def revoke_license(tx: Transaction, context: NodeContext, request: RevokeLicense) -> PublishResult:
+def revoke_license(tx: Transaction, context: NodeContext, request: schemas.RevokeLicense) -> PublishResult:
     """Revoke a license to show this member's listings in storefronts."""
     key = _make_key(request.name)
     if own_records.get_own_record(tx, context, POLICY, key) is None:
@@ -83,12 +75,12 @@ def revoke_license(tx: Transaction, context: NodeContext, request: RevokeLicense
     return PublishResult(get_publication_status(tx, context))
 
 
-def list_licenses(tx: Transaction, context: NodeContext, request: ListLicenses) -> LicenseList:
+def list_licenses(tx: Transaction, context: NodeContext, request: schemas.ListLicenses) -> schemas.LicenseList:
     """Return the storefront licenses that this member has granted, and its incoming and outgoing requests."""
     catalog = CatalogReader(tx, context)
     policies = own_records.get_own_records(tx, context, POLICY)
     rules = (records.decode_record(POLICY, key, value) for key, value in policies.items())
-    return LicenseList(
+    return schemas.LicenseList(
         licenses=[_build_license_view(rule, catalog) for rule in rules if rule["kind"] == LICENSE],
         incoming_requests=[
             _build_request_view(row, row.curator, (), catalog) for row in _list_incoming_requests(tx, context)
@@ -102,7 +94,7 @@ def list_licenses(tx: Transaction, context: NodeContext, request: ListLicenses) 
     )
 
 
-def request_license(tx: Transaction, context: NodeContext, request: RequestLicense) -> NamedMember:
+def request_license(tx: Transaction, context: NodeContext, request: schemas.RequestLicense) -> NamedMember:
     """Ask a seller for permission to show their listings in a storefront."""
     seller = resolve_current_member(tx, context, request.member)
     if seller == context.member_id:
@@ -127,7 +119,7 @@ def request_license(tx: Transaction, context: NodeContext, request: RequestLicen
     return CatalogReader(tx, context).get_named_member(seller)
 
 
-def reject_license_request(tx: Transaction, context: NodeContext, request: RejectLicenseRequest) -> NamedMember:
+def reject_license_request(tx: Transaction, context: NodeContext, request: schemas.RejectLicenseRequest) -> NamedMember:
     """Reject a member's license request."""
     curator, reason = resolve_current_member(tx, context, request.member), request.reason.strip()
     thread_id = next((row.thread_id for row in _list_incoming_requests(tx, context) if row.curator == curator), None)
@@ -152,46 +144,32 @@ def _list_outgoing_requests(tx: Transaction, context: NodeContext) -> list[Licen
 
 def _generate_name(tx: Transaction, context: NodeContext, catalog: CatalogReader, member_ids: list[bytes]) -> str:
     """Name a storefront license after the members it is granted to, adding a number if the name is taken."""
-    names = (
-        ", ".join(catalog.get_member_name(member_id) for member_id in member_ids[:_MAX_NAMED_MEMBERS]) or _DEFAULT_NAME
-    )
+    names = ", ".join(map(catalog.get_member_name, member_ids[:_MAX_NAMED_MEMBERS])) or _DEFAULT_NAME
     if not slugify(names):
         names = "members"
-    policies = {
-        key: records.decode_record(POLICY, key, row)
-        for key, row in own_records.get_own_records(tx, context, POLICY).items()
-    }
-    candidates = (names if number == 1 else f"{names} {number}" for number in count(1))
-    return next(
-        candidate
-        for candidate in candidates
-        if policies.get(_make_key(candidate), {}).get("members", []) == member_ids
-        or _make_key(candidate) not in policies
-    )
+    for number in count(1):
+        name = names if number == 1 else f"{names} {number}"
+        value = own_records.get_own_record(tx, context, POLICY, key := _make_key(name))
+        if value is None or records.decode_record(POLICY, key, value).get("members", []) == member_ids:
+            break
+    return name
 
 
 def _make_key(name: str) -> bytes:
     return f"{_KEY_PREFIX}{slugify(name)}".encode()
 
 
-def _build_license_view(rule: LicenseRule, catalog: CatalogReader) -> LicenseView:
-    return LicenseView(
-        name=rule.get("name", _DEFAULT_NAME),
-        is_unnamed="name" not in rule,
-        members=list(map(catalog.get_named_member, rule.get("members", ()))),
-        commission_bp=rule.get("commission_bp", 0),
-        category=rule.get("category", []),
-        tag=rule.get("tag", ""),
-        skus=rule.get("skus", []),
-        countries=rule.get("countries", []),
-        until_ms=rule.get("until_ms"),
-    )
+def _build_license_view(rule: LicenseRule, catalog: CatalogReader) -> schemas.LicenseView:
+    members = list(map(catalog.get_named_member, rule.get("members", ())))
+    defaults: Json = {"commission_bp": 0, "category": [], "tag": "", "skus": [], "countries": [], "until_ms": None}
+    fields = {"name": _DEFAULT_NAME, **defaults, **rule, "is_unnamed": "name" not in rule, "members": members}
+    return convert(fields, schemas.LicenseView)
 
 
 def _build_request_view(
     row: LicenseRequestRow, counterparty: bytes, rules: Iterable[LicenseRule], catalog: CatalogReader
-) -> LicenseRequestView:
-    return LicenseRequestView(
+) -> schemas.LicenseRequestView:
+    return schemas.LicenseRequestView(
         member=counterparty.hex(),
         member_name=catalog.get_member_name(counterparty),
         storefront=row.storefront,
@@ -204,9 +182,9 @@ def _build_request_view(
 
 
 OPERATIONS = (
-    mutation(GrantLicense, grant_license),
-    mutation(RevokeLicense, revoke_license),
-    query(ListLicenses, list_licenses),
-    mutation(RequestLicense, request_license),
-    mutation(RejectLicenseRequest, reject_license_request),
+    mutation(schemas.GrantLicense, grant_license),
+    mutation(schemas.RevokeLicense, revoke_license),
+    query(schemas.ListLicenses, list_licenses),
+    mutation(schemas.RequestLicense, request_license),
+    mutation(schemas.RejectLicenseRequest, reject_license_request),
 )
