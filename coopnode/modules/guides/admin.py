@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from urllib.parse import quote
 
 from aiohttp import web
 
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.modules.guides.rpc_schemas import GetGuide, ListGuides, RemoveGuide, SetGuide
+from coopnode.common.schemas import Json
+from coopnode.modules.guides import brands
+from coopnode.modules.guides import rpc_schemas as schemas
+from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import REMOVED
+from coopnode.web.rendering.flash import REMOVED, SAVED
 
 PATH = "/admin/guides"
 TEXT_FIELDS = ("title", "text", "name", "language", "note")
@@ -31,11 +36,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """List the co-op's guides, with a form to add one or to edit the one given by `name` and `language`."""
         name, language = request.query.get("name", ""), request.query.get("language", i18n.get_locale())
         if name and not form:
-            guide = await admin.execute(request, GetGuide(name, language))
+            guide = await admin.execute(request, schemas.GetGuide(name, language))
             stored = {"title": guide.title, "text": guide.text, "name": guide.name, "language": guide.language}
             stored |= {"members_only": "1"} if guide.members_only else {}
             form = stored | base_version_fields(guide.language, guide.updated_at_ms)
-        guide_list = await admin.execute(request, ListGuides(i18n.get_locale()))
+        guide_list = await admin.execute(request, schemas.ListGuides(i18n.get_locale()))
         return {
             "guides": guide_list.guides,
             "is_editor": guide_list.is_editor,
@@ -48,21 +53,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Publish a new guide or a new version."""
         fields = {name: form.get(name, "").replace("\r\n", "\n") for name in TEXT_FIELDS}
         base_ms = form.get("base_version_ms", "")
-        has_base_version = (
-            base_ms.isascii()
-            and base_ms.isdigit()
-            and len(base_ms) < 17
-            and form.get("base_language") == fields["language"]
+        has_base = re.fullmatch("[0-9]{1,16}", base_ms) and form.get("base_language") == fields["language"]
+        guide = schemas.SetGuide(
+            **fields, members_only="members_only" in form, base_version_ms=int(base_ms) if has_base else 0
         )
         try:
-            saved = await admin.execute(
-                request,
-                SetGuide(
-                    **fields,
-                    members_only="members_only" in form,
-                    base_version_ms=int(base_ms) if has_base_version else 0,
-                ),
-            )
+            saved = await admin.execute(request, guide)
         except NodeError as error:
             if error.code == "edit_conflict":  # saving again overwrites the current version
                 latest_ms = await get_latest_version_ms(request, fields["name"], fields["language"])
@@ -72,12 +68,47 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def get_latest_version_ms(request: web.Request, name: str, language: str) -> int:
         try:
-            guide = await admin.execute(request, GetGuide(name, language))
+            guide = await admin.execute(request, schemas.GetGuide(name, language))
         except NotFoundError:
             return 0
         return guide.updated_at_ms if guide.language == language else 0
 
     page = AdminPage(admin, PATH, "admin/guide_editor.html", load)
-    yield page.route(SetGuide)
-    yield page.action("/remove", RemoveGuide, REMOVED, refill=False)
-    yield admin.form_route(PATH, save_guide, SetGuide)
+    yield page.route(schemas.SetGuide)
+    yield page.action("/remove", schemas.RemoveGuide, REMOVED, refill=False)
+    yield admin.form_route(PATH, save_guide, schemas.SetGuide)
+    yield from _create_brand_routes(admin)
+
+
+# Admin page for the co-op's brands, which elected stewards manage.
+
+BRAND_FIELDS = ("name", "description", "guide", "logo_url")
+
+
+def _create_brand_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes for managing brands and their licenses."""
+    node = admin.node
+
+    async def load(request: web.Request, form: Form) -> PageValues:
+        """List the brands and their licenses. A steward can add a brand or edit the one given by `brand`."""
+        views = (await admin.execute(request, schemas.ListBrands())).brands
+        if not form:
+            edited = next((view for view in views if view.key == request.query.get("brand")), None)
+            form = {} if edited is None else {name: getattr(edited, name) for name in BRAND_FIELDS}
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            return {
+                "brands": views,
+                "form": form,
+                "members": [(member["member"], member["name"]) for member in catalog.list_members()],
+                "is_steward": brands.is_steward(tx, node.context),
+            }
+
+        return build
+
+    page = AdminPage(admin, "/admin/brands", "admin/brands.html", load)
+    yield page.route(schemas.ListBrands)
+    yield page.action("/save", schemas.SetBrand, SAVED)
+    yield page.action("/remove", schemas.RemoveBrand, SAVED)
+    yield page.action("/grant", schemas.GrantBrandLicense, SAVED)
+    yield page.action("/revoke", schemas.RevokeBrandLicense, SAVED)
