@@ -86,7 +86,6 @@ ERROR_SOURCES = (
     "coopnode/core/jobs.py",
     "coopnode/core/own_records.py",
     "coopnode/governance/guide_markup.py",
-    "coopnode/governance/office_records.py",
     "coopnode/governance/operations.py",
     "coopnode/governance/parsing.py",
     "coopnode/governance/proposal_builder.py",

@@ -25,9 +25,9 @@ from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.core.rpc import mutation, query
-from coopnode.governance import office_records, offices
+from coopnode.governance import offices
 from coopnode.governance.guide_markup import get_image_name
-from coopnode.modules.guides import rpc_schemas
+from coopnode.modules.guides import office_records, rpc_schemas
 from coopnode.protocol.catalog import office_records as catalog_office_records
 from coopnode.protocol.catalog.office_records import BRAND, BRAND_LICENSE, STEWARD
 from coopnode.storage import Transaction

@@ -20,7 +20,8 @@ from coopnode.common.i18n import ENGLISH
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.governance import guide_markup, office_records, offices
+from coopnode.governance import guide_markup, offices
+from coopnode.modules.guides import office_records
 from coopnode.modules.guides.rpc_schemas import (
     GetGuide,
     GuideList,
