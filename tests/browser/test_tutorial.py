@@ -124,7 +124,7 @@ async def prepare_to_sell(seller: Person) -> None:
     await seller.click(re.compile("^Bank transfer"))
     await seller.click("Save")
     await seller.navigate("Dashboard")
-    await expect(seller.page.get_by_text("5 of 10 done")).to_be_visible()
+    await seller.reload_until(seller.page.get_by_text("6 of 10 done"))  # the bakery takes the backup by itself
     await seller.capture("checklist")
 
 
