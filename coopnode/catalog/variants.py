@@ -8,10 +8,10 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from itertools import permutations
-from os.path import commonprefix
 from typing import Any
 
 from coopnode.catalog.product_api_schemas import OptionValueSchema, VariantOptionSchema, VariantState
+from coopnode.common.text import count_common_prefix
 
 MAX_OPTIONS = 3
 _MAX_OPTION_CANDIDATES = 6
@@ -106,7 +106,7 @@ def _tabulate(selected: Listing, variants: Sequence[Listing]) -> tuple[list[str]
 def _label_by_title(variants: Sequence[Listing]) -> list[str]:
     """Return what sets each variant's title apart, with the SKU where that is not enough."""
     titles = [variant["title"].split() for variant in variants]
-    shared = len(commonprefix(titles))  # noqa: RUF071 - not file paths
+    shared = count_common_prefix(titles)
     labels = [" ".join(words[shared:]).lstrip("-–, ") or " ".join(words) for words in titles]
     return [
         label if labels.count(label) == 1 else f"{label} ({variant['sku']})"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from coopnode.protocol.limits import MAX_SKU_BYTES
@@ -57,3 +58,13 @@ def parse_json(data: str | bytes, max_values: int = MAX_JSON_VALUES) -> Any:
             elif isinstance(item, (list, dict)):
                 pending += [*item, *item.values()] if isinstance(item, dict) else item
     return value
+
+
+def count_common_prefix(sequences: Iterable[Sequence[str]]) -> int:
+    """Return how many leading items all sequences share."""
+    length = 0
+    for items in zip(*sequences, strict=False):
+        if len(set(items)) > 1:
+            break
+        length += 1
+    return length

@@ -16,7 +16,7 @@ from tests.browser.page_checks import check_page, expand_details
 from tests.browser.test_tutorial import Person, enter_details, finish_setup
 from tests.e2e import test_https
 from tests.e2e.test_setup import launch_new_node
-from tests.support.photos import RED_HEIC
+from tests.support.photos import get_phone_photo
 
 pytestmark = [pytest.mark.timeout(600)]
 mail = test_https.mail
@@ -146,7 +146,7 @@ async def test_baker_sells_a_loaf_for_local_delivery(
         Person(await (await browser.new_context(viewport={"width": 390, "height": 844})).new_page()) for _ in range(2)
     ]
     site, photo = link.partition("/setup")[0], tmp_path / "loaf.heic"
-    photo.write_bytes(base64.b64decode(RED_HEIC))
+    photo.write_bytes(base64.b64decode(get_phone_photo()))
     paths: list[str] = []
     baker.page.on("framenavigated", lambda frame: paths.append(urlsplit(frame.url).path))
     await enter_details(baker, link, "Mill Street Bakery")

@@ -135,6 +135,9 @@ def extract_messages() -> Iterator[tuple[MessageId, str]]:
         paths = [ROOT / source] if source.endswith(".py") else sorted((ROOT / source).rglob("*.py"))
         for path in paths:
             yield from _extract_from_file(path, "python", KEYWORDS)
+            # Before Python 3.12, Babel does not see calls inside f-strings.
+            for message in re.findall(r"\b_\('([^'\\]+)'\)\}", path.read_text("utf-8")):
+                yield message, path.relative_to(ROOT).as_posix()
     for path in sorted(ROOT.glob("coopnode/**/templates/**/*.html")):
         yield from _extract_from_file(path, "jinja2.ext:babel_extract", KEYWORDS)
     for source in ERROR_SOURCES:

@@ -10,11 +10,11 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache, lru_cache
-from os.path import commonprefix
 from types import MappingProxyType
 
 from coopnode.catalog.categories.tree import CategoryPath, get_default_tree
 from coopnode.catalog.search.tokenizer import fold_text
+from coopnode.common.text import count_common_prefix
 
 CategoryMappings = Mapping[tuple[str, ...], CategoryPath]
 """A seller's choices: the co-op's category for some of its own. Each also applies to the subcategories."""
@@ -170,7 +170,7 @@ def _drop_parents(paths: Sequence[CategoryPath]) -> tuple[CategoryPath, ...]:
 
 
 def _get_common_path(paths: Sequence[CategoryPath]) -> CategoryPath:
-    return paths[0] if len(paths) == 1 else tuple(commonprefix(paths))  # noqa: RUF071 - not file paths
+    return paths[0] if len(paths) == 1 else paths[0][: count_common_prefix(paths)]
 
 
 @cache

@@ -50,7 +50,8 @@ def parse_invitation(text: str) -> InvitationCode:
         raise ProtocolError(RejectionReason.MALFORMED, f"an invitation must start with '{SCHEME}'")
     payload = compact[len(SCHEME) :]
     try:
-        data = base64.b64decode(payload + "=" * (-len(payload) % 4), altchars=b"-_", validate=True)
+        # Not `altchars`, whose treatment of "+" and "/" depends on the Python version.
+        data = base64.b64decode(payload.replace("-", "+").replace("_", "/") + "=" * (-len(payload) % 4), validate=True)
     except (binascii.Error, ValueError) as error:
         raise ProtocolError(
             RejectionReason.MALFORMED, "the invitation is damaged: copy the entire text again"

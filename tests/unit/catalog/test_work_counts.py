@@ -49,7 +49,7 @@ def count_calls(work: Callable[[], object]) -> int:
     """Return how many Python functions *work* calls."""
     with cProfile.Profile(builtins=False) as profile:
         work()
-    return sum(entry.callcount for entry in profile.getstats())
+    return sum(entry.callcount for entry in profile.getstats() if not isinstance(entry.code, str))
 
 
 @pytest.mark.parametrize("count", [4_000, 32_000])

@@ -12,7 +12,7 @@ import pytest
 from coopnode.p2p.cut_off import CUT_OFF_SINCE_KEY
 from coopnode.sales.amendments.rpc_schemas import AmendOrder
 from coopnode.sales.orders import seller_automation
-from tests.support.photos import RED_HEIC
+from tests.support.photos import get_phone_photo
 from tests.support.rpc import rpc
 from tests.unit.cli.runner import NodeCli
 from tests.unit.modules.group_buys.group_buy_environment import GroupBuyEnvironment
@@ -219,7 +219,7 @@ def test_seller_amends_an_order_and_buyer_answers(market: OrderEnvironment) -> N
 
 def test_daily_work_in_the_terminal(tmp_path: Path) -> None:
     shop, photo = NodeCli(tmp_path).init_node(), tmp_path / "loaf.heic"
-    photo.write_bytes(base64.b64decode(RED_HEIC))
+    photo.write_bytes(base64.b64decode(get_phone_photo()))
     shop.run_json("stock", "add", "rye", "Rye", "--price", "5", "--image", str(photo))
     shop.run_json("stock", "sale", "rye", "4")
     shop.run_json("stock", "duplicate", "rye", "spelt")

@@ -13,7 +13,7 @@ from coopnode.common.logging import redact_text
 from coopnode.common.permissions import Role
 from coopnode.integrations.rpc_schemas import ListApiTokens, RevokeApiToken
 from coopnode.web.api.admin.endpoints import ADMIN_ENDPOINTS
-from tests.support.photos import RED_HEIC
+from tests.support.photos import get_phone_photo
 from tests.unit.integrations.shop import read_database, serve_shop
 from tests.unit.sales.order_environment import OrderEnvironment
 from tests.unit.web.harness import wait_until
@@ -33,7 +33,7 @@ SCRIPT: list[tuple[str, Any, str]] = [
     ("POST /sale-prices", {"sku": "salt", "price": "0.80"}, "catalog"),
     ("POST /product-copies", {"sku": "oats", "new_sku": "rye"}, "catalog"),
     ("DELETE /products/{copy}", None, "catalog"),
-    ("POST /product-images", {"sku": "oats", "content": RED_HEIC}, "catalog"),
+    ("POST /product-images", {"sku": "oats", "content": get_phone_photo()}, "catalog"),
     ("POST /discount-codes", {"code": "SPRING", "percent": "10"}, ""),
     ("GET /discount-codes", None, "accountant"),
     ("DELETE /discount-codes/{code}", None, ""),

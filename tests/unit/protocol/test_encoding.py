@@ -196,7 +196,7 @@ def test_unexpected_msgpack_error_is_reported_as_malformed(monkeypatch: pytest.M
 
 
 @pytest.mark.parametrize(
-    ("ending", "reason"), [(b"", "truncated"), (b"\xc1", "malformed"), (b"\x91" * 100_000, "too_deep")], ids=len
+    ("ending", "reason"), [(b"", "truncated"), (b"\xc1", "malformed"), (b"\x91" * 2_000_000, "too_deep")], ids=len
 )
 def test_arrays_without_their_elements_are_not_allocated(ending: bytes, reason: str) -> None:
     with patch("msgpack.unpackb", side_effect=AssertionError), pytest.raises(ProtocolError, match=reason):

@@ -174,7 +174,7 @@ def test_field_out_of_bounds_is_rejected(
         (b"", RejectionReason.TRUNCATED),
         (b"\xc1", RejectionReason.MALFORMED),
         (b"\x92\x14\x01\x01", RejectionReason.TRAILING),
-        (b"\x91" * 2000, RejectionReason.TOO_DEEP),
+        (b"\x91" * 2000 + b"\x00", RejectionReason.TOO_DEEP),
         (b"\x92\x14\x81\x90\x01", RejectionReason.FORBIDDEN_TYPE),
         (b"\x92\x63\x01", RejectionReason.UNKNOWN_KIND),
         (b"\x92\xc3\x01", RejectionReason.WRONG_SHAPE),
