@@ -47,6 +47,7 @@ async def test_menu_follows_the_features(node: RunningNode, member: AdminSession
     assert await list_destinations(member) == base
 
 
+@pytest.mark.self_hosted
 async def test_obligations_are_named(node: RunningNode, member: AdminSession, tmp_path: Path) -> None:
     (tmp_path / "stock.csv").write_text("sku,title\nA,Axe\n")
     await node.node.transact(AddFeed("till", str(tmp_path / "stock.csv")))
