@@ -88,7 +88,7 @@ def _explain_open_ballots(poll: PollState, state: CoopState) -> str:
         return ""
     if poll.proposal.fields.get("secret") is False:
         return _("This vote is not secret: the proposer chose open ballots.")
-    if not secrecy.has_secret_form(poll):
+    if not secrecy.has_secret_form(poll) and secrecy.is_large_enough(state, len(poll.voters)):
         return _("This vote is not secret: its voting method needs open ballots.")
     return _(
         "This vote is not secret: that takes at least {tellers} tellers and {voters} voters when it is proposed.",

@@ -146,6 +146,8 @@ def test_small_coop_says_before_the_vote_that_it_is_open(net: InMemoryCoop) -> N
     create_named_coop(net, *FIVE[:3])
     view = net.run_operation("anna", rpc(CreateProposal), title="Out", effect={"kind": "expel", "member": "carl"})
     assert view["secrecy"]["text"].startswith("This vote is not secret: that takes at least 3 tellers and 5 voters")
+    election = {"kind": "elect", "office": "board", "candidates": ["anna"], "term_ms": 10**9}
+    assert "at least 3 tellers and 5 voters" in show(net, open_poll(net, effect=election))["secrecy"]["text"]
     with pytest.raises(InvalidInputError, match="this one would have 3 and 3"):
         open_poll(net, secret=True)
 
