@@ -245,7 +245,7 @@ class DirectoryLock:
             os.close(self._fd)
             raise NodeError(
                 "Another process is using the data directory {parent}. If a node is running there, commands "
-                "connect to it automatically; otherwise wait for the other command to finish.",
+                "connect to it automatically; otherwise stop the setup wizard, or wait for the other command.",
                 parent=path.parent,
             ) from error
 

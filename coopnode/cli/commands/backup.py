@@ -173,6 +173,8 @@ def restore(
         output.print_line(
             f"The previous data was moved to {result.previous_path}. Delete it when you no longer need it."
         )
+    if before is not None:
+        output.print_line("Products and prices that were published later come back from other members. Check them.")
     if result.kept_existing_keys:
         output.print_line("The existing keys are newer than those in the backup and were kept.")
     if source:

@@ -60,7 +60,8 @@ def list_orders(
     response = state.execute(rpc_schemas.ListOrders(side, needs_action, status, query, limit, customer=customer))
     output.exit_if_json(response)
     if not response.orders:
-        output.print_line("No orders need your action." if needs_action else "No orders found.")
+        hint = "" if purchases else " For what you have bought, add --purchases."
+        output.print_line(("No orders need your action." if needs_action else "No orders found.") + hint)
         return
     from coopnode.sales.orders import descriptions as order_descriptions
 

@@ -206,7 +206,7 @@ def _print_currency(totals: rpc_schemas.CurrencyReportView, member_count: int) -
 
 def _print_statement(statement: rpc_schemas.DetailedStatementView) -> None:
     rows = [
-        (section.kind.replace("_", " "), item.order_number, item.member_name, item.amount.text)
+        (section.title.lower(), item.order_number, item.member_name, item.amount.text)
         for section in statement.sections
         for item in section.items
     ]

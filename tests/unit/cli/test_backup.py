@@ -34,6 +34,11 @@ def test_backup_is_created_verified_and_restored(member: NodeCli) -> None:
     assert member.list_skus() == ["1", "2"], "the replaced data directory is still usable"
 
 
+def test_restore_to_an_earlier_time_warns_that_published_prices_stay(member: NodeCli) -> None:
+    file = member.run_json("backup", str(member.work_dir))["file"]
+    assert "published later come back" in member.invoke("restore", file, "--before", "2099-01-01").stdout
+
+
 def test_encrypted_backup_restores_into_another_directory(member: NodeCli, tmp_path: Path) -> None:
     file = member.run_json("backup", str(tmp_path), "--passphrase", "--keep", "1", **PASSPHRASE_ENV)["file"]
     assert "Enter the passphrase" in member.run_failing("restore", file, str(tmp_path / "new"))

@@ -93,6 +93,7 @@ def test_buyer_requests_places_and_disputes_an_order(market: OrderEnvironment) -
     assert output.startswith("Request sent to anna.")
     (order,) = bert.run_json("order", "list", "--purchases", "--status", "quotes")["orders"]
     assert "Clara" not in str(order)
+    assert "add --purchases" in bert.invoke("order", "list").stdout
     market.net.start("bert")
     market.post.deliver_all()
     bert = open_offline_cli(market, "bert")
