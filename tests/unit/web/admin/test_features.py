@@ -53,6 +53,7 @@ async def test_modules_without_a_switch_are_always_there(node: RunningNode, memb
     assert not {"admin_api", "https"} & {view.name for view in (await node.node.execute(ListFeatures())).features}
 
 
+@pytest.mark.self_hosted
 async def test_obligations_are_named(node: RunningNode, member: AdminSession, tmp_path: Path) -> None:
     (tmp_path / "stock.csv").write_text("sku,title\nA,Axe\n")
     await node.node.transact(AddFeed("till", str(tmp_path / "stock.csv")))
