@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
@@ -16,7 +17,6 @@ import click
 from msgspec import Struct
 
 from coopnode.cli import output
-from coopnode.cli.legacy_data_dir import reject_legacy_data_dir
 from coopnode.cli.rpc_client import RpcClient, connect
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
@@ -30,6 +30,10 @@ PASSPHRASE_FILE_ENV_VAR = "COOPNODE_PASSPHRASE_FILE"  # noqa: S105 - (a variable
 F = TypeVar("F", bound=Callable[..., Any])
 P = ParamSpec("P")
 T = TypeVar("T")
+_CURRENT_SETTING = re.compile(rb"^max_listings\b", re.MULTILINE)
+"""A setting that `coopnode init` always writes and that 0.1 would have rejected."""
+_LEGACY_POSTGRES_SETTING = re.compile(rb"^store *= *[\"']postgres", re.MULTILINE)
+"""With this setting, 0.1 kept its schema on a PostgreSQL server instead of in the data directory."""
 
 
 class CliContext(Struct, frozen=True, dict=True):
@@ -71,17 +75,15 @@ class CliContext(Struct, frozen=True, dict=True):
 
     def execute_and_broadcast(self, request: RpcRequest[ResultT]) -> ResultT:
         """Run an RPC operation that sends data to other members, and warn if the node is not running."""
+        from coopnode.governance.members.rpc_schemas import GetCoop  # `--help` must import only click
+
         with self.open_client() as client:
             result = client.execute(request)
-            _warn_if_stopped(client)
+            if not client.is_running and len(client.execute(GetCoop()).members) > 1:
+                output.print_note(
+                    "The node is not running. Other members will receive this after the next `coopnode run`."
+                )
         return result
-
-
-def _warn_if_stopped(client: RpcClient) -> None:
-    from coopnode.governance.members.rpc_schemas import GetCoop  # `--help` must import only click
-
-    if not client.is_running and len(client.execute(GetCoop()).members) > 1:
-        output.print_note("The node is not running. Other members will receive this after the next `coopnode run`.")
 
 
 pass_unchecked_state = click.make_pass_decorator(CliContext)
@@ -166,3 +168,22 @@ def prompt_passphrase() -> str | None:
     if passphrase is None and sys.stdin is not None and sys.stdin.isatty():
         passphrase = str(click.prompt("Passphrase", hide_input=True, err=True))
     return passphrase
+
+
+def reject_legacy_data_dir(data_dir: DataDirectory) -> None:
+    """Raise StorageError if coopnode 0.1 created the directory. Changes no file and needs no passphrase.
+
+    Call this before loading the settings, which would otherwise fail on their old names.
+    """
+    if not data_dir.exists():
+        return
+    try:
+        settings = data_dir.config.read_bytes()
+    except OSError:
+        settings = b""  # reported when the settings are loaded
+    if _CURRENT_SETTING.search(settings):
+        return  # avoids the slow import below when the command only talks to a running node
+    from coopnode.storage import StorageError, versions
+
+    if _LEGACY_POSTGRES_SETTING.search(settings) or versions.is_legacy_database(data_dir.database):
+        raise StorageError(versions.LEGACY_SCHEMA_MESSAGE)

@@ -35,6 +35,12 @@ def print_line(text: str = "", *, multiline: bool = False) -> None:
     click.echo(sanitize_text(text, multiline=multiline))
 
 
+def print_lines(lines: Iterable[object]) -> None:
+    """Print each text or message with `print_line`."""
+    for line in lines:
+        print_line(str(line))
+
+
 def print_note(text: str) -> None:
     """Print a sanitized line to standard error."""
     click.echo(sanitize_text(text), err=True)

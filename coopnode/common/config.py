@@ -27,7 +27,6 @@ from coopnode.common.setting_definitions import (
     SettingEditor,
     SettingSection,
     SettingValue,
-    define_setting,
     get_definitions,
 )
 from coopnode.protocol import validation
@@ -61,372 +60,301 @@ _MAX_COUNT = 1_000_000_000
 class NodeConfig:
     """All node settings. These definitions also generate `coopnode config`, the admin pages and the reference."""
 
-    name: str = define_setting(
+    name: str = SettingSection.GENERAL.define(
         "A member",
-        SettingSection.GENERAL,
         Message("Site name"),
         Message("Trading name of the business. It must not be confusable with another member's."),
         editor=SettingEditor.TENANT,
     )
-    currency: str = define_setting(
+    currency: str = SettingSection.GENERAL.define(
         "EUR",
-        SettingSection.GENERAL,
         Message("Currency"),
         Message("Currency for prices that do not specify one."),
         editor=SettingEditor.TENANT,
         is_live=True,
     )
-    time_zone: str = define_setting(
+    time_zone: str = SettingSection.GENERAL.define(
         "",
-        SettingSection.GENERAL,
         Message("Time zone"),
         Message("In which this site shows times, such as Europe/Berlin. Without one, it uses UTC."),
         editor=SettingEditor.TENANT,
         is_live=True,
     )
-    language: str = define_setting(
+    language: str = SettingSection.GENERAL.define(
         "en",
-        SettingSection.GENERAL,
         Message("Language"),
         Message("Language of notifications to the operator."),
         editor=SettingEditor.TENANT,
         is_live=True,
         choices=tuple(LANGUAGES),
     )
-    auto_accept_orders: bool = define_setting(
+    auto_accept_orders: bool = SettingSection.GENERAL.define(
         True,
-        SettingSection.GENERAL,
         Message("Accept orders automatically"),
         Message("Applies when all items are in stock."),
         editor=SettingEditor.TENANT,
         is_live=True,
     )
-    guest_checkouts_per_hour: int = define_setting(
+    guest_checkouts_per_hour: int = SettingSection.GENERAL.define(
         60,
-        SettingSection.GENERAL,
         Message("Guest checkouts per hour"),
         Message("Also limits goal rooms opened by guests; 0 disables both."),
         editor=SettingEditor.TENANT,
         is_live=True,
         bounds=(0, MAX_GUEST_CHECKOUTS_PER_HOUR),
     )
-    guest_retention_days: int = define_setting(
+    guest_retention_days: int = SettingSection.GENERAL.define(
         30,
-        SettingSection.GENERAL,
         Message("Days to keep guest data"),
         Message("Counted from the completion of a guest's order or goal room."),
         editor=SettingEditor.TENANT,
         is_live=True,
         bounds=(1, MAX_GUEST_RETENTION_DAYS),
     )
-    images: bool = define_setting(
-        True, SettingSection.GENERAL, Message("Show product images"), editor=SettingEditor.TENANT
-    )
+    images: bool = SettingSection.GENERAL.define(True, Message("Show product images"), editor=SettingEditor.TENANT)
 
-    email: str = define_setting(
+    email: str = SettingSection.EMAIL.define(
         "",
-        SettingSection.EMAIL,
         Message("Email address"),
         Message("Receives your notifications and is the sender of emails to buyers."),
         editor=SettingEditor.TENANT,
         is_live=True,
     )
-    smtp_server: str = define_setting(
+    smtp_server: str = SettingSection.EMAIL.define(
         "",
-        SettingSection.EMAIL,
         Message("SMTP server"),
         Message("As host or host:port. The default port is 587."),
         editor=SettingEditor.TENANT,
         is_live=True,
     )
-    smtp_user: str = define_setting(
-        "", SettingSection.EMAIL, Message("SMTP user name"), editor=SettingEditor.TENANT, is_live=True
+    smtp_user: str = SettingSection.EMAIL.define(
+        "", Message("SMTP user name"), editor=SettingEditor.TENANT, is_live=True
     )
-    smtp_password: str = define_setting(
-        "", SettingSection.EMAIL, Message("SMTP password"), editor=SettingEditor.TENANT, is_live=True, is_secret=True
+    smtp_password: str = SettingSection.EMAIL.define(
+        "", Message("SMTP password"), editor=SettingEditor.TENANT, is_live=True, is_secret=True
     )
 
-    public_url: str = define_setting(
+    public_url: str = SettingSection.ADDRESS.define(
         "",
-        SettingSection.ADDRESS,
         Message("Public address"),
         Message("The URL at which buyers and members reach this node, such as https://shop.example."),
         can_lock_out=True,
     )
-    host: str = define_setting(
+    host: str = SettingSection.ADDRESS.define(
         "127.0.0.1",
-        SettingSection.ADDRESS,
         Message("Listen address"),
         Message("127.0.0.1 serves only this computer; 0.0.0.0 serves every network."),
         can_lock_out=True,
     )
-    port: int = define_setting(
-        8420,
-        SettingSection.ADDRESS,
-        Message("Port"),
-        Message("0 picks a free one."),
-        can_lock_out=True,
-        bounds=(0, MAX_PORT),
+    port: int = SettingSection.ADDRESS.define(
+        8420, Message("Port"), Message("0 picks a free one."), can_lock_out=True, bounds=(0, MAX_PORT)
     )
-    port_mapping: str = define_setting(
+    port_mapping: str = SettingSection.ADDRESS.define(
         "ask",
-        SettingSection.ADDRESS,
         Message("Open a port on the router"),
         Message(
             'Lets other members connect directly. With "ask", the port stays closed until you agree in a terminal.'
         ),
         choices=("on", "off", "ask"),
     )
-    https: str = define_setting(
+    https: str = SettingSection.ADDRESS.define(
         HTTPS_OFF,
-        SettingSection.ADDRESS,
         Message("HTTPS"),
         Message('"auto" obtains and renews a certificate for the public address.'),
         can_lock_out=True,
         choices=(HTTPS_OFF, HTTPS_AUTO),
     )
 
-    backup_holders: int = define_setting(
+    backup_holders: int = SettingSection.BACKUPS.define(
         3,
-        SettingSection.BACKUPS,
         Message("Members who keep your backup"),
         Message("They cannot read it: only your recovery sheet opens it. 0 sends nothing to other members."),
         editor=SettingEditor.TENANT,
         is_live=True,
         bounds=(0, 3),
     )
-    backup_quota_mb: int = define_setting(
+    backup_quota_mb: int = SettingSection.BACKUPS.define(
         2_000,
-        SettingSection.BACKUPS,
         Message("Space for each other member's backup, in MB"),
         Message("You keep those of about three members, and at most twelve."),
         is_live=True,
         bounds=(0, 10_000_000),
     )
-    backup_s3_url: str = define_setting(
+    backup_s3_url: str = SettingSection.BACKUPS.define(
         "",
-        SettingSection.BACKUPS,
         Message("S3 storage"),
         Message("Also back up continuously to a bucket: https://KEY:SECRET@host/bucket."),
         is_live=True,
         is_secret=True,
     )
-    backup_passphrase: str = define_setting(
+    backup_passphrase: str = SettingSection.BACKUPS.define(
         "",
-        SettingSection.BACKUPS,
         Message("Backup passphrase"),
         Message("Encrypts scheduled backups, which start once it is set. Write it down: you need it to restore."),
         editor=SettingEditor.TENANT,
         is_live=True,
         is_secret=True,
     )
-    backup_interval_hours: int = define_setting(
+    backup_interval_hours: int = SettingSection.BACKUPS.define(
         24,
-        SettingSection.BACKUPS,
         Message("Hours between backups"),
         Message("0 turns scheduled backups off."),
         editor=SettingEditor.TENANT,
         is_live=True,
         bounds=(0, 24 * 366),
     )
-    backup_keep: int = define_setting(
-        7,
-        SettingSection.BACKUPS,
-        Message("Backups to keep"),
-        editor=SettingEditor.TENANT,
-        is_live=True,
-        bounds=(1, 1_000),
+    backup_keep: int = SettingSection.BACKUPS.define(
+        7, Message("Backups to keep"), editor=SettingEditor.TENANT, is_live=True, bounds=(1, 1_000)
     )
-    backup_directory: str = define_setting(
+    backup_directory: str = SettingSection.BACKUPS.define(
         "",
-        SettingSection.BACKUPS,
         Message("Backup directory"),
         Message("An absolute path on another disk, for continuous and scheduled backups."),
         editor=SettingEditor.TERMINAL,
         is_live=True,
     )
 
-    discovery: bool = define_setting(True, SettingSection.NETWORK, Message("Discover members on the local network"))
-    circuit_relay: bool = define_setting(
+    discovery: bool = SettingSection.NETWORK.define(True, Message("Discover members on the local network"))
+    circuit_relay: bool = SettingSection.NETWORK.define(
         True,
-        SettingSection.NETWORK,
         Message("Relay for other members"),
         Message("While this node is reachable, forward encrypted connections to members behind NAT."),
     )
-    max_circuit_members: int = define_setting(
-        32, SettingSection.NETWORK, Message("Members to relay for"), is_live=True, bounds=(1, _MAX_COUNT)
+    max_circuit_members: int = SettingSection.NETWORK.define(
+        32, Message("Members to relay for"), is_live=True, bounds=(1, _MAX_COUNT)
     )
-    max_circuits: int = define_setting(
-        256, SettingSection.NETWORK, Message("Simultaneous relayed connections"), is_live=True, bounds=(1, _MAX_COUNT)
+    max_circuits: int = SettingSection.NETWORK.define(
+        256, Message("Simultaneous relayed connections"), is_live=True, bounds=(1, _MAX_COUNT)
     )
-    max_circuit_mb_per_month: int = define_setting(
-        50_000, SettingSection.NETWORK, Message("Relayed traffic per month (MB)"), is_live=True, bounds=(1, _MAX_COUNT)
+    max_circuit_mb_per_month: int = SettingSection.NETWORK.define(
+        50_000, Message("Relayed traffic per month (MB)"), is_live=True, bounds=(1, _MAX_COUNT)
     )
-    requests_per_minute: int = define_setting(
+    requests_per_minute: int = SettingSection.NETWORK.define(
         3_000,
-        SettingSection.NETWORK,
         Message("Requests per minute and client"),
         Message("0 for no limit."),
         can_lock_out=True,
         bounds=(0, MAX_REQUESTS_PER_MINUTE),
     )
-    api_requests_per_minute: int = define_setting(
+    api_requests_per_minute: int = SettingSection.NETWORK.define(
         600,
-        SettingSection.NETWORK,
         Message("Requests per minute and API token"),
         Message("0 for no limit."),
         bounds=(0, MAX_REQUESTS_PER_MINUTE),
         is_live=True,
     )
-    trusted_proxies: tuple[str, ...] = define_setting(
+    trusted_proxies: tuple[str, ...] = SettingSection.NETWORK.define(
         (),
-        SettingSection.NETWORK,
         Message("Trusted proxies"),
         Message("Addresses or networks of remote proxies whose forwarding headers are trusted."),
         can_lock_out=True,
     )
-    https_host: str = define_setting(
+    https_host: str = SettingSection.NETWORK.define(
         "",
-        SettingSection.NETWORK,
         Message("Listen address for automatic HTTPS"),
         Message("Empty for all IPv4 and IPv6 addresses."),
         can_lock_out=True,
     )
-    http_port: int = define_setting(
+    http_port: int = SettingSection.NETWORK.define(
         80,
-        SettingSection.NETWORK,
         Message("HTTP port"),
         Message("With automatic HTTPS, answers ACME challenges and redirects browsers."),
         can_lock_out=True,
         bounds=(1, MAX_PORT),
     )
-    https_port: int = define_setting(
-        443, SettingSection.NETWORK, Message("HTTPS port"), can_lock_out=True, bounds=(1, MAX_PORT)
-    )
-    acme_directory_url: str = define_setting(
+    https_port: int = SettingSection.NETWORK.define(443, Message("HTTPS port"), can_lock_out=True, bounds=(1, MAX_PORT))
+    acme_directory_url: str = SettingSection.NETWORK.define(
         "https://acme-v02.api.letsencrypt.org/directory",
-        SettingSection.NETWORK,
         Message("ACME directory of the certificate authority"),
         editor=SettingEditor.TERMINAL,
     )
-    acme_accepted_terms: str = define_setting(
-        "",
-        SettingSection.NETWORK,
-        Message("Accepted terms of the certificate authority"),
-        editor=SettingEditor.TERMINAL,
+    acme_accepted_terms: str = SettingSection.NETWORK.define(
+        "", Message("Accepted terms of the certificate authority"), editor=SettingEditor.TERMINAL
     )
-    tenant_url_pattern: str = define_setting(
+    tenant_url_pattern: str = SettingSection.NETWORK.define(
         "",
-        SettingSection.NETWORK,
         Message("Address of hosted sellers"),
         Message("Such as https://*.shops.example. If empty, they are served under /at/."),
         can_lock_out=True,
     )
-    hosted_by: str = define_setting(
+    hosted_by: str = SettingSection.NETWORK.define(
         "",
-        SettingSection.NETWORK,
         Message("Hosting node"),
         Message("URL of the node that hosts this one, if it cannot be derived from the public address."),
         editor=SettingEditor.TERMINAL,
     )
 
-    replica: str = define_setting(
+    replica: str = SettingSection.STORAGE.define(
         "full",
-        SettingSection.STORAGE,
         Message("Other members' catalogs"),
         Message('Store all ("full"), those selected below ("scoped") or none ("light").'),
         choices=tuple(map(str, ReplicaMode)),
     )
-    replica_members: tuple[str, ...] = define_setting(
-        (), SettingSection.STORAGE, Message("Members to replicate"), Message("By name or member ID prefix.")
+    replica_members: tuple[str, ...] = SettingSection.STORAGE.define(
+        (), Message("Members to replicate"), Message("By name or member ID prefix.")
     )
-    replica_regions: tuple[str, ...] = define_setting(
-        (),
-        SettingSection.STORAGE,
-        Message("Regions to replicate"),
-        Message("Members in these countries or around these coordinates."),
+    replica_regions: tuple[str, ...] = SettingSection.STORAGE.define(
+        (), Message("Regions to replicate"), Message("Members in these countries or around these coordinates.")
     )
-    replica_collections: tuple[str, ...] = define_setting(
-        (), SettingSection.STORAGE, Message("Collections to replicate"), Message('Record types, such as "listing".')
+    replica_collections: tuple[str, ...] = SettingSection.STORAGE.define(
+        (), Message("Collections to replicate"), Message('Record types, such as "listing".')
     )
-    replica_max_records: int = define_setting(
-        0, SettingSection.STORAGE, Message("Largest catalog to replicate (records)"), Message("0 for no limit.")
+    replica_max_records: int = SettingSection.STORAGE.define(
+        0, Message("Largest catalog to replicate (records)"), Message("0 for no limit.")
     )
-    max_listings: int = define_setting(
-        0,
-        SettingSection.STORAGE,
-        Message("Maximum number of your products"),
-        Message("0 for the co-op's limit."),
-        is_live=True,
+    max_listings: int = SettingSection.STORAGE.define(
+        0, Message("Maximum number of your products"), Message("0 for the co-op's limit."), is_live=True
     )
-    max_disk_mb: int = define_setting(
-        0,
-        SettingSection.STORAGE,
-        Message("Disk quota (MB)"),
-        Message("Usage at which the node stops accepting data; 0 for no limit."),
+    max_disk_mb: int = SettingSection.STORAGE.define(
+        0, Message("Disk quota (MB)"), Message("Usage at which the node stops accepting data; 0 for no limit.")
     )
-    max_images_mb: int = define_setting(
-        256,
-        SettingSection.STORAGE,
-        Message("Disk quota for other members' images (MB)"),
-        Message("0 disables the cache."),
+    max_images_mb: int = SettingSection.STORAGE.define(
+        256, Message("Disk quota for other members' images (MB)"), Message("0 disables the cache.")
     )
-    max_own_images_mb: int = define_setting(
-        0, SettingSection.STORAGE, Message("Disk quota for your images (MB)"), Message("0 for no limit.")
+    max_own_images_mb: int = SettingSection.STORAGE.define(
+        0, Message("Disk quota for your images (MB)"), Message("0 for no limit.")
     )
-    database_url: str = define_setting(
+    database_url: str = SettingSection.STORAGE.define(
         "",
-        SettingSection.STORAGE,
         Message("PostgreSQL URL"),
         Message("If empty, SQLite in the data directory is used."),
         editor=SettingEditor.TERMINAL,
         is_secret=True,
     )
 
-    geocoder_url: str = define_setting(
+    geocoder_url: str = SettingSection.MAPS.define(
         "",
-        SettingSection.MAPS,
         Message("Geocoding server"),
         Message(
             "Search URL of a Nominatim or Photon server, such as https://nominatim.openstreetmap.org/search. It "
             "receives the place names that buyers enter, but not their IP addresses."
         ),
     )
-    map_tile_url: str = define_setting(
+    map_tile_url: str = SettingSection.MAPS.define(
         "",
-        SettingSection.MAPS,
         Message("Map tile server"),
         Message("URL template of the tiles for street maps. If empty, maps show only markers and distances."),
     )
-    map_attribution: str = define_setting(
+    map_attribution: str = SettingSection.MAPS.define(
         "© OpenStreetMap contributors",
-        SettingSection.MAPS,
         Message("Map credit"),
         Message("Shown below each map, as the license of the tiles requires."),
     )
-    routing_server_url: str = define_setting(
-        "",
-        SettingSection.MAPS,
-        Message("Routing server"),
-        Message("URL of an OSRM-compatible server for trip planning."),
+    routing_server_url: str = SettingSection.MAPS.define(
+        "", Message("Routing server"), Message("URL of an OSRM-compatible server for trip planning.")
     )
 
-    workers: int = define_setting(
-        0,
-        SettingSection.SYSTEM,
-        Message("Worker processes"),
-        Message("Additional processes that serve buyers."),
-        bounds=(0, MAX_WORKERS),
+    workers: int = SettingSection.SYSTEM.define(
+        0, Message("Worker processes"), Message("Additional processes that serve buyers."), bounds=(0, MAX_WORKERS)
     )
-    metrics_allowed_networks: tuple[str, ...] = define_setting(
+    metrics_allowed_networks: tuple[str, ...] = SettingSection.SYSTEM.define(
         (),
-        SettingSection.SYSTEM,
         Message("Networks that may read the metrics"),
         Message("Addresses or networks besides localhost."),
         is_live=True,
     )
-    log_format: str = define_setting("text", SettingSection.SYSTEM, Message("Log format"), choices=LOG_FORMATS)
-    log_level: str = define_setting("info", SettingSection.SYSTEM, Message("Log level"), choices=LOG_LEVELS)
+    log_format: str = SettingSection.SYSTEM.define("text", Message("Log format"), choices=LOG_FORMATS)
+    log_level: str = SettingSection.SYSTEM.define("info", Message("Log level"), choices=LOG_LEVELS)
 
     @property
     def uses_port_mapping(self) -> bool:
@@ -526,13 +454,8 @@ def _merge_sources(path: Path, changes: Mapping[str, SettingValue]) -> NodeConfi
             values[name] = tuple(value)
         elif type(value) is not types[name]:
             actual = "" if SETTINGS[name].is_secret else f", not {value!r}"
-            raise _SettingError(
-                "{setting} must be {expected}{actual}.",
-                path,
-                name,
-                expected=_TYPE_DESCRIPTIONS[types[name]],
-                actual=actual,
-            )
+            expected = _TYPE_DESCRIPTIONS[types[name]]
+            raise _SettingError("{setting} must be {expected}{actual}.", path, name, expected=expected, actual=actual)
     config = replace(NodeConfig(), **values)
     return replace(config, public_url=config.public_url.strip())
 

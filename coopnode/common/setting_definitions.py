@@ -27,6 +27,11 @@ class SettingSection(StrEnum):
     MAPS = "maps"
     SYSTEM = "system"
 
+    def define(self, default: T, *args: Any, **options: Any) -> T:
+        """Return a dataclass field that carries a `SettingDefinition` of this section with these arguments."""
+        definition = SettingDefinition(default, self, *args, **options)  # type: ignore[arg-type]
+        return field(default=default, repr=not definition.is_secret, metadata={"definition": definition})
+
 
 class SettingEditor(Enum):
     """The least privileged party that may change a setting."""
@@ -56,12 +61,6 @@ class SettingDefinition(Struct, frozen=True):
     choices: tuple[str, ...] = ()
     bounds: tuple[int, int] | None = None
     """The minimum and maximum of an integer."""
-
-
-def define_setting(default: T, *args: Any, **options: Any) -> T:
-    """Return a dataclass field that carries a `SettingDefinition` with these arguments."""
-    definition = SettingDefinition(default, *args, **options)  # type: ignore[arg-type]
-    return field(default=default, repr=not definition.is_secret, metadata={"definition": definition})
 
 
 def get_definitions(config_class: type[Any]) -> Mapping[str, SettingDefinition]:

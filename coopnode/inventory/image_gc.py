@@ -41,9 +41,8 @@ async def run_image_gc(host: NodeHost) -> None:
     while True:
         await idle(wait_s)
         wait_s = INTERVAL_S
-        if (
-            context.publisher.phase is not PublisherPhase.READY
-        ):  # the database may lack records that were already published
+        # the database may lack records that were already published
+        if context.publisher.phase is not PublisherPhase.READY:
             continue
         try:
             deleted_count = await host.read(
@@ -95,9 +94,8 @@ def collect_unused_images(tx: Transaction, image_store: ImageStore, context: Nod
     deleted_count = 0
     for image in candidates.values():
         with suppress(FileNotFoundError):
-            if (
-                image.path.stat().st_mtime < now_s - RETENTION_DAYS * DAY_S
-            ):  # check again, in case it was uploaded in the meantime
+            # check again, in case it was uploaded in the meantime
+            if image.path.stat().st_mtime < now_s - RETENTION_DAYS * DAY_S:
                 image.path.unlink()
                 deleted_count += 1
     return deleted_count

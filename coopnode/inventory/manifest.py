@@ -9,7 +9,6 @@ MANIFEST = Manifest(
         "operations": ["stock"],
         "exporters.operations": ["stock"],
         "bulk_actions": ["stock"],
-        "stock": ["stock"],
     },
     admin_api=["rpc_schemas"],
     jobs={"product_states": ["price_change"]},

@@ -1,4 +1,4 @@
-"""Operations on the member's inventory and profile."""
+"""Operations on the member's products and their stock."""
 
 from __future__ import annotations
 
@@ -11,17 +11,18 @@ from msgspec.structs import asdict, replace
 from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.schemas import ListingPriceSchema
 from coopnode.catalog.unit_prices import format_listing_price
-from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.image_processing import list_image_sources
 from coopnode.common.money import format_milli
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.inventory import sale_prices
+from coopnode.inventory import product_states
 from coopnode.inventory.price_schedules import REGULAR_PRICE, get_amount, get_price, replace_price
 from coopnode.inventory.rpc_schemas import (
     AddListing,
+    ChangeStock,
     DuplicateProduct,
     GetInventoryItem,
     GetProductVariants,
@@ -35,6 +36,10 @@ from coopnode.inventory.rpc_schemas import (
     SalePrice,
     SaveProduct,
     SetSalePrice,
+    SetStock,
+    StockBatchChanged,
+    StockChange,
+    StockChanged,
     VariantInput,
 )
 from coopnode.protocol.catalog import records
@@ -85,19 +90,14 @@ def save_product(tx: Transaction, context: NodeContext, request: SaveProduct) ->
         except InvalidInputError as error:
             error.for_field(f"sku{index}")
             raise
-        before = variant.sale and sale_prices.load_product(tx, context, key)
+        before = variant.sale and product_states.load_product(tx, context, key)
         listing = cast(ListingRecord, _end_repriced_sale(tx, context, key, variant.listing))
         queue_listing(tx, variant.sku, listing, is_published=variant.is_published)
-        if variant.sale and (state := sale_prices.load_product(tx, context, key)):
+        if variant.sale and (state := product_states.load_product(tx, context, key)):
             value = own_records.encode_own_record(LISTING, key, listing)
+            state = replace(state, listing=value, periods=before.periods if before else ())
             try:
-                sale_prices.queue_sale(
-                    tx,
-                    context,
-                    key,
-                    replace(state, listing=value, periods=before.periods if before else ()),
-                    variant.sale,
-                )
+                product_states.queue_sale(tx, context, key, state, variant.sale)
             except InvalidInputError as error:
                 raise error.for_field(f"{error.field}{index}") from None
         if variant.quantity_milli is not None:
@@ -111,11 +111,9 @@ def _end_repriced_sale(tx: Transaction, context: NodeContext, key: bytes, listin
     if REGULAR_PRICE not in listing:
         return listing
     saved = _find_listing(tx, context, key)
-    return (
-        listing
-        if saved and get_amount(unpack(saved)) == get_amount(listing)
-        else replace_price(listing, get_price(listing))
-    )
+    if saved and get_amount(unpack(saved)) == get_amount(listing):
+        return listing
+    return replace_price(listing, get_price(listing))
 
 
 def set_sale_price(tx: Transaction, context: NodeContext, request: SetSalePrice) -> InventoryItem:
@@ -123,8 +121,10 @@ def set_sale_price(tx: Transaction, context: NodeContext, request: SetSalePrice)
     key, _value = require_listing(tx, context, request.sku)
     if not request.price and (request.first_day or request.last_day):
         raise InvalidInputError("Give the sale price with its dates. To end the sale, give neither.")
-    if state := sale_prices.load_product(tx, context, key):
-        sale_prices.queue_sale(tx, context, key, state, SalePrice(request.price, request.first_day, request.last_day))
+    if state := product_states.load_product(tx, context, key):
+        product_states.queue_sale(
+            tx, context, key, state, SalePrice(request.price, request.first_day, request.last_day)
+        )
     own_records.publish_records(tx, context, ())
     return _build_item(tx, context, key, records.decode_listing(*require_listing(tx, context, request.sku)))
 
@@ -141,8 +141,8 @@ def duplicate_product(tx: Transaction, context: NodeContext, request: DuplicateP
 def _load_for_editing(tx: Transaction, context: NodeContext, sku: str) -> InventoryItemDetails:
     item = get_inventory_item(tx, context, GetInventoryItem(sku))
     key = sku.encode()
-    state = sale_prices.load_product(tx, context, key) if tx.imports.get_schedules([key]) else None
-    if state is None or (sale := sale_prices.describe_sale(context, state.periods)) is None:
+    state = product_states.load_product(tx, context, key) if tx.imports.get_schedules([key]) else None
+    if state is None or (sale := product_states.describe_sale(context, state.periods)) is None:
         return item
     regular = records.decode_listing(key, state.listing)
     return replace(item, listing=dict(regular), price=get_listing_price(regular), sale=sale)
@@ -265,7 +265,60 @@ def _build_item(tx: Transaction, context: NodeContext, key: bytes, listing: List
     )
 
 
+def set_stock(tx: Transaction, context: NodeContext, request: SetStock) -> StockChanged:
+    """Set a product's stock quantity or availability."""
+    change = StockChange(request.sku, request.quantity_milli, request.available)
+    try:
+        result = change_stock(tx, context, ChangeStock([change]))
+    except NotFoundError as error:
+        raise NotFoundError(
+            "Product '{sku}' is not in your inventory. Run `coopnode stock list` to see your products, or add "
+            "it with `coopnode stock import` or `coopnode stock add`.",
+            sku=request.sku,
+        ) from error
+    return StockChanged(result.publication, request.sku, request.quantity_milli, request.available)
+
+
+def change_stock(tx: Transaction, context: NodeContext, request: ChangeStock) -> StockBatchChanged:
+    """Apply the changes in order and publish them as one catalog version."""
+    levels: dict[str, Json] = {}
+    for change in request.changes:
+        if change.sku not in levels:
+            require_listing(tx, context, change.sku)
+            key = records.make_stock_key(change.sku)
+            value = own_records.get_own_record(tx, context, STOCK, key)
+            levels[change.sku] = {} if value is None else records.decode_record(STOCK, key, value)
+        levels[change.sku] = _apply_change(levels[change.sku], change, stop_at_zero=request.stop_at_zero)
+    updated = {"updated_at_ms": context.env.now_ms()}
+    rows = [(STOCK, records.make_stock_key(sku), level | updated) for sku, level in levels.items()]
+    own_records.publish_records(tx, context, rows)
+    results = [StockChange(sku, **level) for sku, level in levels.items()]
+    return StockBatchChanged(get_publication_status(tx, context), results)
+
+
+def _apply_change(level: Json, change: StockChange, *, stop_at_zero: bool) -> Json:
+    if sum(value is not None for value in (change.quantity_milli, change.available, change.delta_milli)) != 1:
+        raise InvalidInputError("Give exactly one of quantity, availability and change for '{sku}'.", sku=change.sku)
+    if change.available is not None:
+        return {"available": change.available}
+    if change.delta_milli is None:
+        return {"quantity_milli": change.quantity_milli}
+    if "quantity_milli" not in level:
+        raise NodeError("The quantity of '{sku}' is not tracked. Set it first.", sku=change.sku, code="untracked_stock")
+    quantity_milli = level["quantity_milli"] + change.delta_milli
+    if quantity_milli < 0 and not stop_at_zero:
+        raise NodeError(
+            "Only {quantity} of '{sku}' in stock. Nothing was changed.",
+            quantity=format_milli(level["quantity_milli"]),
+            sku=change.sku,
+            code="insufficient_stock",
+        )
+    return {"quantity_milli": max(0, quantity_milli)}
+
+
 OPERATIONS = (
+    mutation(SetStock, set_stock),
+    mutation(ChangeStock, change_stock),
     mutation(AddListing, add_listing),
     mutation(RemoveListing, remove_listing),
     query(GetInventoryItem, get_inventory_item),

@@ -1,7 +1,7 @@
 """Read and write products in bulk, each as one value: its listing, its dated prices and whether it is on sale.
 
 The value does not depend on the time, so it can be compared and restored later. The price that applies is derived
-whenever the product is saved.
+whenever the product is saved. A sale price that a seller enters by hand is a dated price like those of an import.
 """
 
 from __future__ import annotations
@@ -10,14 +10,19 @@ from collections.abc import Iterable
 from enum import IntEnum
 
 import msgspec
+from msgspec.structs import replace
 
+from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
+from coopnode.common.inputs import format_period, parse_period_ms
+from coopnode.common.money import format_amount, parse_price_input
 from coopnode.core.context import NodeContext
 from coopnode.core.isolation import set_aside
 from coopnode.core.jobs import JobKind, in_transaction
 from coopnode.core.own_records import load_own_records
 from coopnode.inventory import price_schedules
-from coopnode.inventory.price_schedules import PricePeriod, PriceSchedule, get_price, replace_price
+from coopnode.inventory.price_schedules import PricePeriod, PriceSchedule, get_basis, get_price, replace_price
+from coopnode.inventory.rpc_schemas import SalePrice
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.encoding import encode, unpack
@@ -143,6 +148,42 @@ def _retry_price_change(tx: Transaction, context: NodeContext, job: JobRow) -> N
     states = load_products(tx, context, [job.key.encode()], now_ms)
     save_products(tx, [(key, state, state) for key, state in states.items()], now_ms)
     context.publish(tx)
+
+
+def load_product(tx: Transaction, context: NodeContext, key: bytes) -> ProductState | None:
+    """Return a product with its regular price and its dated prices, or None."""
+    return load_products(tx, context, [key], context.env.now_ms()).get(key)
+
+
+def describe_sale(context: NodeContext, periods: tuple[PricePeriod, ...]) -> SalePrice | None:
+    """Return the first sale among a product's dated prices, or None."""
+    if (period := _find_sale(periods)) is None:
+        return None
+    price = format_amount(period.price["price_minor"], period.price["currency"])
+    return SalePrice(price, *format_period(period.from_ms, period.until_ms, context.config.zone))
+
+
+def queue_sale(tx: Transaction, context: NodeContext, key: bytes, state: ProductState, sale: SalePrice) -> None:
+    """Queue a product with its first sale replaced, or removed if *sale* has no price. Raises InvalidInputError."""
+    regular, now_ms, previous = get_price(unpack(state.listing)), context.env.now_ms(), _find_sale(state.periods)
+    periods = tuple(period for period in state.periods if period is not previous)
+    if sale.price:
+        price_minor = parse_price_input(sale.price, regular.get("currency", context.config.currency), "sale_price")
+        if price_minor >= regular.get("price_minor", 0):
+            raise InvalidInputError("The sale price must be below the regular price.").for_field("sale_price")
+        is_unchanged = sale == describe_sale(context, state.periods)
+        if previous and is_unchanged and get_basis(previous.price) == get_basis(regular):
+            periods = state.periods  # An import may have given it a time of day.
+        else:
+            price = regular | {"price_minor": price_minor}
+            price.pop("price_tiers", None)
+            period_ms = parse_period_ms(sale.first_day, sale.last_day, context.config.zone, now_ms)
+            periods += (PricePeriod(price, *period_ms, is_sale=True, is_announced=True),)
+    save_products(tx, [(key, state, replace(state, periods=periods))], now_ms)
+
+
+def _find_sale(periods: tuple[PricePeriod, ...]) -> PricePeriod | None:
+    return next((period for period in periods if period.is_sale), None)
 
 
 PRICE_CHANGE_JOB = JobKind("price_change", Message("Apply a scheduled price"), run=in_transaction(_retry_price_change))

@@ -343,9 +343,8 @@ def _read_header(raw: BinaryIO) -> tuple[BackupInfo, bytes, dict[str, Any]]:
             int(header["created_at_ms"]),
             header["encrypted"] is True,
         )
-        datetime.fromtimestamp(
-            info.created_at_ms / 1_000, UTC
-        )  # validate now: it is displayed before the file is authenticated
+        # validate now: it is displayed before the file is authenticated
+        datetime.fromtimestamp(info.created_at_ms / 1_000, UTC)
     except (ValueError, KeyError, TypeError, OverflowError, OSError, RecursionError) as error:
         raise NodeError(_CORRUPT_MESSAGE) from error
     return info, line, header

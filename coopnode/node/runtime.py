@@ -23,7 +23,7 @@ from msgspec import Struct
 from coopnode.accounts import audit
 from coopnode.accounts.actors import Actor
 from coopnode.catalog.change_feed import ChangeFeed
-from coopnode.catalog.queries import CatalogCache
+from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.common.config import HTTPS_AUTO
 from coopnode.common.inline_work import InlineRunner
@@ -38,8 +38,7 @@ from coopnode.core.supervision import TaskWork, cancel_tasks, contain_errors, id
 from coopnode.inventory import image_gc
 from coopnode.inventory.periodic_tasks import run_inventory_tasks
 from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
-from coopnode.node.https.certificates import CERTIFICATES, NodeCertificates
-from coopnode.node.https.domains import ServedDomains
+from coopnode.node.https.certificates import CERTIFICATES, NodeCertificates, ServedDomains
 from coopnode.node.job_runner import JobRunner
 from coopnode.node.map_servers import Geocoder
 from coopnode.node.module_services import ModuleServices
@@ -263,6 +262,10 @@ class NodeRuntime:
         if self.scope.replica is not ReplicaMode.FULL:
             return await self.remote_catalogs.read(self._readers, work)
         return await asyncio.get_running_loop().run_in_executor(self._readers, copy_context().run, work)
+
+    def open_catalog(self, tx: Transaction) -> CatalogReader:
+        """Return a reader of the catalogs at public prices that uses the node's cache."""
+        return CatalogReader(tx, self.context, self.catalog_cache)
 
     async def read_search(self, function: Callable[[Transaction], T]) -> T:
         """Like `read`, for a search, which in a co-op of moderate size is first tried on the event loop."""

@@ -37,9 +37,8 @@ from coopnode.web.middleware.connection_limits import create_limited_runner
 from coopnode.web.middleware.peer_only import peer_only_middleware
 from coopnode.web.middleware.plain_http import MONITORING_PATHS, create_plain_http_middleware
 from coopnode.web.middleware.rate_limit import get_client_address
-from coopnode.web.monitoring import endpoints
 from coopnode.web.monitoring.metrics import METRICS_KEY, MetricsCollector
-from coopnode.web.monitoring.readiness import READINESS_KEY, ReadinessChecker
+from coopnode.web.monitoring.readiness import READINESS_KEY, ReadinessChecker, create_probe_routes
 from coopnode.web.monitoring.request_metrics import RequestMetrics
 from coopnode.web.request_bodies import (
     MAX_BODY_BYTES,
@@ -87,18 +86,12 @@ def create_app(node: NodeRuntime) -> web.Application:
     tunnel_app = _create_base_app(
         [middleware for middleware in middlewares if middleware is not before_cache], readiness
     )
-    app = _create_base_app(
-        [
-            *middlewares,
-            _create_module_middleware(node, is_after_cache=True),
-            resubmission.create_middleware(node.context.env),
-        ],
-        readiness,
-    )
+    after_cache = _create_module_middleware(node, is_after_cache=True)
+    app = _create_base_app([*middlewares, after_cache, resubmission.create_middleware(node.context.env)], readiness)
     app.cleanup_ctx.append(partial(request_metrics.lag_monitor_context, node.context.tasks))
     app[METRICS_KEY], app[TUNNEL_APP_KEY], app[fair_queue.SEARCH_LIMIT_KEY] = metrics, tunnel_app, search_limit
     app.router.add_get(CHANNEL_PATH, _create_channel_handler(node))
-    app.router.add_routes(endpoints.create_routes(readiness))
+    app.router.add_routes(create_probe_routes(readiness))
     route_groups.add_route_groups(app, tunnel_app, services)
     return app
 
@@ -174,12 +167,9 @@ async def serve(
         await node.domains.update()  # or a storefront's domain would get the wrong certificate during the start
         await node.start(url)
         await control.start(context.data_dir)
+        start_notifications = partial(context.tasks.start, "notifications", partial(_run_notifications, node))
         background_tasks += (
-            asyncio.create_task(
-                node.settings.rerun_on_change(
-                    partial(context.tasks.start, "notifications", partial(_run_notifications, node))
-                )
-            ),
+            asyncio.create_task(node.settings.rerun_on_change(start_notifications)),
             context.tasks.start("settings trial", partial(node.settings.run_trial, shutdown.restart, idle)),
             context.tasks.start("access history", partial(track_access, node)),
             context.tasks.start("backups", node.backups.run, max_round_s=MAX_BACKUP_S),

@@ -9,7 +9,6 @@ import msgspec
 
 from coopnode.accounts.actors import Actor
 from coopnode.catalog import barcode_lookup
-from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import SearchListings
 from coopnode.catalog.schemas import ListingSearchResponse
 from coopnode.catalog.search_service import SearchService
@@ -65,7 +64,6 @@ class ControlOperations:
     ) -> None:
         self._node = node
         self._shutdown = shutdown
-        self._cache = node.catalog_cache
         self._metrics = metrics or MetricsCollector(node, RequestMetrics(), ReadinessChecker(node))
         self._manual_sync: OnDemandSync | None = None
         self._node_operations: dict[type[RpcRequest[Any]], Callable[[Any], Awaitable[object]]] = {
@@ -104,9 +102,7 @@ class ControlOperations:
     async def _search(self, request: SearchListings) -> ListingSearchResponse:
         node, text, limit, offset = self._node, request.text, request.limit, request.offset
         page = await node.read(
-            lambda tx: listing_lookup.search_listings(
-                node, tx, CatalogReader(tx, node.context, self._cache), text, limit, offset
-            )
+            lambda tx: listing_lookup.search_listings(node, tx, node.open_catalog(tx), text, limit, offset)
         )
         return msgspec.convert(page, ListingSearchResponse)
 
@@ -172,12 +168,10 @@ class ControlOperations:
 
     async def _look_up_barcode(self, request: LookUpBarcode) -> BarcodeSuggestion:
         """Return what other members publish about the product with this barcode."""
-        context = self._node.context
-        search_service = SearchService(self._node.indexer, context)
-        result = await self._node.read(
-            lambda tx: barcode_lookup.look_up_barcode(
-                search_service, tx, CatalogReader(tx, context, self._cache), request.gtin
-            )
+        node = self._node
+        search = SearchService(node.indexer, node.context)
+        result = await node.read(
+            lambda tx: barcode_lookup.look_up_barcode(search, tx, node.open_catalog(tx), request.gtin)
         )
         return BarcodeSuggestion(result.gtin, result.fields, list(result.sellers))
 

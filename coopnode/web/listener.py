@@ -210,9 +210,8 @@ class PublicListener:
             loop.remove_reader(sock)
         for interceptor in self._interceptors:
             await interceptor.flush()
-        await asyncio.sleep(
-            ACCEPT_GRACE_S
-        )  # let connections that were already accepted reach the server before it closes
+        # let connections that were already accepted reach the server before it closes
+        await asyncio.sleep(ACCEPT_GRACE_S)
         for site in list(self._runner.sites):
             await site.stop()
         if not keep_sockets:

@@ -44,7 +44,7 @@ FUTURE_COLLECTION = "later"
 FUTURE_MIGRATION = """
 MIGRATIONS.append(_create_migration("v900_next", "CREATE TABLE notes (text TEXT NOT NULL) STRICT"))
 """
-FUTURE_SETTING = '    motto: str = define_setting("", SettingSection.GENERAL, Message("Motto"), is_live=True)\n'
+FUTURE_SETTING = '    motto: str = SettingSection.GENERAL.define("", Message("Motto"), is_live=True)\n'
 
 
 class VersionedShop(ShopProcess):

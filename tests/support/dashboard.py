@@ -2,7 +2,7 @@
 
 from coopnode.common.permissions import Permission
 from coopnode.core.context import NodeContext
-from coopnode.web.admin.tasks import list_tasks
+from coopnode.web.admin.dashboard import list_tasks
 
 
 def get_tasks(context: NodeContext) -> dict[str, int]:

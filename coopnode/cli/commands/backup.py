@@ -17,9 +17,9 @@ from coopnode.cli.context import (
     json_option,
     pass_unchecked_state,
     prompt_passphrase,
+    reject_legacy_data_dir,
     with_examples,
 )
-from coopnode.cli.legacy_data_dir import reject_legacy_data_dir
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.control_client import SocketRpcClient
@@ -163,8 +163,7 @@ def restore(
     if result.missing_period_ms[0] > result.info.created_at_ms:
         output.print_line("The newer changes in the continuous backup were applied.")
     output.print_findings([describe_missing_period(*result.missing_period_ms)])
-    for line in (*map(str, result.notes), *problems):
-        output.print_line(line)
+    output.print_lines((*map(str, result.notes), *problems))
     if problems:
         output.print_line(
             "If that period is too long, repeat the restore when those nodes run, before you start this one."

@@ -94,13 +94,8 @@ def list_invitations(state: CliContext, revoke: str | None) -> None:
     if revoke is not None:
         state.execute_and_broadcast(rpc_schemas.RevokeInvitation(revoke))
     invitations = state.execute(rpc_schemas.ListInvitations(endpoints=[])).invitations
-    output.exit_if_json(
-        {
-            "invitations": [
-                {name: value for name, value in asdict(entry).items() if name != "invitation"} for entry in invitations
-            ]
-        }
-    )
+    public = [{name: value for name, value in asdict(entry).items() if name != "invitation"} for entry in invitations]
+    output.exit_if_json({"invitations": public})
     rows = [
         (
             entry.id,

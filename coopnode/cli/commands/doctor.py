@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
@@ -51,13 +51,7 @@ def doctor(state: CliContext, *, repair: bool, full: bool) -> None:
     report, findings, is_disconnected = _run_checks(data_dir, os.environ.get(PASSPHRASE_ENV_VAR), timeout_s)
     is_healthy = report.is_healthy and not any(finding.status.value == "error" for finding in findings)
     if output.wants_json():
-        output.print_json(
-            {
-                "is_healthy": is_healthy,
-                "repairs": list(repairs),
-                "findings": [_serialize_finding(finding) for finding in findings],
-            }
-        )
+        output.print_json({"is_healthy": is_healthy, "repairs": repairs, "findings": findings})
     else:
         _print_findings(repairs, findings, is_healthy=is_healthy, is_disconnected=is_disconnected)
     if not is_healthy:
@@ -136,21 +130,10 @@ def _run_checks(
     return report, findings, is_disconnected
 
 
-def _serialize_finding(finding: CheckResult) -> dict[str, Any]:
-    return {
-        "component": finding.component,
-        "status": finding.status.value,
-        "message": finding.message,
-        "advice": finding.advice,
-        "is_repairable": finding.is_repairable,
-    }
-
-
 def _print_findings(
     repairs: tuple[str, ...], findings: list[CheckResult], *, is_healthy: bool, is_disconnected: bool
 ) -> None:
-    for text in repairs:
-        output.print_line(text)
+    output.print_lines(repairs)
     for finding in sorted(findings, key=lambda finding: list(STATUS_LABELS).index(finding.status.value)):
         output.print_line(f"{STATUS_LABELS[finding.status.value]:5}  {finding.message} {finding.advice}".rstrip())
     if not is_healthy:
@@ -159,8 +142,7 @@ def _print_findings(
         output.print_line("This node is not connected to any other member. Check again once it has run for a minute.")
     elif any(finding.component == "reachability" for finding in findings):
         output.print_line("The node works, but buyers or members elsewhere cannot reach it. See the notes above.")
+    elif any(finding.component == "backup" and finding.status.value != "ok" for finding in findings):
+        output.print_line("The node works, but see the notes on its backup above.")
     else:
-        if any(finding.component == "backup" and finding.status.value != "ok" for finding in findings):
-            output.print_line("The node works, but see the notes on its backup above.")
-        else:
-            output.print_line("No problems found.")
+        output.print_line("No problems found.")

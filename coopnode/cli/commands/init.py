@@ -1,11 +1,13 @@
-"""The `coopnode init` and `coopnode profile` commands.
+"""The `coopnode init` and `coopnode profile` commands, and printable recovery sheets.
 
 `init` never overwrites a node. The recovery key is shown once and is not stored.
 """
 
 from __future__ import annotations
 
+import os
 from dataclasses import replace
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, BinaryIO
 
@@ -15,7 +17,6 @@ from click.core import ParameterSource
 
 from coopnode.catalog.schemas import CoordinatesSchema, ProfileSchema
 from coopnode.cli import output
-from coopnode.cli.commands.recovery_sheet import check_sheet_path, sheet_option, write_recovery_sheet
 from coopnode.cli.context import (
     PASSPHRASE_ENV_VAR,
     CliContext,
@@ -30,6 +31,10 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError
 from coopnode.governance.members.rpc_schemas import RecoverySheet
 from coopnode.node.rpc_schemas import GetProfile, ProfileInput, SetProfile
+
+sheet_option = click.option(
+    "--sheet", type=click.Path(path_type=Path, dir_okay=False), help="Write the new recovery key to a printable file."
+)
 
 
 @define_command(
@@ -241,6 +246,25 @@ def _parse_coordinates(text: str) -> CoordinatesSchema:
         raise InvalidInputError(
             "'{text}' is not a valid location: use latitude,longitude in degrees, such as 52.5163,13.3777.", text=text
         ) from error
+
+
+def check_sheet_path(file: Path | None) -> None:
+    """Raise InvalidInputError if the sheet could not be written. Call before generating the key."""
+    if file is not None and (file.exists() or not file.absolute().parent.is_dir()):
+        raise InvalidInputError("{file} already exists or its directory is missing. Choose another path.", file=file)
+
+
+def write_recovery_sheet(file: Path, sheet: RecoverySheet) -> None:
+    """Write a printable HTML page with the recovery key to a new file that only its owner can read."""
+    from coopnode.common.environment import Environment
+    from coopnode.governance.members.recovery_sheet import render_recovery_sheet
+
+    now = datetime.fromtimestamp(Environment().now_ms() // 1_000, UTC)
+    html = render_recovery_sheet(sheet, f"{now:%Y-%m-%d}")
+    with os.fdopen(
+        os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600), "w", encoding="utf-8"
+    ) as stream:
+        stream.write(html)
 
 
 add_operation(profile, GetProfile, _print_profile)

@@ -1,14 +1,15 @@
-"""The `coopnode stock` commands for individual products."""
+"""The `coopnode stock` commands for individual products, and the export."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 import click
 
 from coopnode.cli import output
-from coopnode.cli.commands import inventory_export, inventory_import
+from coopnode.cli.commands import inventory_import
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
@@ -155,31 +156,26 @@ def _print_product(item: rpc_schemas.InventoryItemDetails) -> None:
     from coopnode.inventory.importers.detail_fields import DETAIL_FIELDS
 
     listing = item.listing
-    basis = "included" if listing.get("tax_included", True) else "added"
+    currency, unit = listing.get("currency", ""), listing.get("unit")
+    is_gross, regular_minor = listing.get("tax_included", True), listing.get("regular_price_minor")
+    tax = "" if is_gross else "added"
+    if "tax_bp" in listing:
+        tax = f"{format_tax_rate(listing['tax_bp'])} % {tax or 'included'}"
     output.print_fields(
         {
             "SKU": item.sku,
             "Title": item.title,
             "Status": None if item.is_published else "not for sale",
             "Price": item.price.text if item.price else "",
-            "Regular price": format_minor(listing["regular_price_minor"], listing["currency"])
-            if "regular_price_minor" in listing
-            else None,
-            "Tax": f"{format_tax_rate(listing['tax_bp'])} % {basis}"
-            if "tax_bp" in listing
-            else None
-            if listing.get("tax_included", True)
-            else basis,
-            "Unit": f"{format_milli(listing.get('pack_milli', 1_000))} {get_unit_symbol(unit) or unit}"
-            if (unit := listing.get("unit"))
-            else None,
+            "Regular price": None if regular_minor is None else format_minor(regular_minor, currency),
+            "Tax": tax,
+            "Unit": unit and f"{format_milli(listing.get('pack_milli', 1_000))} {get_unit_symbol(unit) or unit}",
             "Price tiers": ", ".join(
-                f"{format_minor(minor, listing['currency'], listing.get('base_quantity', 1))} from {quantity}"
+                f"{format_minor(minor, currency, listing.get('base_quantity', 1))} from {quantity}"
                 for quantity, minor in listing.get("price_tiers", ())
-            )
-            or None,
+            ),
             **{
-                name.replace("_", " ").capitalize(): field.format_listing(listing) or None
+                name.replace("_", " ").capitalize(): field.format_listing(listing)
                 for name, field in DETAIL_FIELDS.items()
             },
             "Stock": output.format_stock(item.quantity, is_available=item.available),
@@ -270,9 +266,28 @@ def _fetch_product_data(state: CliContext, gtin: str | None) -> dict[str, Any]:
     return result.listing
 
 
+@add_command(inventory, "export", "stock.csv", "feed.xml", "hub.jsonld")
+@click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
+@click.option(
+    "--format",
+    "format_name",
+    default="auto",
+    show_default=True,
+    help="auto (by file extension), csv, ndjson, google, google-tsv, dfc or ubl.",
+)
+def export(state: CliContext, file: Path, format_name: str) -> None:
+    """Export all your products, including unpublished ones.
+
+    An existing file is overwritten. `coopnode stock import` reads csv and ndjson exports back without loss.
+    """
+    # The node writes the file and may have a different working directory.
+    result = state.execute(rpc_schemas.ExportInventory(str(file.absolute()), format_name))
+    output.exit_if_json(result)
+    output.print_line(f"{output.pluralize(result.listing_count, 'product')} written to {file}.")
+
+
 inventory.add_command(inventory_import.import_inventory)
 inventory.add_command(inventory_import.undo_import)
-inventory.add_command(inventory_export.export)
 
 
 add_operation(inventory, rpc_schemas.RemoveListing, "Removed {sku}.", "RYE-1KG")

@@ -9,8 +9,14 @@ import click
 import msgspec
 
 from coopnode.cli import output
-from coopnode.cli.commands.init import get_new_passphrase, print_recovery_key, prompt_new_passphrase
-from coopnode.cli.commands.recovery_sheet import check_sheet_path, sheet_option, write_recovery_sheet
+from coopnode.cli.commands.init import (
+    check_sheet_path,
+    get_new_passphrase,
+    print_recovery_key,
+    prompt_new_passphrase,
+    sheet_option,
+    write_recovery_sheet,
+)
 from coopnode.cli.context import CliContext, add_command, get_key_passphrase, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.rpc_client import RpcClient

@@ -27,8 +27,7 @@ def login(state: CliContext, username: str) -> None:
 
 def print_login_link(link: LoginLink) -> None:
     """Print a login link's URLs, and whom it is for."""
-    for url in link.urls:
-        output.print_line(url)
+    output.print_lines(link.urls)
     minutes = link.expires_in_minutes
     validity = f"{minutes // 60} hours" if minutes > 60 else f"{minutes} minutes"
     output.print_note(f"Open it in a browser within {validity}. It works once and logs in as '{link.username}'.")

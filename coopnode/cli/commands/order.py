@@ -1,6 +1,6 @@
-"""The `coopnode order` commands for viewing and placing orders, and `coopnode outbox`.
+"""The `coopnode order` commands for viewing, placing and amending orders, and `coopnode outbox`.
 
-Commands that add events to an existing order are in `order_actions`.
+Other commands that add events to an existing order are in `order_actions`.
 """
 
 from __future__ import annotations
@@ -12,14 +12,16 @@ from pathlib import Path
 import click
 
 from coopnode.cli import output
-from coopnode.cli.commands import order_amendments
 from coopnode.cli.commands.order_actions import (
+    BUYER,
+    SELLER,
     SHORT_ID_LENGTH,
     address_options,
     order,
     parse_address_options,
     parse_sku_quantity,
     print_action_result,
+    print_amendment,
     print_order,
 )
 from coopnode.cli.context import CliContext, add_command, define_command
@@ -27,17 +29,17 @@ from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
-from coopnode.common.money import parse_price_input
+from coopnode.common.money import parse_discount_input, parse_price_input
+from coopnode.protocol.decimals import Quantity
+from coopnode.sales.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
 from coopnode.sales.invoices.rpc_schemas import (
     ExportOrderDocument,
 )
 from coopnode.sales.orders import rpc_schemas
-from coopnode.sales.schemas import OrderItemInput, PostalAddress
+from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
+from coopnode.sales.schemas import AmendmentSchema, OrderItemInput, PostalAddress
 
 ORDER_FILTERS = ("all", "placed", "open", "closed", "quotes", "unpaid", "partly_paid", "overdue", "paid", "refund_due")
-
-for command in order_amendments.COMMANDS:
-    order.add_command(command)
 
 
 # Viewing
@@ -91,16 +93,13 @@ def show_pick_list(state: CliContext, *, date: datetime | None) -> None:
     """Show the pick list for all accepted orders."""
     response = state.execute(rpc_schemas.GetPickList("" if date is None else str(date.date())))
     output.exit_if_json(response)
-    if response.items:
-        rows = []
-        for entry in response.items:
-            breakdown = ", ".join(
-                f"{demand.quantity} for {demand.number} {demand.delivery_date}".rstrip() for demand in entry.orders
-            )
-            rows.append((entry.quantity, entry.sku, entry.title, breakdown))
-        output.print_table((">quantity", "sku", "product", "orders"), rows)
-    else:
-        output.print_line("Nothing to pick.")
+    rows = []
+    for entry in response.items:
+        breakdown = ", ".join(
+            f"{demand.quantity} for {demand.number} {demand.delivery_date}".rstrip() for demand in entry.orders
+        )
+        rows.append((entry.quantity, entry.sku, entry.title, breakdown))
+    output.print_table((">quantity", "sku", "product", "orders"), rows, empty="Nothing to pick.")
 
 
 @add_command(order, "export", "orders.csv --status closed")
@@ -333,6 +332,105 @@ def place_order(
         data["purchase_order_number"] = purchase_order
     view = state.execute_and_broadcast(rpc_schemas.SubmitOrderAction(name, "place_order", data, "buyer"))
     print_action_result(view, "place_order")
+
+
+@add_command(
+    order,
+    "amend",
+    "2027-00012 --line cheese=0.372",
+    "2027-00012 --line flour-1kg=0 --line rye-1kg=4 --reason 'Wheat is sold out.'",
+    "2027-00012 --discount 10% --dry-run",
+)
+@click.argument("name", metavar="ORDER")
+@click.option(
+    "--line",
+    "lines",
+    multiple=True,
+    metavar="SKU=QUANTITY",
+    help="New quantity or final weight. A new SKU adds the product, and 0 removes one. Repeatable.",
+)
+@click.option("--keep-prices", is_flag=True, help="Do not evaluate quantity prices and shipping rates again.")
+@click.option("--shipping-fee", metavar="AMOUNT", help="New shipping fee.")
+@click.option("--discount", default="", metavar="AMOUNT|PERCENT%", help="Take this off the price, including tax.")
+@click.option("--discount-on", default="", metavar="SKU", help="Limit the discount to this product.")
+@click.option("--remove-discounts", is_flag=True, help="Withdraw earlier discounts.")
+@click.option("--reason", default="", help="Reason shown to the buyer, and next to a discount on the invoice.")
+@click.option("--dry-run", is_flag=True, help="Show the result without changing the order.")
+def amend_order(
+    state: CliContext,
+    /,
+    name: str,
+    *,
+    lines: tuple[str, ...],
+    keep_prices: bool,
+    remove_discounts: bool,
+    dry_run: bool,
+    **options: str,
+) -> None:
+    """Add, substitute, reweigh or discount items of an accepted order.
+
+    New items, higher prices and quantities beyond the weight tolerance wait for the buyer's consent.
+    """
+    view, fee = state.execute(GetOrder(name, SELLER)), options["shipping_fee"]
+    discount_minor, discount_bp = parse_discount_input(options["discount"], view.currency)
+    changes = OrderChanges(
+        quantities=[_parse_line(line) for line in lines],
+        keep_prices=keep_prices,
+        shipping_fee_minor=None if fee is None else parse_price_input(fee, view.currency, is_signed=True),
+        discount_minor=discount_minor,
+        discount_bp=discount_bp,
+        discount_sku=options["discount_on"],
+        remove_discounts=remove_discounts,
+        reason=options["reason"],
+    )
+    preview = state.execute(PreviewAmendment(name, changes))
+    if not output.wants_json():
+        print_amendment(preview)
+        if preview.needs_consent:
+            output.print_line("This change takes effect only when the buyer accepts it.")
+    if not dry_run:
+        view = state.execute_and_broadcast(AmendOrder(name, changes, view.version))
+        print_action_result(view, "amend")
+    elif output.wants_json():
+        output.print_json(preview)
+
+
+@add_command(order, "accept-amendment", "2027-00012")
+@click.argument("name", metavar="ORDER")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+def accept_amendment(state: CliContext, name: str, *, yes: bool) -> None:
+    """Accept the change that the seller has proposed."""
+    amendment = _get_pending(state, name, BUYER)
+    if not output.wants_json():
+        print_amendment(amendment)
+    if not yes:
+        click.confirm(f"Accept the new total of {amendment.total.after.text}?", abort=True, err=True)
+    view = state.execute_and_broadcast(SubmitOrderAction(name, "accept_amendment", {"amendment": amendment.id}, BUYER))
+    print_action_result(view, "accept_amendment")
+
+
+@add_command(order, "reject-amendment", "2027-00012")
+@click.argument("name", metavar="ORDER")
+@click.option("--text", help="Message to the other party.")
+def reject_amendment(state: CliContext, name: str, *, text: str | None) -> None:
+    """Decline a proposed change, or withdraw your own. The order stays as it is."""
+    data = {"amendment": _get_pending(state, name, "").id} | ({"text": text} if text else {})
+    view = state.execute_and_broadcast(SubmitOrderAction(name, "reject_amendment", data))
+    print_action_result(view, "reject_amendment")
+
+
+def _get_pending(state: CliContext, name: str, side: str) -> AmendmentSchema:
+    amendment = state.execute(GetOrder(name, side)).pending_amendment
+    if amendment is None:
+        raise InvalidInputError("No change to this order is waiting for an answer.")
+    return amendment
+
+
+def _parse_line(text: str) -> tuple[str, Quantity]:
+    sku, quantity = parse_sku_quantity(text)
+    if quantity is None:
+        raise InvalidInputError("Enter '{text}' with its new quantity, as in cheese=0.372.", text=text)
+    return sku, quantity
 
 
 add_operation(order, rpc_schemas.GetOrder, print_order, "2027-00012")

@@ -433,11 +433,9 @@ def _submit_action(
 def parse_sku_quantity(text: str) -> tuple[str, Quantity | None]:
     """Parse "flour-1kg=4" or "cheese=0.35" into SKU and quantity. The quantity is None if omitted."""
     sku, _, quantity = text.rpartition("=")
-    return (
-        (sku, decode_decimal(quantity))
-        if sku and re.fullmatch(r"[0-9]{1,12}(\.[0-9]{1,9})?", quantity)
-        else (text, None)
-    )
+    if sku and re.fullmatch(r"[0-9]{1,12}(\.[0-9]{1,9})?", quantity):
+        return sku, decode_decimal(quantity)
+    return text, None
 
 
 def print_action_result(view: OrderView, action: str) -> None:
@@ -481,8 +479,7 @@ def print_order(view: OrderView) -> None:
         )
     _print_amounts(view)
     _print_payment(view)
-    for warning in view.unmet_minimums:
-        output.print_line(str(warning))
+    output.print_lines(view.unmet_minimums)
     if view.pending_amendment:
         output.print_line("\nThis change is waiting for the buyer's consent:")
         print_amendment(view.pending_amendment)

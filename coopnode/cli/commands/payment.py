@@ -89,13 +89,7 @@ def _read_secret(variable: str, prompt: str) -> str:
 
 def _format_row(method: PaymentMethodSettings) -> tuple[object, ...]:
     audience = ", ".join(filter(None, (method.currency, "members" if method.members_only else "")))
-    return (
-        method.name,
-        method.kind,
-        "" if method.due_days is None else method.due_days,
-        method.iban or method.url,
-        audience,
-    )
+    return method.name, method.kind, method.due_days, method.iban or method.url, audience
 
 
 add_operation(payment, ListPaymentMethods, _print_payment_methods)

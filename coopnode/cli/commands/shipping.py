@@ -67,6 +67,8 @@ def set_shipping_method(
     Rates by weight use the products' weights. A product without one counts as weightless.
     """
     currency = currency or state.load_config().currency
+    with parsing_input():
+        rates = tuple(parse_weight_rate(text, currency) for text in weight_rates)
     request = rpc_schemas.SetShippingMethod(
         name=name,
         fee_minor=parse_price_input(fee, currency),
@@ -77,7 +79,7 @@ def set_shipping_method(
         countries=countries,
         postcodes=postcodes,
         days=None if days is None else _parse_days(days),
-        weight_rates=_parse_weight_rates(weight_rates, currency),
+        weight_rates=rates,
         max_weight_g=None if max_weight_kg is None else round(max_weight_kg * 1_000),
         tax_included=not is_net,
     )
@@ -114,11 +116,6 @@ def _format_row(method: rpc_schemas.ShippingTermsView) -> tuple[str, ...]:
         area,
         "-".join(map(str, dict.fromkeys(method.days or ()))),
     )
-
-
-def _parse_weight_rates(texts: tuple[str, ...], currency: str) -> tuple[tuple[int, int], ...]:
-    with parsing_input():
-        return tuple(parse_weight_rate(text, currency) for text in texts)
 
 
 def _parse_days(text: str) -> tuple[int, int]:

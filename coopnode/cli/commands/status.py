@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from coopnode.catalog.rpc_schemas import AuthorFault, PublishResult, ReplicationStatus
+from coopnode.catalog.rpc_schemas import PublishResult, ReplicationStatus
 from coopnode.cli import output
 from coopnode.cli.commands import status_watch
 from coopnode.cli.commands.sync import print_transfers
@@ -56,16 +56,17 @@ def _print_status(node: rpc_schemas.NodeStatus) -> None:
     _print_replication(node.replication)
     output.print_findings([*node.connectivity.findings, *node.liveness.findings, *node.backup.findings])
     if runtime is not None:
-        for warning in (*runtime.stalled_tasks, *runtime.warnings):
-            output.print_line(warning)
+        output.print_lines((*runtime.stalled_tasks, *runtime.warnings))
         print_transfers(runtime.transfers)
         _print_restrictions(runtime.restrictions)
     for fault in node.faults:
-        _print_fault(fault)
+        output.print_line(
+            f"{fault.name} ({fault.member[:12]}) has signed inconsistent data: {fault.reason}. Their "
+            "records are still shown. Only that member can fix this, by publishing again."
+        )
     if rejections := describe_rejections(node.rejected_items):
         output.print_line(rejections)
-    for warning in node.warnings:
-        output.print_line(warning)
+    output.print_lines(node.warnings)
     output.print_publication_status(node.publication)
     if node.polls_awaiting_ballot:
         polls = output.pluralize(node.polls_awaiting_ballot, "vote")
@@ -102,13 +103,6 @@ def _print_replication(replication: ReplicationStatus) -> None:
         output.print_note(f"Setting 'replica_members': {error}.")
 
 
-def _print_fault(fault: AuthorFault) -> None:
-    output.print_line(
-        f"{fault.name} ({fault.member[:12]}) has signed inconsistent data: {fault.reason}. Their "
-        "records are still shown. Only that member can fix this, by publishing again."
-    )
-
-
 def _print_restrictions(restrictions: rpc_schemas.PeerRestrictions) -> None:
     for member in restrictions.throttled:
         output.print_line(member.text)
@@ -135,21 +129,11 @@ def peers(state: CliContext) -> None:
     _print_restrictions(result.restrictions)
 
 
-def _format_peer_row(peer: rpc_schemas.ConnectedPeer) -> tuple[str, ...]:
+def _format_peer_row(peer: rpc_schemas.ConnectedPeer) -> tuple[object, ...]:
     since = output.format_time(peer.connected_at_ms) if peer.connected_at_ms else ""
     received, sent = output.format_size(peer.bytes_in), output.format_size(peer.bytes_out)
     stores = REPLICA_LABELS.get(peer.replica, peer.replica)
-    return (
-        peer.name,
-        peer.member[:12],
-        stores,
-        peer.software,
-        str(peer.supported_rules),
-        peer.url or "",
-        since,
-        received,
-        sent,
-    )
+    return peer.name, peer.member[:12], stores, peer.software, peer.supported_rules, peer.url, since, received, sent
 
 
 @define_command("takeover", "coopnode takeover")

@@ -63,14 +63,8 @@ def _format_row(entry: ProposalSchema, awaiting_ids: set[str]) -> tuple[str, ...
     tally = entry.tally
     voted = f"{tally.voters:,} of {tally.eligible:,}" if tally else ""
     star = "*" if entry.id in awaiting_ids else ""
-    return (
-        star,
-        entry.id[: vote_output.SHORT_ID_LENGTH],
-        entry.title,
-        _format_state(entry),
-        vote_output.format_deadline(entry, until) if until else "",
-        voted,
-    )
+    deadline = vote_output.format_deadline(entry, until) if until else ""
+    return star, entry.id[: vote_output.SHORT_ID_LENGTH], entry.title, _format_state(entry), deadline, voted
 
 
 def _format_state(entry: ProposalSchema) -> str:

@@ -30,8 +30,7 @@ def print_procedure(proposal: ProposalView) -> None:
     from coopnode.governance.minutes_document import list_change_lines
 
     procedure, short_id = proposal.procedure, proposal.id[:SHORT_ID_LENGTH]
-    for note in procedure.notes:
-        output.print_line(note)
+    output.print_lines(procedure.notes)
     amendments = [(f"Block {adopted.block}: {adopted.text}", adopted.changes) for adopted in procedure.adopted]
     for pending in procedure.pending:
         command = f" To support it: coopnode vote endorse {pending.id[:SHORT_ID_LENGTH]}" if pending.can_endorse else ""
@@ -77,15 +76,10 @@ def print_poll_status(proposal: ProposalView) -> None:
         label = "Earlier count" if proposal.state in ("open", "counting") else "Final count"
         output.print_line(f"{label} in block {last_count.block}: {last_count.tally.text}. {last_count.tally.turnout}.")
     if tally and proposal.state in ("open", "counting"):
-        if tally.text:
-            void_note = (
-                f" {output.pluralize(tally.conflicting_ballots, 'ballot')} void due to conflicting duplicates."
-                if tally.conflicting_ballots
-                else ""
-            )
-            output.print_line(f"Provisional count by this node: {tally.text}. {tally.turnout}.{void_note}")
-        else:
-            output.print_line(f"{tally.turnout}.")
+        text = f"Provisional count by this node: {tally.text}. {tally.turnout}." if tally.text else f"{tally.turnout}."
+        if tally.text and tally.conflicting_ballots:
+            text += f" {output.pluralize(tally.conflicting_ballots, 'ballot')} void due to conflicting duplicates."
+        output.print_line(text)
     if proposal.hidden and not proposal.is_secret and proposal.state in ("notice", "open"):
         output.print_line(HIDDEN_RESULTS_NOTE)
     _print_secrecy(proposal)
@@ -93,8 +87,7 @@ def print_poll_status(proposal: ProposalView) -> None:
 
 def _print_secrecy(proposal: ProposalView) -> None:
     secrecy = proposal.secrecy
-    for text in filter(None, (secrecy.text, secrecy.waiting_text)):
-        output.print_line(text)
+    output.print_lines(filter(None, (secrecy.text, secrecy.waiting_text)))
     if proposal.state in ("proposed", "notice", "open"):
         for limit in secrecy.limits:
             output.print_line(f"  {limit}")

@@ -126,8 +126,7 @@ def _print_update(result: ProposalView, action: str) -> None:
 
 def _print_proxies(result: rpc_schemas.ProxyOverview) -> None:
     output.exit_if_json(result)
-    for line in result.lines:
-        output.print_line(line)
+    output.print_lines(result.lines)
 
 
 VOTE_COMMANDS = (withdraw, amend, endorse, nominate, accept, decline, proxy)

@@ -13,17 +13,14 @@ from coopnode.inventory.exporters.models import ExportSeller
 from coopnode.inventory.importers.models import ImportedListing
 
 _ENCODER = msgspec.json.Encoder()
+_STOCK_FIELDS = ("location", "quantity_milli", "available")
 
 
 def write_catalog(products: Iterable[ImportedListing], _seller: ExportSeller | None) -> Iterator[str]:
     """Yield one line per listing."""
     for product in products:
         stock = [
-            {
-                name: value
-                for name in ("location", "quantity_milli", "available")
-                if (value := getattr(level, name)) is not None
-            }
+            {name: value for name in _STOCK_FIELDS if (value := getattr(level, name)) is not None}
             for level in product.stock
         ]
         yield _ENCODER.encode({"sku": product.sku, "listing": product.listing, "stock": stock}).decode() + "\n"

@@ -13,7 +13,7 @@ import weakref
 import zipfile
 import zlib
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path, PosixPath
 from typing import IO
@@ -166,7 +166,5 @@ def _delete_extracted(name: str) -> None:
     """Delete an extracted file, and its directory once that is empty."""
     path = Path(name)
     path.unlink(missing_ok=True)
-    try:
+    with suppress(OSError):  # other files remain
         path.parent.rmdir()
-    except OSError:
-        return  # other files remain

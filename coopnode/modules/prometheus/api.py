@@ -15,8 +15,8 @@ from coopnode.common import metrics as metrics_module
 from coopnode.modules.prometheus.series import get_series
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.rate_limit import parse_client_address
-from coopnode.web.monitoring.endpoints import text_response
 from coopnode.web.monitoring.metrics import METRICS_KEY
+from coopnode.web.monitoring.readiness import text_response
 from coopnode.web.services.container import WebServices
 
 PROXY_HEADERS = ("X-Forwarded-For", "X-Real-IP", hdrs.FORWARDED, hdrs.VIA)

@@ -189,15 +189,10 @@ def describe_buyer_access(access: BuyerAccess) -> Iterator[ConnectivityFinding]:
             yield finding("note", text, own_site_advice)
         case "other_sites":
             text = Message("Buyers on the internet find your products only on the other members' sites.")
-            yield finding(
-                "note",
-                text,
-                own_site_advice
-                if access.url is None
-                else Message(
-                    "Your own site, {url}, will work once the problems listed here are solved.", url=access.url
-                ),
+            advice = Message(
+                "Your own site, {url}, will work once the problems listed here are solved.", url=access.url
             )
+            yield finding("note", text, own_site_advice if access.url is None else advice)
 
 
 def describe_certificate(status: CertificateStatus) -> Iterator[ConnectivityFinding]:

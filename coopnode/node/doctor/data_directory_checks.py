@@ -24,7 +24,7 @@ from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.publisher import HaltReason
 from coopnode.core.trading_names import TradingNames
 from coopnode.node.backups.status import build_backup_report
-from coopnode.node.doctor import image_checks, signature_checks
+from coopnode.node.doctor import integrity_checks
 from coopnode.node.doctor.models import CheckResult, CheckStatus, backup_result, error_result, note_result, ok_result
 from coopnode.p2p.cut_off import get_cut_off_since_ms
 from coopnode.protocol.catalog import head
@@ -108,12 +108,12 @@ def run_checks(
         try:
             with open_read_only(data_dir.database, database_url) as tx:
                 check_version(tx)
-                membership, last_valid_slot = signature_checks.verify_chain(tx)
+                membership, last_valid_slot = integrity_checks.verify_chain(tx)
                 results += _check_database(tx, keys, membership, last_valid_slot, is_timed_out)
                 results += _check_high_water_mark(data_dir, tx, keys)
                 results += _check_clock(tx, env)
                 if keys is not None:
-                    results += image_checks.check_images(data_dir, tx, keys.identity.member_id, is_timed_out)
+                    results += integrity_checks.check_images(data_dir, tx, keys.identity.member_id, is_timed_out)
                 urls = get_peer_urls(tx, None if keys is None else keys.identity.member_id)
                 with suppress(*CORRUPTION_ERRORS):  # reported by the checks above
                     cut_off_since_ms = get_cut_off_since_ms(tx)
@@ -210,9 +210,8 @@ def _check_keys(data_dir: DataDirectory, passphrase: str | None) -> tuple[Member
 
 def _is_key_file_exposed(data_dir: DataDirectory) -> bool:
     """Return whether the group or other users can read the key file."""
-    access_bits = data_dir.path.stat().st_mode & (
-        data_dir.keys.stat().st_mode >> 2
-    )  # aligns the file's read bits (4) with the directory's execute bits (1)
+    # aligns the file's read bits (4) with the directory's execute bits (1)
+    access_bits = data_dir.path.stat().st_mode & (data_dir.keys.stat().st_mode >> 2)
     return bool(access_bits & 0o011)
 
 
@@ -224,31 +223,23 @@ def _check_database(
     is_timed_out: DeadlineCheck,
 ) -> Iterator[CheckResult]:
     """Check the database structure, the governance chain, stored signatures and catalogs."""
-    corrupt_tables, is_damaged = check_structure(tx, is_timed_out), False
+    corrupt_tables = check_structure(tx, is_timed_out)
     if corrupt_tables:
-        is_damaged = True
-        yield error_result(
-            "database",
-            f"The database has corrupt pages in: {_describe_tables(corrupt_tables)}.",
-            REPAIR_ADVICE,
-            is_repairable=True,
-        )
+        message = f"The database has corrupt pages in: {_describe_tables(corrupt_tables)}."
+        yield error_result("database", message, REPAIR_ADVICE, is_repairable=True)
     if last_valid_slot is not None:
-        is_damaged = True
         problem = "cannot be read" if last_valid_slot < 0 else f"is corrupt after block {last_valid_slot}"
         yield error_result("chain", f"The chain {problem}.", REPAIR_ADVICE, is_repairable=True)
     elif membership is None:
         advice = "Create one with `coopnode coop create NAME`, or join one with `coopnode coop join INVITATION`."
         yield note_result("chain", "This node does not belong to a co-op yet.", advice)
-    corrupt_counts = Counter(table for table, _ in signature_checks.iter_corrupt_rows(tx, membership, is_timed_out))
+    corrupt_counts = Counter(table for table, _ in integrity_checks.iter_corrupt_rows(tx, membership, is_timed_out))
     if corrupt_counts:
-        is_damaged = True
         message = f"{corrupt_counts.total():,} signed items failed verification: {_describe_tables(corrupt_counts)}."
         yield error_result("signed_items", message, REPAIR_ADVICE, is_repairable=True)
     own_id = b"" if keys is None else keys.identity.member_id
     corrupt_members = {stream_state.stream.member_id for stream_state in iter_corrupt_streams(tx, is_timed_out, own_id)}
     if corrupt_members:
-        is_damaged = True
         own_note = " Your own catalog is affected." if own_id in corrupt_members else ""
         message = (
             f"1 catalog does not match its signature.{own_note}"
@@ -257,12 +248,9 @@ def _check_database(
         )
         yield error_result("catalogs", message, REPAIR_ADVICE, is_repairable=True)
     if is_timed_out():
-        yield note_result(
-            "database",
-            "The database check timed out before it was complete.",
-            "Run `coopnode doctor --full` for a full check.",
-        )
-    elif not is_damaged:
+        message = "The database check timed out before it was complete."
+        yield note_result("database", message, "Run `coopnode doctor --full` for a full check.")
+    elif last_valid_slot is None and not (corrupt_tables or corrupt_counts or corrupt_members):
         yield ok_result("database", "The database is intact: the chain, messages and catalogs match their signatures.")
 
 
@@ -333,12 +321,7 @@ def _check_search_index(data_dir: DataDirectory) -> Iterator[CheckResult]:
     try:
         SearchIndex(data_dir.index, writable=False)
     except CorruptIndexError:
-        message = "The search index cannot be read."
-        yield error_result(
-            "index",
-            message,
-            "No action is needed. The node rebuilds it from the database by its next start.",
-            is_repairable=True,
-        )
+        advice = "No action is needed. The node rebuilds it from the database by its next start."
+        yield error_result("index", "The search index cannot be read.", advice, is_repairable=True)
     else:
         yield ok_result("index", "The search index is readable.")

@@ -10,6 +10,7 @@ import json
 import socket
 import ssl
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from email.utils import parsedate_to_datetime
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from statistics import median
@@ -69,17 +70,11 @@ def check_network(
         yield from _check_public_url(config, own_id, env, is_confirmed=is_confirmed, is_reported=is_reported)
     if not is_running:
         yield from _check_port(config)
-    offsets_ms, tried = [], 0
-    for url in urls:
-        if tried == MAX_PEERS or url == config.public_url:
-            continue
-        tried += 1
-        try:
-            probe = probe_node(url)
-        except (OSError, HTTPException, ValueError):
-            continue
-        if probe.now_ms is not None:
-            offsets_ms.append(env.now_ms() - probe.now_ms)
+    offsets_ms, tried = [], [url for url in urls if url != config.public_url][:MAX_PEERS]
+    for url in tried:
+        with suppress(OSError, HTTPException, ValueError):
+            if (peer_ms := probe_node(url).now_ms) is not None:
+                offsets_ms.append(env.now_ms() - peer_ms)
     if tried and not offsets_ms:
         message = "None of the peers that were tried could be reached."
         yield note_result("peers", message, "If this persists, check this machine's internet connection.")
@@ -135,13 +130,9 @@ def _check_public_url(
             yield (note_result if is_reported else error_result)("address", message, advice)
         else:
             yield ok_result("address", f"This node responds at {url} when called from this machine.")
-        if (
-            not is_managed
-            and probe.certificate_expires_ms is not None
-            and probe.certificate_expires_ms - env.now_ms() < CERTIFICATE_WARNING_MS
-        ):
-            days = (probe.certificate_expires_ms - env.now_ms()) // DAY_MS
-            message = f"The certificate of {url} expires in {days} days."
+        expires_ms = None if is_managed else probe.certificate_expires_ms
+        if expires_ms is not None and expires_ms - env.now_ms() < CERTIFICATE_WARNING_MS:
+            message = f"The certificate of {url} expires in {(expires_ms - env.now_ms()) // DAY_MS} days."
             yield error_result("certificate", message, RENEWAL_ADVICE)
 
 
@@ -152,11 +143,9 @@ def _describe_error(error: Exception) -> str:
         return "the request timed out"
     if isinstance(error, ConnectionRefusedError):
         return "the connection was refused"
-    return (
-        "the response is not from a node"
-        if not isinstance(error, OSError)
-        else error.strerror or "the connection was closed"
-    )
+    if isinstance(error, OSError):
+        return error.strerror or "the connection was closed"
+    return "the response is not from a node"
 
 
 def probe_node(url: str) -> ProbeResult:

@@ -25,7 +25,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.high_water_mark import HighWaterMark
 from coopnode.core.keystore import MemberKeys
 from coopnode.core.publisher import RECOVER_SINCE_KEY, RESTORED_AT_KEY
-from coopnode.node.doctor import signature_checks
+from coopnode.node.doctor import integrity_checks
 from coopnode.node.doctor.data_directory_checks import DoctorReport, get_peer_urls
 from coopnode.p2p.join import restore_chain
 from coopnode.protocol.catalog import head
@@ -106,9 +106,8 @@ def _rebuild_database(data_dir: DataDirectory, own_id: bytes, env: Environment) 
         summary = "Nothing could be salvaged, so a new database was created."
     with closing(open_database(new_path)) as database:
         database.write(_clean_salvaged_data, own_id, env)
-    if (
-        high_water_mark.load_mark(data_dir.high_water) is None
-    ):  # a mark from another database tells the node that it was restored
+    # a mark from another database tells the node that it was restored
+    if high_water_mark.load_mark(data_dir.high_water) is None:
         high_water_mark.save_mark(data_dir.high_water, HighWaterMark(bytes(8), bytes(8), StreamVersion(0, 0)))
     return summary, _swap_database(data_dir, new_path, env)
 
@@ -116,7 +115,7 @@ def _rebuild_database(data_dir: DataDirectory, own_id: bytes, env: Environment) 
 def _recover_chain(data_dir: DataDirectory, keys: MemberKeys, env: Environment) -> Iterator[str]:
     """Fetch the governance blocks from peers if the salvaged ones no longer show that this node is a member."""
     context = NodeContext(data_dir, keys, config.load_config(data_dir.config), env, open_database(data_dir.database))
-    try:
+    with closing(context.database):
         if not context.is_member and not asyncio.run(
             restore_chain(context, context.database.read(get_peer_urls, context.member_id))
         ):
@@ -125,8 +124,6 @@ def _recover_chain(data_dir: DataDirectory, keys: MemberKeys, env: Environment) 
                 "invitation and run `coopnode coop join INVITATION` to recover your data from the other "
                 "members."
             )
-    finally:
-        context.database.close()
 
 
 def _swap_database(data_dir: DataDirectory, new_path: Path, env: Environment) -> Path:
@@ -152,11 +149,11 @@ def _clean_salvaged_data(tx: Transaction, own_id: bytes, env: Environment) -> No
     bundle = tx.blocks.get_genesis()
     if bundle is not None and tx.meta.get("coop_id") is None:
         tx.meta.set("coop_id", blocks.compute_coop_id(bundle))
-    membership, last_valid_slot = signature_checks.verify_chain(tx)
+    membership, last_valid_slot = integrity_checks.verify_chain(tx)
     if last_valid_slot is not None:
         tx.blocks.truncate_after(last_valid_slot)
     corrupt_rowids: dict[str, list[int]] = {}
-    for table, row in signature_checks.iter_corrupt_rows(tx, membership, _never_timed_out):
+    for table, row in integrity_checks.iter_corrupt_rows(tx, membership, _never_timed_out):
         corrupt_rowids.setdefault(table, []).append(row.rowid)
     for table, rowids in corrupt_rowids.items():
         salvage.delete_signed_rows(tx, table, rowids)

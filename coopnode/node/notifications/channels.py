@@ -151,11 +151,8 @@ class EmailChannel:
         context = self._context
         text: str = notification.body["text"]
         sender = normalize_email(context.config.email, prefer_ascii=True)
-        to = (
-            sender
-            if notification.recipient is None
-            else normalize_email(notification.recipient.address, prefer_ascii=True)
-        )
+        guest = notification.recipient
+        to = sender if guest is None else normalize_email(guest.address, prefer_ascii=True)
         if not sender or not to:
             reason = Message("The sender's or the recipient's email address is invalid.")
             raise NotificationDeliveryError(reason, is_permanent=bool(sender))
@@ -175,10 +172,8 @@ class EmailChannel:
                 message.add_attachment(content, "application", "pdf", filename=name)
         for attachment in notification.attachments:
             message.add_attachment(attachment.text, filename=attachment.name, cte="quoted-printable")
-        if (
-            notification.recipient is not None and notification.recipient.unsubscribe_url
-        ):  # One-click unsubscribing (RFC 8058)
-            message[_UnsubscribeHeader.name] = _UnsubscribeHeader(f"<{URL(notification.recipient.unsubscribe_url)}>")
+        if guest is not None and guest.unsubscribe_url:  # One-click unsubscribing (RFC 8058)
+            message[_UnsubscribeHeader.name] = _UnsubscribeHeader(f"<{URL(guest.unsubscribe_url)}>")
             message["List-Unsubscribe-Post"] = "List-Unsubscribe=One-Click"
         return message
 

@@ -31,12 +31,12 @@ MAX_SMTP_CONNECTIONS = 8
 
 def build_notification(tx: Transaction, context: NodeContext, job: JobRow, url: str) -> OutgoingNotification | None:
     """Return what a job sends, or None if that no longer applies, as after an erasure or without consent."""
-    from coopnode.node.notifications import orders, sign_in_links
+    from coopnode.node.notifications import orders
     from coopnode.sales.invoices.emails import iter_attachments
 
     with i18n.use_locale(context.config.language), i18n.use_zone(context.config.zone):
         if job.kind == SIGN_IN_EMAIL_JOB:
-            return sign_in_links.build_email(tx, context, bytes.fromhex(job.key), url)
+            return guest_email.build_sign_in_email(tx, context, bytes.fromhex(job.key), url)
         if job.kind != EMAIL_JOB:
             return orders.build_notification(tx, context, decode_notification(job), url)
     email = emails.decode_email(job)
@@ -97,12 +97,7 @@ def _get_site_url(host: NodeHost) -> str:
 JOB_KINDS = (
     ALERT_JOB,
     JobKind(DeliveryChannel.WEBHOOK, Message("Notification by webhook"), _send_webhook, RETRY_DELAYS_S),
-    *(
-        JobKind(name, title, _send_email, RETRY_DELAYS_S, MAX_SMTP_CONNECTIONS)
-        for name, title in (
-            (EMAIL_JOB, Message("Email")),
-            (SIGN_IN_EMAIL_JOB, Message("Sign-in email")),
-            (DeliveryChannel.EMAIL, Message("Notification by email")),
-        )
-    ),
+    JobKind(EMAIL_JOB, Message("Email"), _send_email, RETRY_DELAYS_S, MAX_SMTP_CONNECTIONS),
+    JobKind(SIGN_IN_EMAIL_JOB, Message("Sign-in email"), _send_email, RETRY_DELAYS_S, MAX_SMTP_CONNECTIONS),
+    JobKind(DeliveryChannel.EMAIL, Message("Notification by email"), _send_email, RETRY_DELAYS_S, MAX_SMTP_CONNECTIONS),
 )

@@ -1,9 +1,14 @@
-"""The only place that addresses email to a guest. It enforces consent and adds the link to unsubscribe."""
+"""The only place that addresses email to a guest. It enforces consent and adds the link to unsubscribe.
+
+Sign-in links are sent in the background, so that the response to a request does not reveal whether an email went out.
+"""
 
 from __future__ import annotations
 
 from msgspec.structs import replace
 
+from coopnode.accounts.buyers import sign_in
+from coopnode.common import i18n
 from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
 from coopnode.node.notifications.channels import GuestRecipient, OutgoingNotification
@@ -79,3 +84,19 @@ def address_to_user(
     if tx.buyer_users.find(address) is None:
         return address_unconfirmed(context, notification, address, url, EmailPurpose.SIGN_IN)
     return replace(notification, recipient=GuestRecipient(address, "", None))
+
+
+def build_sign_in_email(tx: Transaction, context: NodeContext, link_id: bytes, url: str) -> OutgoingNotification | None:
+    """Return the email for a link, or None if it was refused, used or has expired."""
+    link = tx.buyer_users.get_link(link_id, context.env.now_ms() - sign_in.LINK_TTL_MS)
+    if link is None:
+        return None
+    with i18n.use_locale(link.language):
+        paragraphs = [
+            _("Open this link to sign in. It works once, for {minutes} minutes.", minutes=sign_in.LINK_TTL_MINUTES),
+            f"{url}/account/sign-in/{sign_in.make_link_token(context, link_id)}",
+            _("Do not forward this email."),
+        ]
+        subject = _("Sign in to {name}", name=context.require_membership().roster.name)
+        email = OutgoingNotification(link_id.hex(), {"text": "\n\n".join(paragraphs)}, subject)
+        return address_to_user(tx, context, email, link.email, url)

@@ -52,7 +52,7 @@ def build_notification(
     elif (order_row := tx.orders.get(notice.thread_id, notice.side)) is None:
         notification = None
     elif notice.side == GUEST_SIDE:
-        notification = _build_guest_email(tx, context, notice, order_row, CatalogReader(tx, context), url)
+        notification = _build_guest_email(tx, context, notice, order_row, url)
     else:
         summary, order_id = _summarize(notice, order_row, CatalogReader(tx, context)), notice.thread_id.hex()
         details = {"kind": "order", "order": order_id, "number": order_row.number, "side": notice.side}
@@ -72,12 +72,7 @@ def is_waiting_for_sellers(tx: Transaction, context: NodeContext, notice: Notifi
 
 
 def _build_guest_email(
-    tx: Transaction,
-    context: NodeContext,
-    notice: NotificationRow,
-    order_row: OrderRow,
-    catalog: CatalogReader,
-    url: str,
+    tx: Transaction, context: NodeContext, notice: NotificationRow, order_row: OrderRow, url: str
 ) -> OutgoingNotification | None:
     """Build an order confirmation or update. Returns None for a guest who may not be emailed."""
     customer, language = order_loading.load_guest_contact(MessageBox(tx, context), notice.thread_id)
@@ -88,7 +83,7 @@ def _build_guest_email(
         if is_confirmation:
             content = order_confirmation.build_confirmation(tx, context, rows, is_verified=is_verified)
         elif rows:
-            summary = _summarize(notice, order_row, catalog)
+            summary = _summarize(notice, order_row, CatalogReader(tx, context))
             payment = mark_overdue(order_row.payment_status, order_row.payment_due_ms, context.env.now_ms())
             status = order_confirmation.describe_status(order_row.display_status, payment)
             content = order_confirmation.OrderEmail(summary, f"{summary}\n\n{status}")

@@ -21,7 +21,7 @@ from coopnode.core.supervision import contain_errors, idle
 from coopnode.governance import views
 from coopnode.governance.operator_alerts import get_alerts, get_name_warnings, get_term_end_warning
 from coopnode.governance.schemas import ProposalSchema
-from coopnode.node.notifications import announcements, daily_warnings, moderation, procedure, reconvene, security
+from coopnode.node.notifications import governance_events, moderation, security
 from coopnode.node.notifications.builders import describe_sender
 from coopnode.node.notifications.channels import (
     ALERT_JOB,
@@ -60,15 +60,17 @@ def get_due_reminders(
     parts = {
         **{
             notification_id: _iter_announcement(tx, context, url, *event)
-            for notification_id, event in announcements.list_events(tx, context).items()
+            for notification_id, event in governance_events.list_events(tx, context).items()
             if notification_id not in sent
         },
-        "reconvene": reconvene.build_notices(tx, context, url),
+        "reconvene": governance_events.iter_reconvene_notices(tx, context, url),
         **{
-            f"{poll_id.hex()}.procedure": _iter_procedure(context, procedure.iter_poll_notices(context, poll_id), url)
+            f"{poll_id.hex()}.procedure": _iter_procedure(
+                context, governance_events.iter_poll_notices(context, poll_id), url
+            )
             for poll_id in context.membership.roster.polls
         },
-        "proxy": _iter_procedure(context, procedure.iter_proxy_notices(tx, context), url),
+        "proxy": _iter_procedure(context, governance_events.iter_proxy_notices(tx, context), url),
         "warnings": _iter_warnings(tx, context),
         "alerts": _iter_alerts(tx, context, url),
         "reminders": _iter_reminders(tx, context, url),
@@ -79,8 +81,8 @@ def get_due_reminders(
 def _iter_announcement(
     tx: Transaction, context: NodeContext, url: str, subject: bytes, kind: str
 ) -> Iterator[OutgoingNotification]:
-    text = announcements.describe_event(tx, context, subject, kind)
-    proposal = subject.hex() if kind in (announcements.PROPOSED, announcements.DECIDED) else ""
+    text = governance_events.describe_event(tx, context, subject, kind)
+    proposal = subject.hex() if kind in (governance_events.PROPOSED, governance_events.DECIDED) else ""
     yield _build_alert(context, f"{subject.hex()}.{kind}", kind, text, url, proposal)
 
 
@@ -148,7 +150,7 @@ def mark_reminder_sent(
     tx: Transaction, context: NodeContext, notification_id: str, channel: DeliveryChannel = DeliveryChannel.WEBHOOK
 ) -> None:
     """Record that a vote reminder or alert was sent, and delete such records for polls that have ended."""
-    events = announcements.list_events(tx, context)
+    events = governance_events.list_events(tx, context)
     current = {
         sent_id for sent_id in _get_sent_ids(tx, channel) if sent_id in events or _is_current(tx, context, sent_id)
     }
@@ -163,10 +165,10 @@ def _is_current(tx: Transaction, context: NodeContext, notification_id: str) -> 
         return subject == _get_week(context)
     if kind == "name":
         return subject in get_name_warnings(tx, context)
-    if kind in reconvene.KINDS:
+    if kind in governance_events.RECONVENE_KINDS:
         return subject == state.block_id.hex()
-    if kind == procedure.PROXY_VOTE:
-        return procedure.is_recent(state, bytes.fromhex(subject))
+    if kind == governance_events.PROXY_VOTE:
+        return governance_events.is_recent(state, bytes.fromhex(subject))
     if kind == "tellers":
         return subject == str(state.elected_until_ms)
     return bytes.fromhex(subject) in state.polls or tx.gossip_items.contains(bytes.fromhex(subject))
@@ -191,12 +193,12 @@ async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float |
     """Queue due notifications on all configured channels until canceled."""
     sources = [VOTE_SOURCE, MODERATION_SOURCE, SECURITY_SOURCE]
     if node.context.config.backup_passphrase:
-        get_due = partial(daily_warnings.get_backup_warnings, node.backups)
-        sources.append(NotificationSource("backups", get_due, daily_warnings.mark_warning_sent, VOTES_POLL_INTERVAL_S))
+        get_due = partial(security.get_backup_warnings, node.backups)
+        sources.append(NotificationSource("backups", get_due, security.mark_warning_sent, VOTES_POLL_INTERVAL_S))
     if node.context.config.https == HTTPS_AUTO:
-        get_due = partial(daily_warnings.get_certificate_warnings, node.certificates)
+        get_due = partial(security.get_certificate_warnings, node.certificates)
         sources.append(
-            NotificationSource("certificate", get_due, daily_warnings.mark_warning_sent, CERTIFICATE_POLL_INTERVAL_S)
+            NotificationSource("certificate", get_due, security.mark_warning_sent, CERTIFICATE_POLL_INTERVAL_S)
         )
     channels = [DeliveryChannel.WEBHOOK]  # endpoints can be added at any time
     if node.context.config.smtp_server:

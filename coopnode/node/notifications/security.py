@@ -1,4 +1,7 @@
-"""Tells the owner about changes to credentials, bank details, keys and users."""
+"""Tells the owner about changes to credentials, bank details, keys and users.
+
+Also warns them, at most once a day, while backups fail or the node cannot obtain or serve its certificate.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,11 @@ from coopnode.accounts import audit
 from coopnode.common.i18n import _, format_datetime, translate_message
 from coopnode.core.context import NodeContext
 from coopnode.node.audit_descriptions import describe_sensitive_action
+from coopnode.node.https.certificates import NodeCertificates
+from coopnode.node.https.models import CertificateState
 from coopnode.node.notifications.channels import OutgoingNotification
+from coopnode.node.scheduled_backups import BackupScheduler
+from coopnode.protocol.durations import DAY_MS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.audit_log import AuditRow
 from coopnode.storage.tables.notifications import DeliveryChannel
@@ -45,3 +52,44 @@ def _format_change(row: AuditRow) -> str:
 def mark_notice_sent(tx: Transaction, _context: NodeContext, notification_id: str, channel: DeliveryChannel) -> None:
     """Record that a notice was sent."""
     tx.meta.set_int(SENT_META_KEYS[channel], int(notification_id.partition(".")[0]))
+
+
+def get_certificate_warnings(
+    certificates: NodeCertificates, tx: Transaction, context: NodeContext, url: str, channel: DeliveryChannel
+) -> list[OutgoingNotification]:
+    """Return today's warning if there is a problem and the warning has not been sent."""
+    status, notification_id = certificates.status, f"{context.env.now_ms() // DAY_MS}.certificate"
+    if status.problem is None or _was_sent(tx, notification_id, channel):
+        return []
+    subject = _("HTTPS for {host} needs your attention", host=status.host)
+    text = f"{subject}. {status.problem.translate()}"
+    if status.state is CertificateState.VALID and status.expires_at_ms is not None:
+        text += " " + _("The current certificate is valid until {time}.", time=format_datetime(status.expires_at_ms))
+    body = {"id": notification_id, "kind": "certificate", "text": text, "member": context.member_id.hex()}
+    return [OutgoingNotification(notification_id, body, subject)]
+
+
+def get_backup_warnings(
+    backups: BackupScheduler, tx: Transaction, context: NodeContext, url: str, channel: DeliveryChannel
+) -> list[OutgoingNotification]:
+    """Return today's warning if the latest backup failed and the warning has not been sent."""
+    failure, notification_id = backups.failure, f"{context.env.now_ms() // DAY_MS}.backup"
+    if failure is None or channel is not DeliveryChannel.EMAIL or _was_sent(tx, notification_id, channel):
+        return []
+    text = f"{failure.warning.translate()} {url}/admin/settings/backups"
+    subject = _("{name}: the backup failed", name=context.config.name)
+    return [OutgoingNotification(notification_id, {"id": notification_id, "kind": "backup", "text": text}, subject)]
+
+
+def mark_warning_sent(tx: Transaction, context: NodeContext, notification_id: str, channel: DeliveryChannel) -> None:
+    """Record that a warning was sent."""
+    tx.meta.set(_get_meta_key(notification_id, channel), notification_id.encode())
+
+
+def _was_sent(tx: Transaction, notification_id: str, channel: DeliveryChannel) -> bool:
+    return tx.meta.get(_get_meta_key(notification_id, channel)) == notification_id.encode()
+
+
+def _get_meta_key(notification_id: str, channel: DeliveryChannel) -> str:
+    """Return the key in `meta` that holds the ID of the last such warning sent."""
+    return f"sent_{channel.name.lower()}_{notification_id.partition('.')[2]}_warning"

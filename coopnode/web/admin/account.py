@@ -39,17 +39,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def set_password(request: web.Request, form: Form) -> web.StreamResponse:
         """Set or change the user's password."""
-        membership = admin.node.context.membership
-        words = (
-            admin.get_user(request).username,
-            admin.node.context.config.name,
-            membership.roster.name if membership else "",
-        )
+        context = admin.node.context
+        coop_name = context.membership.roster.name if context.membership else ""
+        words = admin.get_user(request).username, context.config.name, coop_name
         try:
             password = form.get("new_password", "")
-            password_hash = await asyncio.to_thread(
-                passwords.hash_new_password, admin.node.context.env, password, words
-            )
+            password_hash = await asyncio.to_thread(passwords.hash_new_password, context.env, password, words)
             return await _change_credentials(
                 admin, request, lambda tx, user: tx.users.update(replace(user, password_hash=password_hash))
             )

@@ -1,4 +1,4 @@
-"""Admin dashboard and health page."""
+"""Admin dashboard, with the tasks that await the member, and health page."""
 
 from __future__ import annotations
 
@@ -8,9 +8,16 @@ from aiohttp import web
 
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
+from coopnode.common.features import find_owner
+from coopnode.common.i18n import _
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
+from coopnode.core import hooks
+from coopnode.core.context import NodeContext
+from coopnode.core.hooks import MemberTask
 from coopnode.governance.ballot_status import list_unconfirmed_ballots
+from coopnode.governance.operator_alerts import get_term_end_warning
+from coopnode.governance.procedure.views import iter_pending_amendments
 from coopnode.governance.views import GovernanceView
 from coopnode.inventory import operations as inventory_operations
 from coopnode.inventory.rpc_schemas import ListInventory
@@ -20,20 +27,28 @@ from coopnode.node.backups.status import build_backup_report
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.liveness import report as liveness
 from coopnode.node.rpc_schemas import GetStatus
+from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.effect_types import list_candidates
+from coopnode.protocol.treasury.models import to_month
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.rpc_schemas import (
     GetSalesSummary,
     ListOrders,
 )
 from coopnode.storage import Transaction
-from coopnode.web.admin import joining, lists, onboarding, tasks
+from coopnode.storage.database import is_storage_failure
+from coopnode.storage.tables.orders import OrderFilter
+from coopnode.web.admin import joining, lists, onboarding
 from coopnode.web.admin.auth import AdminAuth
+from coopnode.web.manifest import MANIFEST
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.monitoring import peer_status
 from coopnode.web.monitoring.readiness import READINESS_KEY
+from coopnode.web.rendering import panels
 
 MAX_DASHBOARD_ITEMS = 5
 """Pending items shown on the dashboard. The rest are on their own pages."""
+MAX_STATEMENT_MONTHS = 3
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -49,26 +64,22 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         period_starts = await lists.get_period_starts(node)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            shop = catalog.get_member(node.context.member_id, include_hidden=True)
             governance = GovernanceView(tx, node.context, catalog)
+            waiting = ListOrders(needs_action=True, limit=MAX_DASHBOARD_ITEMS)
+            periods = GetSalesSummary([*period_starts.values()])
+            low_stock = ListInventory(MAX_DASHBOARD_ITEMS, stock="low", is_published=True, sort="stock")
             return {
-                "shop": shop,
+                "shop": catalog.get_member(node.context.member_id, include_hidden=True),
                 "moderation": decisions.get_tasks(tx, node.context),
-                "orders": order_operations.list_orders(
-                    tx, node.context, ListOrders(needs_action=True, limit=MAX_DASHBOARD_ITEMS)
-                ),
-                "sales": order_operations.get_sales_summary(
-                    tx, node.context, GetSalesSummary([*period_starts.values()])
-                ),
-                "low_stock": inventory_operations.list_inventory(
-                    tx, node.context, ListInventory(MAX_DASHBOARD_ITEMS, stock="low", is_published=True, sort="stock")
-                ),
+                "orders": order_operations.list_orders(tx, node.context, waiting),
+                "sales": order_operations.get_sales_summary(tx, node.context, periods),
+                "low_stock": inventory_operations.list_inventory(tx, node.context, low_stock),
                 "polls": [*governance.list_awaiting_ballot(), *governance.list_awaiting_second()],
                 "unconfirmed_ballots": list_unconfirmed_ballots(tx, node.context),
                 "connectivity": report,
                 "liveness": liveness_report,
                 "backup": build_backup_report(tx, node.context.data_dir, node.context.env.now_ms()),
-                "tasks": tasks.list_tasks(tx, node.context),
+                "tasks": list_tasks(tx, node.context),
                 "failed_job_count": sum(tx.jobs.count_failing().values()),
                 "notices": onboarding.get_node_notices(node),
                 "checklist": onboarding.get_checklist(tx, catalog, node, report),
@@ -101,3 +112,67 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     yield admin.page_route("/admin", show_dashboard, Permission.ADMIN_ACCESS)
     yield admin.page_route("/admin/health", show_health, GetStatus)
+
+
+def list_tasks(tx: Transaction, context: NodeContext) -> list[MemberTask]:
+    """Return the tasks of the base and the active modules. A source that fails is replaced by a notice."""
+    tasks: list[MemberTask] = []
+    for source in (_iter_base_tasks, _iter_treasury_tasks, *hooks.list_tasks.load(tx.modules.is_active)):
+        try:
+            tasks += (task for task in source(tx, context) if task.total)
+        except Exception as error:
+            if is_storage_failure(error):
+                raise
+            notice = panels.report_failure(find_owner(source) or MANIFEST, "tasks")
+            tasks.append(MemberTask(notice.striptags(), 1, "/admin", "admin:access"))
+    return tasks
+
+
+def _iter_base_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTask]:
+    roster, member_id = context.require_membership().roster, context.member_id
+    count = tx.orders.count(OrderFilter("buyer", needs_action=True))
+    path = "/admin/orders?side=buyer&status=needs_action"
+    yield MemberTask(_("Purchases that need your attention"), count, path, "purchasing:read")
+    applicants = {entry.member_id for entry in tx.gossip_items.list_statements(statements.APPLICATION.encode())}
+    yield MemberTask(
+        _("Applicants"), len(applicants.difference(roster.current)), "/admin/invitations", "governance:vote"
+    )
+    count = roster.is_active(member_id) * sum(
+        entry.supporter_id != member_id and newcomer_id not in roster.objections
+        for newcomer_id, entry in roster.probations.items()
+    )
+    yield MemberTask(_("New members without a vote"), count, "/admin/membership", "governance:read")
+    if roster.members[member_id].status == "dormant":
+        yield MemberTask(_("Restore my voting rights"), 1, "/admin/membership", "governance:vote")
+    if get_term_end_warning(roster, context.env.now_ms()):
+        yield MemberTask(_("The tellers' term ends soon. Propose an election."), 1, "/admin/propose", "governance:vote")
+    for poll in roster.polls.values():
+        title, path = poll.proposal.fields["title"], f"/votes/{poll.poll_id.hex()}"
+        if context.env.now_ms() < poll.opens_at_ms:
+            amendments = iter_pending_amendments(tx, GovernanceView(tx, context), poll, member_id)
+            count = sum(amendment.can_endorse for amendment in amendments)
+            yield MemberTask(_("Amendments to “{title}”", title=title), count, f"{path}#amendments", "governance:vote")
+        is_nominated = member_id in list_candidates(poll.effect) and context.env.now_ms() < poll.closes_at_ms
+        if is_nominated and member_id not in dict(poll.revisions.responses):
+            text = _("You are nominated in “{title}”. Accept or decline before voting closes.", title=title)
+            yield MemberTask(text, 1, path, "governance:vote")
+
+
+def _iter_treasury_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTask]:
+    if "treasurer" not in context.require_membership().roster.offices:  # nobody could record a payment
+        return
+    from coopnode.treasury import billing_statements, reports, totals
+
+    month = to_month(context.env.now_ms())
+    for _index in range(MAX_STATEMENT_MONTHS):
+        month -= 89 if month % 100 == 1 else 1  # YYYYMM
+        run = billing_statements.load_statements(tx, context, totals.AccountingPeriod(month, month))
+        period = f"{month // 100}-{month % 100:02}"
+        path = f"/admin/treasury/statement?period={period}"
+        count = sum(key[0] == context.member_id and row.outstanding_minor < 0 for key, row in run.statements.items())
+        yield MemberTask(_("Your unpaid statement for {month}", month=period), count, path, "treasury:read")
+        if reports.is_treasurer(tx, context):
+            count = sum(row.outstanding_minor != 0 for row in run.statements.values()) + len(run.discrepancies)
+            yield MemberTask(
+                _("Statements and disputes to settle for {month}", month=period), count, path, "treasury:read"
+            )

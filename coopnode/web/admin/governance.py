@@ -1,4 +1,4 @@
-"""Admin forms for governance: propose, second, vote and comment."""
+"""Admin forms for governance: propose, second, amend, nominate, vote, comment, resign and vote by proxy."""
 
 from __future__ import annotations
 
@@ -7,20 +7,24 @@ from collections.abc import Iterator
 
 from aiohttp import web
 from msgspec import Struct
+from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common import regions
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import format_scaled
+from coopnode.common.i18n import _, format_scaled
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.governance import ballot_status, rpc_schemas
 from coopnode.governance import parsing as governance_parsing
 from coopnode.governance.members.rpc_schemas import CallToReconvene, ListApplications
 from coopnode.governance.parsing import BallotChoice
+from coopnode.governance.procedure import operations
+from coopnode.governance.procedure import rpc_schemas as procedure_schemas
 from coopnode.governance.procedure.schemas import ProposalProcedure
 from coopnode.governance.procedure.views import serialize_procedure
 from coopnode.governance.proposal_builder import list_own_expulsions
+from coopnode.governance.rpc_schemas import GetProposal
 from coopnode.governance.views import GovernanceView
 from coopnode.node.secret_polls import fetch_export_records
 from coopnode.p2p.ballot_confirmation import confirm_ballots
@@ -29,20 +33,21 @@ from coopnode.protocol.governance import effects
 from coopnode.protocol.governance.effect_types import (
     get_parameter_name,
 )
+from coopnode.protocol.governance.effects import TELLERS_OFFICE
 from coopnode.protocol.governance.statements import SECOND
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
-from coopnode.web.admin.procedure import list_other_voters
-from coopnode.web.admin.proposal_forms import QUESTION_KIND, ProposalForm, ProposalForms
+from coopnode.web.admin.proposal_forms import QUESTION_KIND, ProposalForm, ProposalForms, parse_seats, split_lines
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import PROPOSED, flash
+from coopnode.web.rendering.flash import AWAITING_BLOCK, PROPOSED, flash
 from coopnode.web.rendering.headers import download_response
 
 ABSTAIN = "abstain"
 _COMMENTED = flash("commented", "Published to all members.")
 _RECONVENE_CALLED = flash("reconvene_called", "You have called to reconvene. Keep your node running.")
+PROPOSAL_PATH = "/admin/votes/{proposal:[0-9a-f]+}"
 
 
 class BallotForm(Struct, frozen=True):
@@ -120,36 +125,26 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         applications = (await admin.execute(request, ListApplications())).applications
 
         def get_proposal_form(tx: Transaction) -> ProposalForm:
-            context = admin.node.context
-            return ProposalForms(
-                GovernanceView(tx, context), applications, can_appeal=bool(list_own_expulsions(context))
-            ).require(form.get("kind", QUESTION_KIND))
+            can_appeal = bool(list_own_expulsions(admin.node.context))
+            forms = ProposalForms(GovernanceView(tx, admin.node.context), applications, can_appeal)
+            return forms.require(form.get("kind", QUESTION_KIND))
 
         try:
             review, voting_period = form.get("review", ""), form.get("voting_period", "").strip()
             review_ms = admin.node.context.env.now_ms() + governance_parsing.parse_duration(review) if review else 0
             window_ms = governance_parsing.parse_duration(voting_period) if voting_period else None
-            question = (await admin.node.read(get_proposal_form)).parse(form)
-            proposal = await admin.execute(
-                request,
-                parse_form(
-                    rpc_schemas.CreateProposal,
-                    form,
-                    effect=question.effect,
-                    method=question.method,
-                    options=question.options,
-                    seats=question.seats,
-                    window_ms=window_ms,
-                    secret={"secret": True, "open": False}.get(form.get("ballots", "")),
-                    review_ms=review_ms,
-                ),
+            question = asdict((await admin.node.read(get_proposal_form)).parse(form))
+            secret = {"secret": True, "open": False}.get(form.get("ballots", ""))
+            operation = parse_form(
+                rpc_schemas.CreateProposal, form, **question, window_ms=window_ms, secret=secret, review_ms=review_ms
             )
+            proposal = await admin.execute(request, operation)
         except ProtocolError as error:
             raise InvalidInputError(str(error)) from error
         return see_other(f"/votes/{proposal.id}", done=PROPOSED)
 
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/ballot", cast_ballot, rpc_schemas.CastBallot)
-    path, to = "/admin/votes/{proposal:[0-9a-f]+}", "/votes/{proposal}"
+    path, to = PROPOSAL_PATH, "/votes/{proposal}"
     yield operation_route(
         admin, f"{path}/second", rpc_schemas.SecondProposal, to, flash("seconded", "You seconded the proposal.")
     )
@@ -160,6 +155,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.form("", submit_proposal, rpc_schemas.CreateProposal)
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/comment", post_comment, rpc_schemas.CommentOnProposal)
     yield admin.page_route("/admin/votes/{id:[0-9a-f]+}/export", export_secret_poll, rpc_schemas.ExportSecretPoll)
+    yield from _create_procedure_routes(admin)
+    yield from _create_member_routes(admin)
 
 
 def build_ballot_form(
@@ -226,3 +223,107 @@ def _parse_ballot(proposal: rpc_schemas.ProposalView, form: Form) -> BallotChoic
     if len(set(ranks.values())) < len(ranks):
         raise NodeError("Two options have the same rank. Give each a different number.")
     return sorted(ranks, key=lambda index: ranks[index])
+
+
+def list_other_voters(governance: GovernanceView, *excluded: str) -> list[tuple[str, str]]:
+    """Return (ID, name) for the active members whose IDs are not `excluded`, by name."""
+    members = (entry for entry in governance.list_roster() if entry.status == "active" and entry.member not in excluded)
+    return sorted(((entry.member, entry.name) for entry in members), key=lambda pair: pair[1].casefold())
+
+
+def _create_procedure_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+
+    async def load(request: web.Request, form: Form) -> PageValues:
+        """Show the form for an amendment, filled in with the current wording."""
+        proposal = await admin.execute(request, GetProposal(request.match_info["proposal"]))
+        current = {"title": proposal.title, "text": proposal.text, "options": "\n".join(proposal.options)}
+        return {
+            "proposal": proposal,
+            "form": {**current, "seats": str(proposal.seats), **form},
+            "value_labels": _get_value_labels(proposal.effect.kind),
+        }
+
+    async def amend(request: web.Request, form: Form) -> web.StreamResponse:
+        """Move an amendment."""
+        proposal = await admin.execute(request, GetProposal(request.match_info["proposal"]))
+        names = operations.AMENDABLE_VALUES.get(proposal.effect.kind, ())
+        amendment = procedure_schemas.AmendProposal(
+            proposal.id,
+            title=form.get("title", "").strip(),
+            text=form.get("text", "").strip().replace("\r\n", "\n"),
+            options=tuple(split_lines(form["options"])) if "options" in form else None,
+            seats=parse_seats(form) or None,
+            values={name: value for name in names if (value := form.get(name, "").strip())},
+        )
+        amended = await admin.execute(request, amendment)
+        return see_other(f"/votes/{amended.id}", done=AWAITING_BLOCK)
+
+    to = "/votes/{result.id}"
+    yield operation_route(admin, f"{PROPOSAL_PATH}/withdraw", procedure_schemas.WithdrawProposal, to, AWAITING_BLOCK)
+    yield operation_route(admin, f"{PROPOSAL_PATH}/endorse", procedure_schemas.EndorseAmendment, to, AWAITING_BLOCK)
+    yield operation_route(
+        admin, f"{PROPOSAL_PATH}/nominate", procedure_schemas.NominateCandidate, to, AWAITING_BLOCK, _parse_nomination
+    )
+    yield operation_route(
+        admin, f"{PROPOSAL_PATH}/candidacy", procedure_schemas.AnswerNomination, to, AWAITING_BLOCK, _parse_answer
+    )
+    page = AdminPage(admin, f"{PROPOSAL_PATH}/amend", "admin/amendment.html", load)
+    yield page.route(procedure_schemas.AmendProposal)
+    yield page.form("", amend, procedure_schemas.AmendProposal)
+
+
+def _parse_nomination(form: Form) -> procedure_schemas.NominateCandidate:
+    return procedure_schemas.NominateCandidate(form["proposal"], form.get("member", ""))
+
+
+def _parse_answer(form: Form) -> procedure_schemas.AnswerNomination:
+    if form.get("answer") not in ("accept", "decline"):
+        raise NodeError("Choose whether to accept or decline the nomination.")
+    return procedure_schemas.AnswerNomination(form["proposal"], form["answer"] == "accept")
+
+
+def _get_value_labels(effect_kind: str) -> dict[str, str]:
+    labels = {
+        "value": _("New value"),
+        "amount": _("Amount"),
+        "term": _("Term"),
+        "duration": _("Duration"),
+        "notice": _("Discussion period"),
+        "window": _("Voting period"),
+        "quorum": _("Quorum"),
+        "threshold": _("Majority required"),
+        "timelock": _("Delay before taking effect"),
+    }
+    return {name: labels[name] for name in operations.AMENDABLE_VALUES.get(effect_kind, ())}
+
+
+def _create_member_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    async def load(request: web.Request, form: Form) -> PageValues:
+        """Show the member's proxies and elected offices."""
+        context, proxies = admin.node.context, await admin.execute(request, procedure_schemas.GetProxies())
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            state, offices = context.require_membership().roster, operations.list_own_offices(context)
+            return {
+                "proxies": proxies,
+                "holders": list_other_voters(GovernanceView(tx, context, catalog), context.member_id.hex()),
+                "offices": offices,
+                "is_senior_teller": TELLERS_OFFICE not in offices and context.member_id in state.tellers,
+            }
+
+        return build
+
+    async def submit(request: web.Request, form: Form) -> web.StreamResponse:
+        """Give or revoke a proxy, or resign from an office."""
+        if "resign" in form:
+            await admin.execute(request, procedure_schemas.ResignOffice(form["resign"]))
+        elif "revoke" in form:
+            await admin.execute(request, procedure_schemas.RevokeProxy())
+        else:
+            duration_ms = governance_parsing.parse_duration(form.get("duration", ""))
+            await admin.execute(request, procedure_schemas.GiveProxy(form.get("member", ""), duration_ms))
+        return see_other("/admin/proxy", done=AWAITING_BLOCK)
+
+    page = AdminPage(admin, "/admin/proxy", "admin/proxy.html", load)
+    yield page.route(procedure_schemas.GiveProxy)
+    yield page.form("", submit, procedure_schemas.GiveProxy)

@@ -1,9 +1,12 @@
-"""The admin's product list, with stock quantities that are edited in place, and its bulk actions."""
+"""The admin's product list, with stock quantities that are edited in place, its bulk actions and its download."""
 
 from __future__ import annotations
 
+import asyncio
+import tempfile
 from collections.abc import Iterator
 from contextlib import suppress
+from pathlib import Path
 
 from aiohttp import web
 from yarl import URL
@@ -14,14 +17,16 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import parse_request
 from coopnode.common.schemas import Json
+from coopnode.inventory.exporters.registry import FORMATS
 from coopnode.inventory.operations import get_inventory_item
-from coopnode.inventory.rpc_schemas import GetInventoryItem, ListInventory, SetStock, UpdateProducts
+from coopnode.inventory.rpc_schemas import ExportInventory, GetInventoryItem, ListInventory, SetStock, UpdateProducts
 from coopnode.storage import Transaction
-from coopnode.web.admin import inventory_export, lists
+from coopnode.web.admin import lists
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.api import catalog
 from coopnode.web.rendering.flash import SAVED, flash
+from coopnode.web.rendering.headers import start_download
 
 INVENTORY_PATH = "/admin/stock"
 EDITOR_PATH = f"{INVENTORY_PATH}/product"
@@ -30,6 +35,9 @@ MAX_CATEGORIES = 500
 _STATUSES = {"published": True, "unpublished": False}
 _PRODUCTS_DELETED = flash("products_deleted", "The selected products have been deleted.")
 _PRODUCTS_UPDATED = flash("products_updated", "The selected products have been updated.")
+EXPORT_CHOICES = (("csv", "CSV"), ("ndjson", "NDJSON"), ("google", "Google Merchant"), ("dfc", "DFC"), ("ubl", "UBL"))
+"""The formats offered on the page, with their untranslated labels."""
+_CHUNK_BYTES = 256 * 1024
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -39,18 +47,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """List the products. Query parameters: `q`, `status`, `stock`, `category`, `sort`, `page`."""
         query = {name: request.query.get(name, "") for name in ("status", "stock", "category", "sort")}
         query["q"], page = catalog.parse_search_text(request).strip(), lists.parse_page(request)
-        inventory = await admin.execute(
-            request,
-            ListInventory(
-                limit=lists.PAGE_SIZE,
-                offset=(page - 1) * lists.PAGE_SIZE,
-                text=query["q"],
-                is_published=_STATUSES.get(query["status"]),
-                stock=query["stock"],
-                category=query["category"],
-                sort=query["sort"] or "title",
-            ),
+        filters = ListInventory(
+            limit=lists.PAGE_SIZE,
+            offset=(page - 1) * lists.PAGE_SIZE,
+            text=query["q"],
+            is_published=_STATUSES.get(query["status"]),
+            stock=query["stock"],
+            category=query["category"],
+            sort=query["sort"] or "title",
         )
+        inventory = await admin.execute(request, filters)
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             return {
@@ -59,7 +65,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "page": page,
                 "page_size": lists.PAGE_SIZE,
                 "categories": list_categories(tx),
-                "exports": inventory_export.EXPORT_CHOICES,
+                "exports": EXPORT_CHOICES,
             }
 
         return await admin.render_page(request, "admin/inventory.html", build)
@@ -83,15 +89,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     {"name": failure.title or failure.sku, "url": _get_url(failure.sku), "reason": failure.reason}
                     for failure in (await admin.execute(request, update)).failures
                 ]
-                if not failures:
-                    done = _PRODUCTS_DELETED if action == "delete" else _PRODUCTS_UPDATED
-                    return lists.return_to_list(INVENTORY_PATH, form, done)
-                result = {
-                    "failures": failures,
-                    "total": len(skus),
-                    "list_url": lists.get_list_url(INVENTORY_PATH, form),
-                }
-                return await admin.render_page(request, "admin/bulk_result.html", result)
+                done = _PRODUCTS_DELETED if action == "delete" else _PRODUCTS_UPDATED
+                return await lists.finish_bulk_action(admin, request, INVENTORY_PATH, form, done, failures, len(skus))
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             items = []
@@ -115,6 +114,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield admin.form_route(f"{INVENTORY_PATH}/bulk/set_stock", update_products, Permission.STOCK_WRITE)
     for name in ("publish", "unpublish", "delete", "set_price", "set_category"):
         yield admin.form_route(f"{INVENTORY_PATH}/bulk/{name}", update_products, UpdateProducts)
+    yield from _create_export_routes(admin)
 
 
 def list_categories(tx: Transaction) -> list[str]:
@@ -133,3 +133,23 @@ def parse_stock_quantity(text: str) -> int:
 
 def _get_url(sku: str) -> str:
     return str(URL(EDITOR_PATH).with_query(sku=sku))
+
+
+def _create_export_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the inventory export route."""
+
+    async def export_inventory(request: web.Request) -> web.StreamResponse:
+        """Download all of the member's listings in the given `format`."""
+        export_format = FORMATS.get(request.query.get("format", "csv"))
+        if export_format is None:
+            raise InvalidInputError("Unknown format. Available formats: {formats}.", formats=", ".join(FORMATS))
+        with tempfile.TemporaryDirectory() as temp_dir:
+            file = Path(temp_dir) / f"stock{export_format.extension}"
+            await admin.execute(request, ExportInventory(str(file), export_format.name))
+            response = await start_download(request, file.name, export_format.media_type, file.stat().st_size)
+            with file.open("rb") as stream:
+                while chunk := await asyncio.to_thread(stream.read, _CHUNK_BYTES):
+                    await response.write(chunk)
+        return response
+
+    yield admin.page_route("/admin/stock/export", export_inventory, ExportInventory)

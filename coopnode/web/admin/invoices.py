@@ -26,7 +26,7 @@ from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.payments.methods import load_payment_methods
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
-from coopnode.web.admin import order_forms
+from coopnode.web.admin import orders
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormValues, parse_form, read_integer
 from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
@@ -79,7 +79,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         def find_thread_id(tx: Transaction) -> bytes:
             row = order_operations.find_order(tx, order, side)
-            order_forms.require_read_access(admin, request, row.side)
+            orders.require_read_access(admin, request, row.side)
             return row.thread_id
 
         return await invoices.render_document(

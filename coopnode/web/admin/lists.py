@@ -12,8 +12,9 @@ from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import find_zone
+from coopnode.common.schemas import Json
 from coopnode.node.runtime import NodeRuntime
-from coopnode.web.admin.auth import Form
+from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.api import catalog
 from coopnode.web.middleware.redirects import see_other
 
@@ -43,6 +44,16 @@ def get_list_url(path: str, form: Form, **parameters: str) -> str:
 def return_to_list(path: str, form: Form, done: str) -> web.Response:
     """Redirect to the list that a form came from, with its filters and a flash message."""
     return see_other(get_list_url(path, form, done=done))
+
+
+async def finish_bulk_action(
+    admin: AdminAuth, request: web.Request, path: str, form: Form, done: str, failures: list[Json], total: int
+) -> web.Response:
+    """Return to the list, or show the `name`, `url` and `reason` of each row for which the action has failed."""
+    if not failures:
+        return return_to_list(path, form, done)
+    values = {"failures": failures, "total": total, "list_url": get_list_url(path, form)}
+    return await admin.render_page(request, "admin/bulk_result.html", values)
 
 
 async def get_period_starts(node: NodeRuntime) -> dict[str, int]:

@@ -1,26 +1,38 @@
-"""Admin page for the member's standing in the co-op: status, attestations for others, and leaving."""
+"""Admin pages for membership: the member's status, attestations for others, leaving, invitations and applicants."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
 from aiohttp import web
+from markupsafe import Markup
 
 from coopnode.catalog.badges import format_criterion
 from coopnode.common.confusables import clean_name
 from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import Message
+from coopnode.common.qr import render_qr_svg
 from coopnode.core.consensus import block_dates
 from coopnode.governance import operator_alerts
-from coopnode.governance.members import rpc_schemas
+from coopnode.governance.members import founding, rpc_schemas
 from coopnode.governance.parsing import parse_duration
+from coopnode.node.connectivity import report as connectivity
+from coopnode.node.connectivity.findings import describe_invitation_problem
+from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.address_policy import AddressKind, classify_url
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance.parameters import get_criteria
 from coopnode.protocol.limits import MAX_BLOCK_AGE_MS
+from coopnode.web.admin import joining
 from coopnode.web.admin.auth import AdminAuth, Form
-from coopnode.web.admin.pages import AdminPage, PageValues
+from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import AWAITING_BLOCK
+from coopnode.web.rendering.flash import AWAITING_BLOCK, flash
 
 PATH = "/admin/membership"
+INVITATIONS_PATH = "/admin/invitations"
+MAX_USES = 100
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -66,42 +78,108 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 if entry.attester_id == node.context.member_id and subject.hex() in roster
             ],
         }
-        can_rewind = operator_alerts.get_chain_time_ms(node.context) > node.context.env.now_ms() + MAX_BLOCK_AGE_MS
-        return lambda tx, catalog: (
-            values
-            | {
-                "can_rewind": can_rewind,
-                "postponed": block_dates.get_postponed(tx),
-                "own_badges": catalog.list_badges(node.context.member_id),
-            }
-        )
+        latest_ms = node.context.env.now_ms() + MAX_BLOCK_AGE_MS
+        values["can_rewind"] = operator_alerts.get_chain_time_ms(node.context) > latest_ms
+        return lambda tx, catalog: {
+            **values,
+            "postponed": block_dates.get_postponed(tx),
+            "own_badges": catalog.list_badges(node.context.member_id),
+        }
 
-    async def attest_member(request: web.Request, form: Form) -> web.StreamResponse:
+    def parse_attestation(form: Form) -> rpc_schemas.AttestMember:
         """Confirm that a member or applicant meets a criterion, or revoke that with a `duration` of 0."""
         duration_ms = parse_duration(form.get("duration", ""))
         until_ms = node.context.env.now_ms() + duration_ms if duration_ms else 0
-        await admin.execute(
-            request,
-            rpc_schemas.AttestMember(
-                form.get("member", ""), form.get("criterion", ""), until_ms, form.get("evidence", "")
-            ),
-        )
-        return see_other(PATH, done=AWAITING_BLOCK)
+        member, criterion, evidence = (form.get(name, "") for name in ("member", "criterion", "evidence"))
+        return rpc_schemas.AttestMember(member, criterion, until_ms, evidence)
 
-    async def leave_coop(request: web.Request, form: Form) -> web.StreamResponse:
+    def parse_leaving(form: Form) -> rpc_schemas.LeaveCoop:
         """Leave the co-op, whose name must be typed as a confirmation."""
         name = node.context.require_membership().roster.name
         if clean_name(form.get("confirmation", "")).casefold() != clean_name(name).casefold():
             raise InvalidInputError("Type '{name}' to confirm.", name=name).for_field("confirmation")
-        await admin.execute(request, rpc_schemas.LeaveCoop(form.get("reason", "").strip()))
-        return see_other(PATH, done=AWAITING_BLOCK)
+        return rpc_schemas.LeaveCoop(form.get("reason", "").strip())
 
     page = AdminPage(admin, PATH, "admin/membership.html", load)
     yield page.route(rpc_schemas.GetRoster)
-    yield page.form("/attest", attest_member, rpc_schemas.AttestMember)
+    yield page.action("/attest", rpc_schemas.AttestMember, AWAITING_BLOCK, parse_attestation)
     yield page.button("/reactivate", rpc_schemas.ReactivateMembership, AWAITING_BLOCK)
     yield page.button("/support", rpc_schemas.SupportMember, AWAITING_BLOCK)
     yield page.button("/object", rpc_schemas.ObjectToMember, AWAITING_BLOCK)
     yield page.button("/rewind", rpc_schemas.RewindChain)
     yield page.button("/accept-reconvening", rpc_schemas.AcceptReconvening)
-    yield page.form("/leave", leave_coop, rpc_schemas.LeaveCoop)
+    yield page.action("/leave", rpc_schemas.LeaveCoop, AWAITING_BLOCK, parse_leaving)
+    yield from _create_invitation_routes(admin)
+
+
+def _create_invitation_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the invitation routes."""
+    node = admin.node
+
+    async def load(request: web.Request, form: Form) -> PageValues:
+        """Show the applicants and this member's open invitations."""
+        urls = await _get_endpoints(node, request)
+        if joining.is_waiting(node.context):
+            return see_other(joining.PATH)
+        invitations = (await admin.execute(request, rpc_schemas.ListInvitations(urls))).invitations
+        site = node.context.config.public_url or str(request.url.origin())
+        return {
+            "form": form or {"uses": "1", "days": "14"},
+            "warning": await _get_warning(node, urls),
+            "applications": await admin.execute(request, rpc_schemas.ListApplications()),
+            "criteria": get_criteria(node.context.require_membership().roster.policy),
+            "invitations": invitations,
+            "links": {entry.id: f"{site}/join#{entry.invitation}" for entry in invitations},
+            "selected": request.query.get("qr", ""),
+            "render_qr": lambda link: Markup(render_qr_svg(link)),  # noqa: S704  # contains only paths
+        }
+
+    async def create_invitation(request: web.Request, form: Form) -> web.StreamResponse:
+        """Create an invitation."""
+        uses, days = _parse_count(form, "uses", MAX_USES), _parse_count(form, "days", founding.MAX_INVITATION_DAYS)
+        await admin.execute(request, rpc_schemas.CreateInvitation(uses, days, await _get_endpoints(node, request)))
+        return see_other(INVITATIONS_PATH)
+
+    def parse_attestation(form: Form) -> rpc_schemas.AttestMember:
+        """Confirm publicly, for a year, that an applicant meets a membership criterion."""
+        until_ms = node.context.env.now_ms() + 365 * DAY_MS
+        return rpc_schemas.AttestMember(form.get("member", ""), form.get("criterion", ""), until_ms)
+
+    yield operation_route(
+        admin,
+        f"{INVITATIONS_PATH}/attest",
+        rpc_schemas.AttestMember,
+        INVITATIONS_PATH,
+        AWAITING_BLOCK,
+        parse_attestation,
+    )
+    page = AdminPage(admin, INVITATIONS_PATH, "admin/invitations.html", load, inputs=rpc_schemas.CreateInvitation)
+    yield page.route(rpc_schemas.ListInvitations)
+    yield page.form("", create_invitation, rpc_schemas.CreateInvitation)
+    yield page.button("/revoke", rpc_schemas.RevokeInvitation, flash("invitation_revoked", "Invitation revoked."))
+
+
+async def _get_endpoints(node: NodeRuntime, request: web.Request) -> list[str]:
+    """Return the URLs for an invitation. If the node knows none, use the one at which the browser reaches it."""
+    if hosting_url := node.context.config.hosting_url:
+        return [hosting_url]
+    urls = node.relay_client.get_invitation_urls() or await node.reachability.get_invitation_urls()
+    return urls or [str(request.url.origin())]
+
+
+async def _get_warning(node: NodeRuntime, urls: list[str]) -> Message | None:
+    if AddressKind.PUBLIC not in map(classify_url, urls):
+        return Message(
+            "Invitations lead to {url}, which cannot be reached from the internet. To invite someone elsewhere, set "
+            "a public address or open a port on the router first.",
+            url=urls[0],
+        )
+    access = (await connectivity.get_report(node)).peer_access
+    return None if access is None else describe_invitation_problem(access, None)
+
+
+def _parse_count(form: Form, name: str, maximum: int) -> int:
+    text = form.get(name, "").strip()
+    if not (text.isascii() and text.isdecimal() and len(text) < 10 and 1 <= int(text) <= maximum):
+        raise InvalidInputError("Enter a number from 1 to {maximum}.", maximum=maximum).for_field(name)
+    return int(text)

@@ -60,10 +60,8 @@ def get_checklist(
         return {}
     context, settings = node.context, load_invoice_settings(tx)
     shop = catalog.get_member(context.member_id, include_hidden=True)
-    has_place, methods = (
-        "place" in shop["profile"],
-        list_shipping_methods(tx, context, ListShippingMethods()).shipping_methods,
-    )
+    has_place = "place" in shop["profile"]
+    methods = list_shipping_methods(tx, context, ListShippingMethods()).shipping_methods
     return {
         "products": shop["listings"] > 0,
         "location": has_place,

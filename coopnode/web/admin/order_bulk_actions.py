@@ -48,10 +48,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             except NodeError as error:
                 reason = descriptions.describe_action_error(error.code) or translate_message(error)
                 failures.append({"name": name, "url": f"{LIST_PATH}/{order_id}?side=seller", "reason": reason})
-        if not failures:
-            return lists.return_to_list(LIST_PATH, form, _ORDERS_UPDATED)
-        values = {"failures": failures, "total": len(selection), "list_url": lists.get_list_url(LIST_PATH, form)}
-        return await admin.render_page(request, "admin/bulk_result.html", values)
+        return await lists.finish_bulk_action(
+            admin, request, LIST_PATH, form, _ORDERS_UPDATED, failures, len(selection)
+        )
 
     async def accept(request: web.Request, form: Form) -> web.StreamResponse:
         """Accept the selected orders in full."""

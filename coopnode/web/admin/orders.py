@@ -1,6 +1,9 @@
-"""Admin pages for sales orders, purchases, the pick list and saved replies.
+"""Admin pages for sales orders and their amendments, purchases, the pick list and saved replies.
 
 All pages work on phones and without JavaScript.
+
+Each form submits explicit quantities for the order lines that it showed. Items added to the order in the meantime are
+therefore never shipped, returned or canceled by accident.
 """
 
 from __future__ import annotations
@@ -10,27 +13,50 @@ from collections.abc import Iterator
 from aiohttp import web
 from msgspec.structs import replace
 
-from coopnode.common.errors import NodeError
+from coopnode.common import money
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.inputs import parse_date_ms
+from coopnode.common.money import parse_price_input
 from coopnode.common.permissions import Permission
+from coopnode.common.schemas import Json
+from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
 from coopnode.sales.invoices.rpc_schemas import INCOMPLETE_INVOICE
 from coopnode.sales.orders import descriptions as order_descriptions
 from coopnode.sales.orders import rpc_schemas, saved_replies
+from coopnode.sales.orders.rpc_schemas import GetOrder
 from coopnode.sales.payments.rpc_schemas import RefundCardPayment
-from coopnode.web.admin import lists, order_forms, staff_orders
+from coopnode.web.admin import lists, staff_orders
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors, read_integer
 from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
 from coopnode.web.api import catalog
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import ORDER_UPDATED, REMOVED, flash
+from coopnode.web.rendering.headers import start_download
 
 PATH = "/admin/orders"
 EXPORT_BATCH_SIZE = 200
 NEEDS_ACTION = "needs_action"
 """Value of the `status` filter that selects the orders waiting for this member's action."""
 _REFUND_REQUESTED = flash("refund_requested", "Refund requested. It is recorded here as soon as Stripe confirms it.")
+QUANTITY_PREFIX = "quantity"
+"""Followed by the line number, names the quantity field of an order line."""
+TEXT_FIELDS = (
+    "text",
+    "reason",
+    "carrier",
+    "tracking_number",
+    "location",
+    "method",
+    "status",
+    "amendment",
+    "delivery_date",
+)
+NUMBER_FIELDS = ("shipment", "shipping_method", "payment_method")
+EDIT_PATH = "/admin/orders/{order}/edit"
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -62,20 +88,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def load_order(request: web.Request, form: Form) -> PageValues:
         side = form.get("side") or _get_side(request)
         order = await admin.execute(request, rpc_schemas.GetOrder(request.match_info["order"], side))
-        order_forms.require_read_access(admin, request, order.side)
+        require_read_access(admin, request, order.side)
         replies = (await admin.execute(request, rpc_schemas.ListSavedReplies())).replies
         selected = next((reply.text for reply in replies if reply.name == request.query.get("reply")), "")
         method = order.shipping_method
+        actions = {
+            kind.value: rpc_schemas.SubmitOrderAction(order.id, kind, side=order.side) for kind in OrderEventKind
+        }
         return {
             "order": order,
             "has_customer": order.customer != rpc_schemas.CustomerDetails(),
-            "permitted": {
-                kind.value
-                for kind in OrderEventKind
-                if admin.can(
-                    request, *rpc_schemas.SubmitOrderAction(order.id, kind, side=order.side).list_permissions()
-                )
-            },
+            "permitted": {kind for kind, action in actions.items() if admin.can(request, *action.list_permissions())},
             "replies": replies,
             "message_text": form.get("text") or saved_replies.render_saved_reply(selected, order),
             "form": {},
@@ -88,13 +111,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         view = await admin.execute(request, rpc_schemas.GetOrder(order, form.get("side", "")))
         try:
             version = read_integer(form, "version")
-            data = order_forms.parse_event_data(form)
-            await admin.execute(
-                request,
-                rpc_schemas.SubmitOrderAction(
-                    order, form.get("action", ""), data, view.side, version, "keep_price" in form, "ship_unpaid" in form
-                ),
+            data = parse_event_data(form)
+            action = rpc_schemas.SubmitOrderAction(
+                order, form.get("action", ""), data, view.side, version, "keep_price" in form, "ship_unpaid" in form
             )
+            await admin.execute(request, action)
         except NodeError as error:
             if error.code == INCOMPLETE_INVOICE and form.get("action") == OrderEventKind.INVOICE:
                 return see_other(f"{PATH}/{order}/new-invoice")
@@ -111,11 +132,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def export_orders(request: web.Request) -> web.StreamResponse:
         """Download orders as CSV, one row per line item. Takes the list's filters."""
         filters, offset = await _parse_filters(admin, request), 0
-        headers = {
-            "Content-Type": "text/csv; charset=utf-8",
-            "Content-Disposition": 'attachment; filename="orders.csv"',
-            "Cache-Control": "no-store",
-        }
         export = rpc_schemas.ExportOrders(
             filters.side,
             filters.status,
@@ -127,8 +143,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             customer=filters.customer,
         )
         batch = await admin.execute(request, export)  # invalid filters must fail before streaming starts
-        response = web.StreamResponse(headers=headers)
-        await response.prepare(request)
+        response = await start_download(request, "orders.csv", "text/csv")
         while batch.csv:
             await response.write(batch.csv.encode())
             offset += batch.order_count
@@ -139,10 +154,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load_replies(request: web.Request, form: Form) -> PageValues:
         """Show the saved replies (reusable messages to buyers). `name` selects one for editing."""
-        replies, name = (
-            (await admin.execute(request, rpc_schemas.ListSavedReplies())).replies,
-            request.query.get("name", ""),
-        )
+        replies = (await admin.execute(request, rpc_schemas.ListSavedReplies())).replies
+        name = request.query.get("name", "")
         selected = next((reply for reply in replies if reply.name == name), rpc_schemas.SavedReply("", ""))
         draft = rpc_schemas.SavedReply(form.get("name", selected.name), form.get("text", selected.text))
         return {"replies": replies, "draft": draft}
@@ -161,10 +174,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.action("/refund", RefundCardPayment, _REFUND_REQUESTED, _parse_refund, to=PATH + "/{order}?side=seller")
     erased = flash("erased", "The name and address have been erased.")
     yield operation_route(admin, f"{page.path}/erase", rpc_schemas.EraseCustomerData, page.path, erased, _parse_erasure)
+    yield from _create_amendment_routes(admin)
 
 
 def _parse_refund(form: Form) -> RefundCardPayment:
-    amount_minor = order_forms.parse_event_data(form).get("amount_minor")
+    amount_minor = parse_event_data(form).get("amount_minor")
     return RefundCardPayment(form["order"], amount_minor, read_integer(form, "version"))
 
 
@@ -178,7 +192,7 @@ def _get_side(request: web.Request) -> str:
 
 async def _parse_filters(admin: AdminAuth, request: web.Request) -> rpc_schemas.ListOrders:
     """Return the order filters from the query string."""
-    order_forms.require_read_access(admin, request, _get_side(request))
+    require_read_access(admin, request, _get_side(request))
     status, days = request.query.get("status") or "placed", request.query.get("days", "")
     return rpc_schemas.ListOrders(
         side=_get_side(request) or OrderSide.SELLER.value,
@@ -189,4 +203,84 @@ async def _parse_filters(admin: AdminAuth, request: web.Request) -> rpc_schemas.
         created_since_ms=(await lists.get_period_starts(admin.node)).get(days) if days else None,
         sort=request.query.get("sort") or "-date",
         customer=request.query.get("customer", ""),
+    )
+
+
+def require_read_access(admin: AdminAuth, request: web.Request, side: str) -> None:
+    """End the request with 403 if the orders on *side* are purchases and the user may read only sales."""
+    if side == OrderSide.BUYER:
+        admin.require(request, Permission.PURCHASING_READ)
+
+
+def parse_event_data(form: Form) -> Json:
+    """Parse an admin order form into the data of an order event. Raises InvalidInputError."""
+    data: Json = {name: text for name in TEXT_FIELDS if (text := form.get(name, "").replace("\r\n", "\n").strip())}
+    data |= {name: _parse_int(form[name]) for name in NUMBER_FIELDS if form.get(name)}
+    if form.get("amount", "").strip():
+        data["amount_minor"] = parse_price_input(form["amount"], form.get("currency", ""), "amount", is_signed=True)
+    if form.get("paid_on"):
+        data["paid_ms"] = parse_date_ms(form["paid_on"])
+    if "restock" in form:
+        data["restock"] = form["restock"] == "yes"
+    if form.get("foreign_currency"):
+        data["currency"] = form.get("currency", "")
+    rows = [
+        (_parse_int(name.removeprefix(QUANTITY_PREFIX)), money.parse_quantity_input(text.strip() or "0"))
+        for name, text in form.items()
+        if name.startswith(QUANTITY_PREFIX)
+    ]
+    if rows:
+        data["lines"] = [[line, encode_decimal(quantity)] for line, quantity in rows if quantity]
+        if not data["lines"]:
+            raise InvalidInputError("Select at least one item.")
+    return data
+
+
+def _parse_int(text: str) -> int:
+    if not (text.isascii() and text.isdigit() and len(text) <= 9):
+        raise InvalidInputError("Enter the quantity as a whole number.")
+    return int(text)
+
+
+def _create_amendment_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes for changing an order."""
+
+    async def load(request: web.Request, form: Form) -> PageValues:
+        """Show the form for changing an order's items, discount and shipping fee."""
+        order = await admin.execute(request, GetOrder(request.match_info["order"], OrderSide.SELLER.value))
+        return {"order": order, "entered": form, "preview": None}
+
+    async def submit_form(request: web.Request, form: Form) -> web.StreamResponse:
+        """Preview the changes, or apply them if the form has the `version` of a previewed order."""
+        order = request.match_info["order"]
+        changes = _parse_changes(form)
+        if not form.get("version", "").isdecimal():
+            preview = await admin.execute(request, PreviewAmendment(order, changes))
+            return await page.render(request, form, preview=preview)
+        await admin.execute(request, AmendOrder(order, changes, int(form["version"])))
+        return see_other(f"/admin/orders/{order}", side=OrderSide.SELLER.value, done=ORDER_UPDATED)
+
+    page = AdminPage(admin, EDIT_PATH, "admin/order_edit.html", load)
+    yield page.route(AmendOrder)
+    yield page.form("", submit_form, AmendOrder)
+
+
+def _parse_changes(form: Form) -> OrderChanges:
+    """Parse the form, whose items are the fields `sku0` and `quantity0` and so on. Raises InvalidInputError."""
+    currency, fee = form.get("currency", ""), form.get("shipping_fee", "").strip()
+    fee_minor = money.parse_price_input(fee, currency, "shipping_fee", is_signed=True) if fee else None
+    discount_minor, discount_bp = money.parse_discount_input(form.get("discount", ""), currency)
+    return OrderChanges(
+        quantities=[
+            (sku.strip(), money.parse_quantity_input(form.get("quantity" + name.removeprefix("sku"), "")))
+            for name, sku in form.items()
+            if name.startswith("sku") and sku.strip()
+        ],
+        keep_prices=bool(form.get("keep_prices")),
+        shipping_fee_minor=fee_minor,
+        discount_minor=discount_minor,
+        discount_bp=discount_bp,
+        discount_sku=form.get("discount_on", ""),
+        remove_discounts=bool(form.get("remove_discounts")),
+        reason=form.get("reason", ""),
     )

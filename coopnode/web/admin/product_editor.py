@@ -80,15 +80,8 @@ class ProductEditor:
             if save is not None and await self._save(request, save, product, errors):
                 kept_sku = sku if sku and sku not in save.removed_skus else save.variants[0].sku
                 return see_other(EDITOR_PATH, sku=kept_sku, done=flash("product_saved", "Product saved."))
-        return await self._render(
-            request,
-            sku,
-            product,
-            errors,
-            pending=pending,
-            is_unsaved=True,
-            shown=before.list_fingerprints() if before else (),
-        )
+        shown = before.list_fingerprints() if before else ()
+        return await self._render(request, sku, product, errors, pending=pending, is_unsaved=True, shown=shown)
 
     async def _save(self, request: web.Request, save: SaveProduct, product: ProductForm, errors: FormErrors) -> bool:
         try:

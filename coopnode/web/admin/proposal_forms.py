@@ -244,7 +244,11 @@ class ProposalForms:
         )
 
     def _recall_form(self) -> ProposalForm:
-        holders = [(holder, office) for office, office_holders in self._offices.items() for holder in office_holders]
+        holders = tuple(
+            (f"{holder.member} {office}", f"{holder.name}, {office}")
+            for office, office_holders in self._offices.items()
+            for holder in office_holders
+        )
 
         def parse(form: Form) -> ProposalQuestion:
             member, _space, office = form.get("holder", "").partition(" ")
@@ -257,15 +261,7 @@ class ProposalForms:
             _("Recall the treasurer"),
             charter.RECALL,
             parse,
-            (
-                ProposalField(
-                    "holder",
-                    _("Office holder"),
-                    choices=tuple(
-                        (f"{holder.member} {office}", f"{holder.name}, {office}") for holder, office in holders
-                    ),
-                ),
-            ),
+            (ProposalField("holder", _("Office holder"), choices=holders),),
         )
 
     # Membership
@@ -358,6 +354,7 @@ class ProposalForms:
         )
 
     def _expulsion_form(self) -> ProposalForm:
+        members = self._member_choices(ACTIVE, ASSOCIATE, DORMANT, "suspended")
         return ProposalForm(
             "expel",
             _("Expel a member"),
@@ -365,11 +362,7 @@ class ProposalForms:
             _("Repeated breaches of our rules"),
             charter.EXPULSION,
             lambda form: ProposalQuestion(rpc_schemas.ExpelEffect(member=form.get("member", ""))),
-            (
-                ProposalField(
-                    "member", _("Member"), choices=self._member_choices(ACTIVE, ASSOCIATE, DORMANT, "suspended")
-                ),
-            ),
+            (ProposalField("member", _("Member"), choices=members),),
         )
 
     def _reinstatement_form(self) -> ProposalForm:
@@ -387,6 +380,7 @@ class ProposalForms:
         )
 
     def _key_recovery_form(self) -> ProposalForm:
+        hint = _("Created with `coopnode key recover`")
         return ProposalForm(
             "rekey",
             _("Replace a member's key"),
@@ -398,14 +392,7 @@ class ProposalForms:
             _("A new key after the fire"),
             charter.ADMISSION,
             lambda form: ProposalQuestion(rpc_schemas.RekeyEffect(statement=form.get("claim", "").strip())),
-            (
-                ProposalField(
-                    "claim",
-                    _("Recovery request from the member"),
-                    _("Created with `coopnode key recover`"),
-                    multiple=True,
-                ),
-            ),
+            (ProposalField("claim", _("Recovery request from the member"), hint, multiple=True),),
         )
 
     def _appeal_form(self) -> ProposalForm:
@@ -432,6 +419,8 @@ class ProposalForms:
         unchanged_hint = _("Leave empty to keep the current value")
         duration_hint = _("For example 12h or 7d. {rest}", rest=unchanged_hint)
         share_hint = _("For example 2/3 or 75%. {rest}", rest=unchanged_hint)
+        majority_hint = _("50% means more than half. {rest}", rest=share_hint)
+        decisions = tuple((decision, filters.format_decision_class(decision)) for decision in charter.DEFAULT_RULES)
         return ProposalForm(
             "set_rule",
             _("Voting rules"),
@@ -440,22 +429,11 @@ class ProposalForms:
             charter.CHARTER,
             parse,
             (
-                ProposalField(
-                    "decision",
-                    _("Decision type"),
-                    choices=tuple(
-                        (decision, filters.format_decision_class(decision)) for decision in charter.DEFAULT_RULES
-                    ),
-                ),
+                ProposalField("decision", _("Decision type"), choices=decisions),
                 ProposalField("notice", _("Discussion period"), duration_hint, is_required=False),
                 ProposalField("window", _("Voting period"), duration_hint, is_required=False),
                 ProposalField("quorum", _("Quorum"), share_hint, is_required=False),
-                ProposalField(
-                    "threshold",
-                    _("Majority required"),
-                    _("50% means more than half. {rest}", rest=share_hint),
-                    is_required=False,
-                ),
+                ProposalField("threshold", _("Majority required"), majority_hint, is_required=False),
                 ProposalField("timelock", _("Delay before taking effect"), duration_hint, is_required=False),
             ),
         )
@@ -498,20 +476,11 @@ def _voting_method_fields(default: str = "approval") -> tuple[ProposalField, Pro
     }
     if not default:
         labels[""] = _("Approval if the vote is secret, otherwise ranked")
-    order = sorted(labels, key=lambda method: method != default)
+    methods = tuple(sorted(labels.items(), key=lambda choice: choice[0] != default))
+    seats_hint = _("Leave empty for one, or for the required number of tellers")
     return (
-        ProposalField(
-            "method",
-            _("Voting method"),
-            choices=tuple((method, labels[method]) for method in order),
-            is_required=bool(default),
-        ),
-        ProposalField(
-            "seats",
-            _("Number of winners"),
-            _("Leave empty for one, or for the required number of tellers"),
-            is_required=False,
-        ),
+        ProposalField("method", _("Voting method"), choices=methods, is_required=bool(default)),
+        ProposalField("seats", _("Number of winners"), seats_hint, is_required=False),
     )
 
 

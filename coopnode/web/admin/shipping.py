@@ -1,4 +1,4 @@
-"""Admin pages for shipping methods."""
+"""Admin pages for shipping methods, and for delivery and pickup days."""
 
 from __future__ import annotations
 
@@ -9,12 +9,13 @@ from aiohttp import web
 from msgspec.structs import replace
 
 from coopnode.catalog.shipping_terms import derive_shipping_key
-from coopnode.common import money
+from coopnode.common import money, regions
 from coopnode.common.errors import InvalidInputError, parsing_input
 from coopnode.common.money import parse_price_input
 from coopnode.common.rpc import RequestT
 from coopnode.node.rpc_schemas import GetProfile
 from coopnode.sales.shipping import rpc_schemas
+from coopnode.sales.shipping.rpc_schemas import DeliveryDaysView, ListDeliveryDays, RemoveDeliveryDays, SetDeliveryDays
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import format_form, parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues
@@ -28,6 +29,7 @@ MAX_DISTANCE_KM = 21_000
 
 
 MAX_RATE_ROWS = 64
+DAYS_PATH = "/admin/delivery-days"
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -70,6 +72,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.form("", save, rpc_schemas.SetShippingMethod)
     yield page.action("/pickup", rpc_schemas.SetPickup, SAVED, refill=False)
     yield page.button("/remove", rpc_schemas.RemoveShippingMethod, REMOVED)
+    yield from _create_day_routes(admin)
 
 
 def _to_form_values(method: rpc_schemas.ShippingTermsView) -> Form:
@@ -119,3 +122,30 @@ def _parse_days(form: Form) -> tuple[int, int] | None:
     if not all(text.isascii() and text.isdigit() and len(text) < 4 for text in days):
         raise InvalidInputError("Enter the number of days as a whole number.")
     return (min(map(int, days)), max(map(int, days))) if days else None
+
+
+def _create_day_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes for managing delivery and pickup days."""
+
+    async def load(request: web.Request, form: Form) -> PageValues:
+        """List the schedules with their bookings, and a form to add one or to edit the one given by `method`."""
+        result = await admin.execute(request, ListDeliveryDays())
+        if not form:
+            edited = next((view for view in result.schedules if view.method == request.query.get("method")), None)
+            defaults = {"cutoff_days": "1", "cutoff_time": "12:00", "time_zone": result.default_time_zone}
+            form = defaults if edited is None else _to_days_form(edited)
+        return {"result": result, "form": form, "time_zones": regions.list_time_zones()}
+
+    page = AdminPage(admin, DAYS_PATH, "admin/delivery_days.html", load, inputs=SetDeliveryDays)
+    yield page.route(ListDeliveryDays)
+    yield page.action("", SetDeliveryDays, SAVED)
+    yield page.button("/remove", RemoveDeliveryDays, REMOVED)
+
+
+def _to_days_form(view: DeliveryDaysView) -> Form:
+    return {
+        **{name: str(getattr(view, name)) for name in ("method", "cutoff_days", "cutoff_time", "time_zone", "hours")},
+        "weekdays": "\n".join(map(str, view.weekdays)),
+        "capacity": str(view.capacity or ""),
+        "closed": "\n".join(view.closed),
+    }

@@ -11,7 +11,6 @@ from collections.abc import Iterator
 import msgspec
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.core.rpc import parse_member_id
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.cart import checkout as cart_checkout
@@ -23,7 +22,6 @@ from coopnode.sales.payments.providers import RETURN_PATH
 from coopnode.sales.schemas import (
     BuyerOrderSchema,
     CartEstimateRequest,
-    CartEstimateResponse,
     CheckoutRequest,
     CheckoutResponse,
     OrderEventRequest,
@@ -44,16 +42,14 @@ from coopnode.web.services.locations import locate_delivery, parse_location
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the cart API routes."""
-    node, cache, checkout = services.node, services.cache, services.checkout
+    node, checkout = services.node, services.checkout
 
     async def estimate_cart(request: web.Request) -> web.Response:
         """Return the estimated cost of a cart."""
         body = await parse_json_body(request, CartEstimateRequest)
         catalog.require_coop(node)
         items = [CartItem(bytes.fromhex(item.member), item.sku, item.quantity) for item in body.items]
-        shipping_methods = {
-            bytes.fromhex(member): shipping_method for member, shipping_method in body.shipping_methods.items()
-        }
+        shipping_methods = {bytes.fromhex(member): name for member, name in body.shipping_methods.items()}
         cart = ShoppingCart(
             country=body.country,
             consolidate=body.consolidate,
@@ -66,10 +62,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         if body.discount_code:
             cart = await checkout.add_discount_code(request, cart, body.discount_code)
 
-        def build(tx: Transaction) -> CartEstimateResponse:
-            return checkout.estimate_cart(tx, CatalogReader(tx, node.context, cache), cart, location)
-
-        return no_store_json_response(await node.read(build))
+        estimate = await node.read(lambda tx: checkout.estimate_cart(tx, node.open_catalog(tx), cart, location))
+        return no_store_json_response(estimate)
 
     async def get_legal_texts(request: web.Request) -> web.Response:
         """Return a member's legal texts."""
@@ -77,7 +71,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         member_id = parse_member_id(request.match_info["member"])
 
         def build(tx: Transaction) -> LegalTextsResponse:
-            CatalogReader(tx, node.context, cache).require_shown_member(member_id)
+            node.open_catalog(tx).require_shown_member(member_id)
             return LegalTextsResponse(texts=tuple(load_texts(tx, node.context, member_id)))
 
         return no_store_json_response(await node.read(build))
@@ -125,7 +119,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction) -> list[CheckoutOrderView]:
             return cart_checkout.build_checkout_views(
-                tx, node.context, CatalogReader(tx, node.context, cache), access_token, guests_only=True
+                tx, node.context, node.open_catalog(tx), access_token, guests_only=True
             )
 
         # Keep only the fields in the API schema; the web pages use more.

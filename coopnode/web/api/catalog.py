@@ -79,14 +79,10 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
             return json_ld.build_product([cast(ListingView, value)], get_site_url(node))
 
-        return await respond(
-            request,
-            lambda _, catalog: (
-                listing_lookup.require_listing(catalog, member_id, sku) | catalog.get_cut_off_fields() | extra
-            ),
-            to_json_ld=to_json_ld,
-            cacheable=not params.proof,
-        )
+        def build(_: Transaction, catalog: CatalogReader) -> Json:
+            return listing_lookup.require_listing(catalog, member_id, sku) | catalog.get_cut_off_fields() | extra
+
+        return await respond(request, build, to_json_ld=to_json_ld, cacheable=not params.proof)
 
     async def search_with_proofs(request: web.Request) -> web.Response:
         """Search and return the results with proofs. Query parameters: `q`, `limit`, `offset`."""
@@ -130,10 +126,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
             catalog.require_shown_member(member_id)
             published = testimonials.serialize_published_testimonials(tx, node.context, catalog, member_id)
-            return {
-                **catalog.get_member(member_id),
-                "testimonials": published,
-            }
+            return {**catalog.get_member(member_id), "testimonials": published}
 
         from coopnode.web.shop import json_ld
 
@@ -146,14 +139,12 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def get_status(request: web.Request) -> web.Response:
         """Return the node's identity and replication status."""
         snapshot = peer_status.take_snapshot(node)
-        return await respond(
-            request,
-            lambda tx, catalog: {
-                **get_node_status(node, tx, catalog),
-                **structs.asdict(peer_status.format_restrictions(snapshot, node, catalog)),
-            },
-            etag_suffix=snapshot.etag_suffix,
-        )
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            restrictions = peer_status.format_restrictions(snapshot, node, catalog)
+            return get_node_status(node, tx, catalog) | structs.asdict(restrictions)
+
+        return await respond(request, build, etag_suffix=snapshot.etag_suffix)
 
     yield from bind_operation(endpoints.LISTINGS, search_listings)
     yield from bind_operation(endpoints.LISTING, get_listing)

@@ -144,10 +144,8 @@ def create_application_route(node: NodeRuntime) -> web.RouteDef:
         if application_result.status in (IngestStatus.REJECTED, IngestStatus.DEFERRED):
             if application_result.status is IngestStatus.DEFERRED and invitation_result.reason is not None:
                 raise NodeError(invitation_result.detail, code=RejectionReason.INVITATION_VOID.value)
-            raise NodeError(
-                application_result.detail,
-                code="" if application_result.reason is None else application_result.reason.value,
-            )
+            reason = application_result.reason
+            raise NodeError(application_result.detail, code="" if reason is None else reason.value)
         return web.Response(status=202)
 
     return web.post(APPLICATIONS_PATH, submit_application)

@@ -6,6 +6,7 @@ Clients are anonymous, so members' business is left out, whatever cookies a requ
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from typing import cast
 
 import msgspec
 from aiohttp import ETag, web
@@ -13,7 +14,7 @@ from aiohttp import ETag, web
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import ListingLookupRequest
 from coopnode.common.errors import NotFoundError
-from coopnode.common.schemas import ApiResponse, PaginationRequest
+from coopnode.common.schemas import ApiResponse, Json, PaginationRequest
 from coopnode.core.rpc import parse_member_id
 from coopnode.governance import calendar
 from coopnode.governance.public_views import PublicGovernanceView
@@ -36,13 +37,11 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def respond(request: web.Request, build: Callable[[PublicGovernanceView], ApiResponse]) -> web.Response:
         """Call `build` with a view of the co-op's governance data and return its result as a JSON response."""
         require_coop(node)
-        return await respond_from_snapshot(
-            node,
-            cache,
-            request,
-            lambda tx, catalog: msgspec.to_builtins(build(PublicGovernanceView(tx, node.context, catalog))),
-            varies_by_polls=True,
-        )
+
+        def build_payload(tx: Transaction, catalog: CatalogReader) -> Json:
+            return cast(Json, msgspec.to_builtins(build(PublicGovernanceView(tx, node.context, catalog))))
+
+        return await respond_from_snapshot(node, cache, request, build_payload, varies_by_polls=True)
 
     async def list_proposals(request: web.Request) -> web.Response:
         """Return proposals with their tallies, open ones first, then newest first."""
@@ -91,7 +90,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         membership = require_coop(node)
 
         def build(tx: Transaction) -> str:
-            views = PublicGovernanceView(tx, node.context, CatalogReader(tx, node.context, cache))
+            views = PublicGovernanceView(tx, node.context, node.open_catalog(tx))
             polls = map(views.redact, views.governance.list_polls())
             return calendar.render_feed(membership.roster.name, polls, node.context.env.now_ms())
 

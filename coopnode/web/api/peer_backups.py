@@ -26,12 +26,8 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
 
     def identify_owner(request: web.Request) -> bytes:
         membership, handshake_hash = context.require_membership(), request.get_extra_info(HANDSHAKE_HASH_INFO, b"")
-        member_id = identify_dialer(
-            membership,
-            request.headers.get(hdrs.AUTHORIZATION, ""),
-            handshake_hash,
-            allows_rotated=request.method == "GET",
-        )
+        proof = request.headers.get(hdrs.AUTHORIZATION, "")
+        member_id = identify_dialer(membership, proof, handshake_hash, allows_rotated=request.method == "GET")
         if member_id is None or not membership.roster.is_member(member_id):
             raise NodeError(
                 "Only members of the co-op may read this.", status=403, code=RejectionReason.NOT_MEMBER.value

@@ -159,14 +159,7 @@ def format_results(catalog: CatalogReader, results: SearchResults) -> Json:
             for product in results.products
             if (listing := catalog.get_listing(product.offer.member_id, product.offer.sku)) is not None
         ],
-        "facets": [
-            {
-                "name": facet.name,
-                "counts": facet.counts,
-                "exact": facet.is_exact,
-            }
-            for facet in results.facets
-        ],
+        "facets": [{"name": facet.name, "counts": facet.counts, "exact": facet.is_exact} for facet in results.facets],
         "cursor": results.cursor,
         "is_partial_match": results.is_partial_match,
         "currency": results.currency,

@@ -81,7 +81,7 @@ def abort_on_error(request: web.Request) -> Iterator[None]:
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the streaming routes."""
-    node, cache = services.node, services.cache
+    node = services.node
     export_limiter, event_limiter = StreamLimiter(*EXPORT_LIMITS), StreamLimiter(*EVENT_STREAM_LIMITS)
     read_lock = asyncio.Lock()
 
@@ -98,7 +98,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             response.headers[hdrs.CONTENT_ENCODING] = "gzip"
 
         def read_chunk(tx: Transaction, member_id: bytes, cursor: bytes) -> tuple[bytes, bytes | None]:
-            listings, next_cursor = CatalogReader(tx, node.context, cache).list_listings_after(member_id, cursor)
+            listings, next_cursor = node.open_catalog(tx).list_listings_after(member_id, cursor)
             lines = _ENCODER.encode_lines(listings)
             return lines if compressor is None else compressor.compress(lines), next_cursor
 

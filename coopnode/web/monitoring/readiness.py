@@ -1,4 +1,4 @@
-"""Readiness checks. The reasons are public, so they name no files or members.
+"""Liveness and readiness checks, and their probes. The reasons are public, so they name no files or members.
 
 Any recent write shows that the database is writable. Only an idle node makes a probe write, at most once a minute.
 """
@@ -6,8 +6,9 @@ Any recent write shows that the database is writable. Only an idle node makes a 
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterator
 
-from aiohttp import web
+from aiohttp import hdrs, web
 
 from coopnode.common.i18n import _
 from coopnode.node import disk_full
@@ -81,3 +82,24 @@ class ReadinessChecker:
 
 READINESS_KEY = web.AppKey("readiness", ReadinessChecker)
 """Application key for the readiness checker."""
+
+
+def create_probe_routes(readiness: ReadinessChecker) -> Iterator[web.RouteDef]:
+    """Return the monitoring routes."""
+
+    async def healthz(_: web.Request) -> web.Response:
+        """Liveness probe: the process responds and can use its database."""
+        return text_response("ok") if readiness.is_alive else text_response("This node has failed.", 503)
+
+    async def readyz(_: web.Request) -> web.Response:
+        """Readiness probe: report whether the node is ready, or why not."""
+        reasons = await readiness.get_unready_reasons()
+        return text_response(" ".join(reasons), 503) if reasons else text_response("ready")
+
+    yield web.get("/healthz", healthz)
+    yield web.get("/readyz", readyz)
+
+
+def text_response(text: str, status: int = 200) -> web.Response:
+    """Return one line of text that is never cached."""
+    return web.Response(text=f"{text}\n", status=status, headers={hdrs.CACHE_CONTROL: "no-store"})

@@ -36,6 +36,16 @@ def download_response(content: str | bytes, name: str, media_type: str) -> web.R
     return web.Response(body=content, content_type=media_type, headers=headers)
 
 
+async def start_download(
+    request: web.Request, name: str, media_type: str, size: int | None = None
+) -> web.StreamResponse:
+    """Like `download_response`, for a text that the caller then writes in parts."""
+    response = web.StreamResponse(headers=download_response("", name, media_type).headers)
+    response.content_length = size
+    await response.prepare(request)
+    return response
+
+
 def mark_no_store(response: ResponseT) -> ResponseT:
     """Forbid caching, even by the browser, which may be shared."""
     response.headers["Cache-Control"] = "no-store"

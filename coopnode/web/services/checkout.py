@@ -182,15 +182,8 @@ def build_destination(country: str, location: SearchLocation | None) -> dict[str
     destination: dict[str, Any] = {"country": country} if country else {}
     if location is not None:
         # 0.01 degrees is about 1 km: enough to price shipping without revealing the address.
-        destination["place"] = {
-            "lat_e7": _coarsen_degrees(location.lat_e7),
-            "lon_e7": _coarsen_degrees(location.lon_e7),
-        }
+        destination["place"] = {"lat_e7": round(location.lat_e7, -5), "lon_e7": round(location.lon_e7, -5)}
     return destination
-
-
-def _coarsen_degrees(degrees_e7: int) -> int:
-    return round(degrees_e7 / 100_000) * 100_000
 
 
 def to_seller_order(order: SellerOrderInput) -> SellerOrderDraft:
@@ -201,11 +194,7 @@ def to_seller_order(order: SellerOrderInput) -> SellerOrderDraft:
         price_limit = PriceLimit(order.max_total.minor, order.max_total.currency, order.shipping_method, collector)
     items = tuple((item.sku, validate_item_quantity(item.quantity)) for item in order.items)
     stops = tuple((bytes.fromhex(stop.member), stop.weight_g) for stop in order.stops)
-    referrer = (
-        None
-        if order.referrer is None
-        else StorefrontReferral(bytes.fromhex(order.referrer.member), order.referrer.storefront)
-    )
+    referrer = order.referrer and StorefrontReferral(bytes.fromhex(order.referrer.member), order.referrer.storefront)
     return SellerOrderDraft(
         bytes.fromhex(order.member),
         items,

@@ -14,7 +14,6 @@ from hashlib import sha256
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.visibility import load_visibility
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.image_processing import (
@@ -94,9 +93,8 @@ class ImageProxy:
                     self._fetch_and_resize(member_id, source, size_px, cache_key, fetch or self.fetch_original)
                 )
                 self._in_flight[cache_key].add_done_callback(lambda _: self._in_flight.pop(cache_key))
-            data = await asyncio.shield(
-                self._in_flight[cache_key]
-            )  # one client disconnecting must not cancel the shared task
+            # one client disconnecting must not cancel the shared task
+            data = await asyncio.shield(self._in_flight[cache_key])
         if data is None:
             raise NotFoundError(NOT_FOUND_MESSAGE)
         return data
@@ -129,7 +127,7 @@ class ImageProxy:
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the image routes."""
-    node, catalog_cache, images = services.node, services.cache, services.get(ImageProxy)
+    node, images = services.node, services.get(ImageProxy)
 
     async def get_original(request: web.Request) -> web.Response:
         """Return an image of this member or one of its tenants by SHA-256. Used by other nodes."""
@@ -157,7 +155,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         member_id, sku = catalog.parse_listing_path(request)
         index = catalog.parse_int_param(request, "n", 0, 0, MAX_IMAGE_INDEX)
         size_px = SIZES.get(request.query.get("size", ""), THUMBNAIL_SIZE_PX)
-        listing = await node.read(lambda tx: CatalogReader(tx, node.context, catalog_cache).get_listing(member_id, sku))
+        listing = await node.read(lambda tx: node.open_catalog(tx).get_listing(member_id, sku))
         source = None if listing is None or not node.context.config.images else get_image_source(listing, index)
         max_age_s = YEAR_S if request.query.get("v") == get_image_version(listing or {}, index) else HOUR_S
         return await images.respond(member_id, source, size_px, max_age_s)
@@ -167,7 +165,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         member_id, digest = parse_member_id(request.match_info["member"]), request.match_info["hash"]
 
         def is_logo(tx: Transaction) -> bool:
-            reader = CatalogReader(tx, node.context, catalog_cache)
+            reader = node.open_catalog(tx)
             reader.require_shown_member(member_id)
             return bool(reader.get_member(member_id)["profile"].get("logo") == digest)
 

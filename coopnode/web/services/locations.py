@@ -55,7 +55,7 @@ async def look_up_location(node: NodeRuntime, text: str, client: str | None) -> 
         return LocationLookup(FoundPlace(*point))
 
     def search_locally(tx: Transaction) -> tuple[FoundPlace | None, tuple[int, int] | None]:
-        catalog = CatalogReader(tx, node.context, node.catalog_cache)
+        catalog = node.open_catalog(tx)
         if is_member_id(text):
             point = _get_point(catalog, parse_member_id(text))
             return point and FoundPlace(*point), None
@@ -72,7 +72,7 @@ async def look_up_location(node: NodeRuntime, text: str, client: str | None) -> 
         except MapServerError:
             error = NodeError(_UNAVAILABLE, status=503, code="geocoder_unavailable")
     if place is None:
-        members = await node.read(lambda tx: CatalogReader(tx, node.context, node.catalog_cache).list_members())
+        members = await node.read(lambda tx: node.open_catalog(tx).list_members())
         point = geocoding.locate_town(text, members)
         place = point and FoundPlace(*point)
     return LocationLookup(place, error if place is None else None)

@@ -33,9 +33,8 @@ class ProofService:
 
     async def get_state_proof(self, membership: CoopMembership, key: bytes) -> bytes:
         """Return a proof for one entry of the governance state, such as a member or a policy value."""
-        identity = membership.identities.get(
-            key.removeprefix(MEMBER_PREFIX)
-        )  # the member's latest key may not be in a block yet
+        # the member's latest key may not be in a block yet
+        identity = membership.identities.get(key.removeprefix(MEMBER_PREFIX))
         cache_key = membership.roster.slot, key, b"" if identity is None else identity.current.statement_id
         if cache_key not in self._state_proofs:
             body = await self._node.read(state_proofs.build_state_proof, membership, [key])

@@ -112,31 +112,22 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def add_to_cart(request: web.Request) -> web.Response:
         """Add items to the cart. Each `add` field is member:quantity:sku or "none"; `via` is the referrer."""
         csrf.check_origin(request, node.context.config.public_url)
-        form = (
-            await read_posted_form(request)
-            if request.method == "POST"
-            else parse_form(request.rel_url.raw_query_string.encode())
-        )
-        items = [
-            _parse_item(text)
-            for text in cart_models.check_item_count(
-                text for text in form.texts.get("add", ()) if text not in ("", "none")
-            )
-        ]
+        if request.method == "POST":
+            form = await read_posted_form(request)
+        else:
+            form = parse_form(request.rel_url.raw_query_string.encode())
+        chosen = (text for text in form.texts.get("add", ()) if text not in ("", "none"))
+        items = [_parse_item(text) for text in cart_models.check_item_count(chosen)]
         quantity = form.get_text("quantity")
         if quantity and len(items) == 1:
             items = [CartItem(items[0].seller, items[0].sku, parse_quantity_input(quantity))]
         shipping_methods = dict(_parse_shipping_method(value) for value in form.texts.get("shipping_method", ()))
         via = cart_models.parse_referral(form.get_text("via")) or get_referral(request, node.context)
         return_params = {} if via is None or DOMAIN_STOREFRONT_KEY in request else {"via": str(via)}
-        return await save_cart(
-            node,
-            request,
-            (await load_cart(node, request)).add_items(items, shipping_methods, via),
-            see_other(unquote(path))
-            if (path := form.get_text("return_path"))
-            else see_other(CART_PATH, done="added", **return_params),
-        )
+        cart = (await load_cart(node, request)).add_items(items, shipping_methods, via)
+        path = form.get_text("return_path")
+        response = see_other(unquote(path)) if path else see_other(CART_PATH, done="added", **return_params)
+        return await save_cart(node, request, cart, response)
 
     async def update_cart(request: web.Request) -> web.Response:
         """Save the cart form's quantities and shipping choices, then redirect to the cart or to checkout."""
@@ -147,11 +138,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             rows = cart_models.check_item_count(
                 zip(form.texts.get("item", ()), form.texts.get("quantity", ()), strict=False)
             )
-            items = [
-                _parse_item(item_text, parse_quantity_input(quantity))
-                for item_text, quantity in rows
-                if item_text != removed
-            ]
+            items = [_parse_item(text, parse_quantity_input(quantity)) for text, quantity in rows if text != removed]
+            removed_code = form.get_text("remove_code")
             shipping_methods = {**before.shipping_methods, **parse_shipping_methods(form.to_dict())}
             fields = {name: form.get_text(name).strip()[:100] for name in ("near", "country", "region", "postcode")}
             after = ShoppingCart(
@@ -163,11 +151,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 before.referrals,
                 fields["region"][:3],
                 fields["postcode"][:16],
-                {
-                    seller: key
-                    for seller, key in before.discount_keys.items()
-                    if seller.hex() != form.get_text("remove_code")
-                },
+                {seller: key for seller, key in before.discount_keys.items() if seller.hex() != removed_code},
             ).with_items(items)
         except InvalidInputError as error:
             return await render_cart(request, before, error, code)

@@ -125,22 +125,25 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             query = SearchQuery(near=location.to_location())
-            seller = request.query.get("described_by", "")
-            comparison = (
-                services.search.compare_offers(
-                    tx, product_id, query, seller=bytes.fromhex(seller) if is_member_id(seller) else None
-                )
-                if product_id is not None
-                else None
-            )
+            described_by, comparison = request.query.get("described_by", ""), None
+            if product_id is not None:
+                seller = bytes.fromhex(described_by) if is_member_id(described_by) else None
+                comparison = services.search.compare_offers(tx, product_id, query, seller=seller)
             if comparison is None:
                 catalog.require_ranked()
             listings = [] if comparison is None else _load_listings(catalog, comparison.offers)
             if comparison is None or not listings:
                 raise NotFoundError("This product is no longer available.")
             reference = (_load_listings(catalog, [comparison.reference]) or listings)[0]
-            context = _build_comparison(tx, catalog, reference, listings, comparison)
-            return context | {"note": listing_service.get_outage_note(node)}
+            offers = sorted(listings, key=_price_sort_key)
+            featured = product_details.select_featured_offer(reference, offers)
+            offers.sort(key=lambda offer: offer != featured)
+            return _build_offer_context(tx, catalog, offers, comparison) | {
+                "listing": reference,
+                "breadcrumbs": list(map(to_link, catalog.list_listing_categories(reference))),
+                "is_comparison": True,
+                "note": listing_service.get_outage_note(node),
+            }
 
         return await render_page(node, request, "shop/product.html", build, cacheable=True)
 
@@ -165,23 +168,6 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             }
 
         return await render_page(node, request, "shop/product.html", build, cacheable=True)
-
-    def _build_comparison(
-        tx: Transaction,
-        catalog: CatalogReader,
-        reference: ListingView,
-        offers: list[ListingView],
-        comparison: OfferComparison | None,
-    ) -> Json:
-        """Return the context for comparing the offers of a product, which *reference* describes."""
-        offers = sorted(offers, key=_price_sort_key)
-        featured = product_details.select_featured_offer(reference, offers)
-        offers.sort(key=lambda offer: offer != featured)
-        return _build_offer_context(tx, catalog, offers, comparison) | {
-            "listing": reference,
-            "breadcrumbs": list(map(to_link, catalog.list_listing_categories(reference))),
-            "is_comparison": True,
-        }
 
     def _build_offer_context(
         tx: Transaction, catalog: CatalogReader, offers: list[ListingView], comparison: OfferComparison | None

@@ -298,11 +298,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def handle(request: web.Request) -> web.Response:
         """Show or submit the checkout. A visitor from a procurement system orders there instead."""
         token = templates.get_visitor(request, node).buyer_token
-        if (
-            token
-            and (business := await node.read(sign_in.find_business, node.context, token))
-            and business.transfer_path
-        ):
+        business = await node.read(sign_in.find_business, node.context, token) if token else None
+        if business and business.transfer_path:
             return see_other(business.transfer_path)
         return await (page.submit if request.method == "POST" else page.show)(request)
 

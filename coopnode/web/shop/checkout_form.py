@@ -96,21 +96,18 @@ class CheckoutReview:
     def build_orders(self) -> list[schemas.SellerOrderInput]:
         """Return one order per seller, limited to its current total, and last the one for the combined delivery."""
         orders = [
-            replace(
-                _build_order(part, self.referrals.get(bytes.fromhex(part.member))), delivery_date=self.get_date(part)
-            )
+            _build_order(part, self.referrals.get(bytes.fromhex(part.member)), self.get_date(part))
             for part in self.orderable
         ]
         if (route := self.route) is not None:
+            stops = tuple(schemas.PickupStopInput(member=stop.member, weight_g=stop.weight_g) for stop in route.stops)
             orders.append(
                 schemas.SellerOrderInput(
                     member=route.member,
                     items=(schemas.OrderItemInput(sku=route.name, quantity=1),),
                     max_total=schemas.MoneyInput(minor=route.cost.minor, currency=route.cost.currency),
                     shipping_method=route.name,
-                    stops=tuple(
-                        schemas.PickupStopInput(member=stop.member, weight_g=stop.weight_g) for stop in route.stops
-                    ),
+                    stops=stops,
                 )
             )
         return orders
@@ -249,7 +246,7 @@ def _get_order_key(order: schemas.SellerOrderInput) -> tuple[str, str, bool]:
     return order.member, "" if order.max_total is None else order.max_total.currency, bool(order.stops)
 
 
-def _build_order(part: schemas.SellerCartSchema, referral: StorefrontReferral | None) -> schemas.SellerOrderInput:
+def _build_order(part: schemas.SellerCartSchema, via: StorefrontReferral | None, day: str) -> schemas.SellerOrderInput:
     total = None if part.needs_quote else part.total
     return schemas.SellerOrderInput(
         member=part.member,
@@ -262,7 +259,6 @@ def _build_order(part: schemas.SellerCartSchema, referral: StorefrontReferral | 
         shipping_method=part.shipping_methods[part.selected_method].name if part.shipping_methods else "",
         collector=part.collector or "",
         discount_key=part.discount_key,
-        referrer=None
-        if referral is None
-        else schemas.StorefrontRefInput(member=referral.member_id.hex(), storefront=referral.storefront),
+        referrer=via and schemas.StorefrontRefInput(member=via.member_id.hex(), storefront=via.storefront),
+        delivery_date=day,
     )

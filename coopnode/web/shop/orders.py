@@ -68,7 +68,7 @@ BUYER_EVENT_KINDS = frozenset(
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the order page routes."""
-    node, catalog_cache = services.node, services.cache
+    node = services.node
     auth, buyer_auth = AdminAuth(node), BuyerAuth(node)
 
     async def show_orders(request: web.Request) -> web.Response:
@@ -203,11 +203,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         data = file.file.read() if isinstance(file, web.FileField) else b""
         membership = await node.write(lambda _: node.context.require_membership())
         try:
-            order = await node.read(
-                lambda tx: order_file.verify_order_record(
-                    membership, CatalogReader(tx, node.context, catalog_cache), data
-                )
-            )
+            order = await node.read(lambda tx: order_file.verify_order_record(membership, node.open_catalog(tx), data))
         except InvalidInputError as error:
             return await render_verification(request, None, translate_message(error))
         return await render_verification(request, order, "")

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.catalog.listing_views import ListingView
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
@@ -31,7 +30,7 @@ MAX_REPORTS_PER_HOUR = 200
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the report routes."""
-    node, cache = services.node, services.cache
+    node = services.node
     exceeded = Message("Too many requests in the last hour. Try again later.")
     quota = GuestQuota(
         node, lambda tx, since_ms: tx.listing_reports.count_since(since_ms), exceeded, node_limit=MAX_REPORTS_PER_HOUR
@@ -42,9 +41,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         for service in node.services:
             if listing := await service.find_external_listing(member_id, sku):
                 return listing
-        return await node.read(
-            lambda tx: listing_lookup.require_listing(CatalogReader(tx, node.context, cache), member_id, sku)
-        )
+        return await node.read(lambda tx: listing_lookup.require_listing(node.open_catalog(tx), member_id, sku))
 
     async def render(request: web.Request, template: str, values: Json, status: int = 200) -> web.Response:
         config = node.context.config
@@ -79,7 +76,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         def read(tx: Transaction) -> Json:
             row = reports.require_report(tx, node.context, request.match_info["token"])
             return {
-                "report": reports.serialize_report(CatalogReader(tx, node.context, cache), row),
+                "report": reports.serialize_report(node.open_catalog(tx), row),
                 "email_consent": tx.email_subscriptions.get_consent(row.report_id).name,
                 "page_path": request.path,
             }

@@ -12,7 +12,6 @@ from xml.sax.saxutils import escape
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NotFoundError
 from coopnode.common.schemas import Json
@@ -34,7 +33,7 @@ STATIC_PAGES = ("/", "/members", "/about", "/votes", "/policy", "/minutes")
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the sitemap routes."""
-    node, cache = services.node, services.cache
+    node = services.node
 
     async def get_robots_txt(_: web.Request) -> web.Response:
         """Return robots.txt."""
@@ -44,7 +43,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def get_sitemap_index(_: web.Request) -> web.Response:
         """Return the sitemap index, which links to the sitemaps of the co-op's pages and of each member's listings."""
-        members = await node.read(lambda tx: CatalogReader(tx, node.context, cache).list_members())
+        members = await node.read(lambda tx: node.open_catalog(tx).list_members())
         site_url = get_site_url(node)
         entries = [f"<sitemap><loc>{site_url}/sitemap/pages.xml</loc></sitemap>"]
         for member in members:
@@ -56,7 +55,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         require_coop(node)
 
         def list_paths(tx: Transaction) -> list[str]:
-            catalog = CatalogReader(tx, node.context, cache)
+            catalog = node.open_catalog(tx)
             categories = SearchService(node.indexer, node.context).count_by_category(tx, catalog.categories)
             members = (f"/members/{member_id.hex()}" for member_id in catalog.list_member_ids())
             return [*STATIC_PAGES, *map(get_category_path, categories), *members]
@@ -69,7 +68,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         member_id, shard = parse_member_id(request.match_info["member"]), request.match_info["part"]
 
         def build(tx: Transaction) -> list[str]:
-            catalog = CatalogReader(tx, node.context, cache)
+            catalog = node.open_catalog(tx)
             if shard not in _get_shards(catalog.get_member(member_id)):
                 raise NotFoundError("This sitemap does not exist.")
             prefix = "" if shard == "all" else shard

@@ -40,7 +40,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/node/liveness/evidence.py",
+        "coopnode/node/liveness/report.py",
         (
             "None if calls is None or calls.start_ms is None else max(",
             "None if calls is None else max(",
@@ -1257,7 +1257,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/web/admin/authenticator.py",
+        "coopnode/web/admin/login.py",
         (
             "        self._password_throttle.begin_attempt(client, now_ms)\n",
             "",

@@ -71,16 +71,13 @@ def create_address_routes(
 
     async def save_address(request: web.Request, session: BuyerSession, form: Form) -> web.Response:
         """Add an address, or replace the one with the URL's `id`."""
+
+        def save(tx: Transaction) -> None:
+            account_id, address = open_book(tx, session).account_id, parse_address(form)
+            saved_details.save_address(tx, account_id, address, _get_id(request), is_default="is_default" in form)
+
         try:
-            await auth.node.write(
-                lambda tx: saved_details.save_address(
-                    tx,
-                    open_book(tx, session).account_id,
-                    parse_address(form),
-                    _get_id(request),
-                    is_default="is_default" in form,
-                )
-            )
+            await auth.node.write(save)
         except InvalidInputError as error:
             return await show_addresses(request, session, form, error)
         return see_other(path, done=ACCOUNT_SAVED)

@@ -56,13 +56,10 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
         return await auth.render(request, None, "link_sent", lambda *_unused: values, form=form)
 
     async def use_passkey(request: web.Request, form: Form) -> web.Response:
+        origin = request.headers.get("Origin", "")
         passkey = await node.read(
             lambda tx: passkeys.verify_assertion(
-                tx.buyer_users,
-                node.context,
-                form["passkey"],
-                purpose=SIGN_IN_PURPOSE,
-                origin=request.headers.get("Origin", ""),
+                tx.buyer_users, node.context, form["passkey"], purpose=SIGN_IN_PURPOSE, origin=origin
             )
         )
         rejection = NodeError(

@@ -17,7 +17,7 @@ from coopnode.modules.goal_rooms import service as room_service
 from coopnode.modules.goal_rooms.rpc_schemas import InviteToRoom, ListRooms, ResetGuestLink
 from coopnode.modules.goal_rooms.service import DecodedRoomEntry
 from coopnode.modules.goal_rooms.tables import GoalRoomTable, StoredRoomEntry
-from coopnode.node.doctor.signature_checks import iter_corrupt_rows
+from coopnode.node.doctor.integrity_checks import iter_corrupt_rows
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto.signing import SignedObject
 from coopnode.protocol.goal_rooms import changes, entry

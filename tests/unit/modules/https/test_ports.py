@@ -18,7 +18,7 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.context import open_context
 from coopnode.modules.https.manager import CertificateManager
-from coopnode.node.notifications import daily_warnings
+from coopnode.node.notifications import security
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.address_policy import AddressKind
 from coopnode.p2p.secure_socket import CHANNEL_PATH
@@ -82,15 +82,12 @@ async def test_port_in_use_is_reported_once_a_day(tmp_path: Path) -> None:
         async with listening_node(tmp_path, find_unused_ports(1)[0], other.getsockname()[1]) as node:
             arguments = node.context, "", DeliveryChannel.EMAIL
             (warning,) = await node.read(
-                lambda tx: daily_warnings.get_certificate_warnings(node.certificates, tx, *arguments)
+                lambda tx: security.get_certificate_warnings(node.certificates, tx, *arguments)
             )
             assert f"probably a web server, is using port {other.getsockname()[1]}" in warning.body["text"]
-            await node.write(
-                daily_warnings.mark_warning_sent, node.context, warning.notification_id, DeliveryChannel.EMAIL
-            )
+            await node.write(security.mark_warning_sent, node.context, warning.notification_id, DeliveryChannel.EMAIL)
             assert (
-                await node.read(lambda tx: daily_warnings.get_certificate_warnings(node.certificates, tx, *arguments))
-                == []
+                await node.read(lambda tx: security.get_certificate_warnings(node.certificates, tx, *arguments)) == []
             )
 
 

@@ -6,8 +6,8 @@ import sqlite3
 from pathlib import Path
 from unittest.mock import patch
 
+from coopnode.inventory.operations import change_stock
 from coopnode.inventory.rpc_schemas import ChangeStock, StockChange
-from coopnode.inventory.stock import change_stock
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders import models, reducer, totals
 from coopnode.sales.manifest import MANIFEST

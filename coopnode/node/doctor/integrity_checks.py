@@ -1,4 +1,6 @@
-"""Read-only verification of the signed data in the database, including the chain of governance blocks.
+"""Read-only verification of the stored images and of the signed data, including the chain of governance blocks.
+
+Peers do not keep the original files, so the seller must upload lost images again.
 
 A single flipped bit invalidates a signature, and a node that relayed such data would be treated as misbehaving.
 """
@@ -6,10 +8,16 @@ A single flipped bit invalidates a signature, and a node that relayed such data 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from hashlib import sha256
 
+from coopnode.common.data_dir import DataDirectory
 from coopnode.core import local_coop_state
 from coopnode.core.local_coop_state import CoopMembership
-from coopnode.protocol.catalog import head
+from coopnode.inventory.image_gc import iter_records_with_hashes
+from coopnode.node.doctor.models import CheckResult, error_result, ok_result
+from coopnode.protocol.catalog import head, records
+from coopnode.protocol.catalog.records import LISTING, PROFILE, STOREFRONT
 from coopnode.protocol.crypto import identity, signing
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.errors import ProtocolError
@@ -17,6 +25,55 @@ from coopnode.protocol.governance import blocks, statements
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction, integrity
+from coopnode.storage.image_store import MB, ImageStore
+from coopnode.storage.integrity import CORRUPTION_ERRORS, DeadlineCheck
+
+MAX_EXAMPLES = 5
+"""The number of affected listings to name. All are counted."""
+
+
+def check_images(
+    data_dir: DataDirectory, tx: Transaction, member_id: bytes, is_timed_out: DeadlineCheck
+) -> Iterator[CheckResult]:
+    """Yield the results of the image checks, or nothing if there are no images."""
+    image_store = ImageStore(data_dir.images)
+    own_images = {image.path.name: image for image in image_store.iter_own_images()}
+    cached_sizes = [cached_image.size for cached_image in image_store.iter_cached_images()]
+    missing = set()
+    with suppress(*CORRUPTION_ERRORS):  # database corruption is reported by other checks
+        for collection, key, value in iter_records_with_hashes(tx, member_id):
+            if is_timed_out():
+                break
+            if any(digest.hex() not in own_images for digest in _image_hashes(collection, key, value)):
+                missing.add(key.decode(errors="replace"))
+    damaged = 0
+    for name, own_image in own_images.items():
+        if is_timed_out():
+            break
+        if len(name) == 64 and sha256(own_image.path.read_bytes()).hexdigest() != name:
+            damaged += 1
+    advice = "Upload the image again on the page of each product or storefront."
+    if missing:
+        examples = ", ".join(sorted(missing)[:MAX_EXAMPLES]) + (", ..." if len(missing) > MAX_EXAMPLES else "")
+        yield error_result("images", f"Products with missing images: {len(missing):,} ({examples}).", advice)
+    if damaged:
+        yield error_result("images", f"Corrupt images: {damaged:,}.", advice)
+    if own_images or cached_sizes:
+        own_mb = sum(image.size for image in own_images.values()) / MB
+        own_summary = f"Your images: {len(own_images):,}, {own_mb:,.1f} MB."
+        cache_summary = f"Cached images of other members: {len(cached_sizes):,}, {sum(cached_sizes) / MB:,.1f} MB."
+        yield ok_result("images", f"{own_summary} {cache_summary}")
+
+
+def _image_hashes(collection: str, key: bytes, value: bytes) -> list[bytes]:
+    """Return the SHA-256 hashes of the images that a listing, profile or storefront record references."""
+    if collection not in (LISTING, PROFILE, STOREFRONT):
+        return []
+    try:
+        fields = records.decode_record(collection, key, value)
+    except ProtocolError:
+        return []
+    return [*fields.get("images", ()), *([fields["logo"]] if "logo" in fields else [])]
 
 
 def iter_corrupt_rows(
@@ -66,11 +123,9 @@ def _is_signed_by_member(
         return True
     coop_id = membership_state.origin_id if kind == messages.MESSAGE_DOMAIN else membership_state.coop_id
     for key in {statement.key for statement in (*author.log, *author.branches)}:
-        try:
+        with suppress(ProtocolError):
             signing.verify_object(signed, kind, coop_id, key)
-        except ProtocolError:
-            continue
-        return True
+            return True
     return False
 
 
@@ -79,10 +134,8 @@ def verify_chain(tx: Transaction) -> tuple[CoopMembership | None, int | None]:
 
     The number is None if all blocks are valid, and -1 if the genesis block is unreadable.
     """
-    try:
+    with suppress(*integrity.CORRUPTION_ERRORS, AssertionError):
         return local_coop_state.load_membership(tx), None
-    except (*integrity.CORRUPTION_ERRORS, AssertionError):
-        pass
     try:
         bundle, coop_id = tx.blocks.get_genesis(), tx.meta.get("coop_id")
         if bundle is None or coop_id is None:
@@ -92,9 +145,7 @@ def verify_chain(tx: Transaction) -> tuple[CoopMembership | None, int | None]:
         membership_state = membership_state.with_identities({**membership_state.identities, **identities})
     except integrity.CORRUPTION_ERRORS:
         return None, -1
-    try:
+    with suppress(*integrity.CORRUPTION_ERRORS):
         for data in tx.blocks.list_after(0, 1_000_000):
             membership_state = membership_state.apply_certificate(blocks.decode_certificate(data))
-    except integrity.CORRUPTION_ERRORS:
-        pass
     return membership_state, membership_state.roster.slot
