@@ -216,6 +216,10 @@ class NodeContext:
             )
         return self.ingest.membership
 
+    def require_roster(self) -> CoopState:
+        """Return the co-op's finalized state. Raises as `require_membership` does."""
+        return (self.ingest.membership or self.require_membership()).roster
+
     @property
     def is_tenant(self) -> bool:
         """Whether this node is on another member's machine, whose files and private network it must not use."""
