@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 from msgspec import Struct
 
 from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage.table import Table
 
 LOG_TABLE = "changed_rows"
 LOCAL_META_KEY = "backup_state"
@@ -59,11 +60,11 @@ class _TableShape(NamedTuple):
         return " AND ".join(f"{column} = ?" for column in self.key)
 
 
-class ChangeLog:
+class ChangeLog(Table):
     """The change log of one connection's database."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
-        self._db = connection
+        super().__init__(connection)
         self._shapes: dict[str, _TableShape] = {}
 
     @property
@@ -88,7 +89,7 @@ class ChangeLog:
 
     def is_enabled(self) -> bool:
         """Return whether changes are being recorded."""
-        return bool(self._db.execute("SELECT 1 FROM sqlite_master WHERE name = ?", (LOG_TABLE,)).fetchone())
+        return self._exists("SELECT 1 FROM sqlite_master WHERE name = ?", (LOG_TABLE,))
 
     def attach(self) -> None:
         """Install this connection's triggers, if the log is enabled."""
@@ -118,12 +119,12 @@ class ChangeLog:
 
     def get_schema_version(self) -> int:
         """Return a number that changes with the schema, and with a VACUUM, which may renumber rows."""
-        return int(self._db.execute("PRAGMA schema_version").fetchone()[0])
+        return self._get_int("PRAGMA schema_version")
 
     def list_schema(self) -> list[str]:
         """Return the statements that create an empty database like this one."""
         query = "SELECT sql FROM sqlite_master WHERE name NOT GLOB 'sqlite_*' AND name <> ? ORDER BY rowid"
-        return [sql for (sql,) in self._db.execute(query, (LOG_TABLE,))]
+        return self._list(str, query, (LOG_TABLE,))
 
     def get_counters(self) -> dict[str, int]:
         """Return the AUTOINCREMENT counters by table, which no trigger can watch."""

@@ -10,8 +10,8 @@ from __future__ import annotations
 import errno
 import sqlite3
 import threading
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
@@ -235,9 +235,8 @@ class Database:
             connection.execute("COMMIT")
         except BaseException as error:
             if connection.in_transaction:
-                with suppress(
-                    sqlite3.Error
-                ):  # A failing disk may reject the rollback too; the next BEGIN reports that.
+                # A failing disk may reject the rollback too; the next BEGIN reports that.
+                with suppress(sqlite3.Error):
                     connection.execute("ROLLBACK")
             self._writer.catalogs.clear_cache()
             self._writer.gossip_items.clear_cache()
@@ -275,10 +274,8 @@ class Database:
         """Run *function* in a consistent snapshot on this thread's reader connection."""
         tx: Transaction | None = getattr(self._local, "tx", None)
         if tx is None:
-            try:
+            with translate_errors(self.path):
                 connection = self._connect(READER_CACHE_KB)
-            except sqlite3.Error as error:
-                raise translate_error(error, self.path) from error
             connection.execute("PRAGMA query_only = ON")
             self._readers.append(connection)
             tx = self._local.tx = Transaction(connection, self._chunk_cache)
@@ -335,11 +332,9 @@ class Database:
             )
             if free_pages * 4 < total_pages:
                 return
-            try:
+            with translate_errors(self.path):
                 connection.execute("VACUUM")
                 connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
-            except sqlite3.Error as error:
-                raise translate_error(error, self.path) from error
 
     def reset_sequences(self) -> None:
         """Advance ID sequences past rows inserted with explicit IDs. SQLite does this automatically."""
@@ -399,6 +394,15 @@ def is_storage_failure(error: BaseException) -> bool:
     if isinstance(error, sqlite3.Error):
         error = translate_error(error, Path())
     return isinstance(error, StorageError) or (isinstance(error, OSError) and error.errno in _DISK_ERROR_TEXTS)
+
+
+@contextmanager
+def translate_errors(path: Path) -> Iterator[None]:
+    """Raise the result of `translate_error` for a SQLite error in the block."""
+    try:
+        yield
+    except sqlite3.Error as error:
+        raise translate_error(error, path) from error
 
 
 def translate_error(error: sqlite3.Error | OSError, path: Path) -> StorageError | RejectedValueError:

@@ -42,9 +42,7 @@ def restore_reserve(data_dir: DataDirectory) -> None:
     """Recreate the filler file that reserves disk space, if there is ample free space."""
     size = STARTUP_BYTES * RESERVED_STARTS
     with suppress(OSError):  # The disk may fill up at any moment.
-        if data_dir.get_free_bytes() > 4 * size and not (
-            data_dir.disk_reserve.exists() and data_dir.disk_reserve.stat().st_size >= size
-        ):
-            data_dir.disk_reserve.write_bytes(
-                os.urandom(size)
-            )  # Random data, because zeros take no space on compressing file systems.
+        has_reserve = data_dir.disk_reserve.exists() and data_dir.disk_reserve.stat().st_size >= size
+        if not has_reserve and data_dir.get_free_bytes() > 4 * size:
+            # Random data, because zeros take no space on compressing file systems.
+            data_dir.disk_reserve.write_bytes(os.urandom(size))

@@ -5,13 +5,13 @@ from __future__ import annotations
 import os
 import sqlite3
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
 from coopnode.common.features import Providers
 from coopnode.storage import database
-from coopnode.storage.database import Transaction, translate_error
+from coopnode.storage.database import Transaction, translate_errors
 from coopnode.storage.trie.chunk_cache import ChunkCache
 
 
@@ -31,10 +31,8 @@ def _load_server_engine() -> StorageEngine:
 
 def open_database(path: Path, url: str = "") -> database.Database:
     """Open or create the SQLite database at *path*, or the PostgreSQL database at *url*. Raises StorageError."""
-    try:
+    with translate_errors(path):
         return _load_server_engine().open(path, url) if url else database.Database(path)
-    except sqlite3.Error as error:
-        raise translate_error(error, path) from error
 
 
 @contextmanager
@@ -49,16 +47,9 @@ def open_read_only(path: Path, url: str = "", *, ignore_schema_errors: bool = Fa
         return
     # SQLite would try to create a WAL file. In a read-only directory nothing can change, so open it as immutable.
     uri_options = "" if os.access(path.parent, os.W_OK) else "&immutable=1"
-    try:
-        connection = sqlite3.connect(f"{path.resolve().as_uri()}?mode=ro{uri_options}", uri=True, isolation_level=None)
-    except sqlite3.Error as error:
-        raise translate_error(error, path) from error
-    try:
+    uri = f"{path.resolve().as_uri()}?mode=ro{uri_options}"
+    with translate_errors(path), closing(sqlite3.connect(uri, uri=True, isolation_level=None)) as connection:
         if ignore_schema_errors:
             connection.execute("PRAGMA writable_schema = ON")  # The connection is still read-only.
         connection.execute("SELECT count(*) FROM sqlite_master").fetchone()
         yield Transaction(connection, ChunkCache())
-    except sqlite3.Error as error:
-        raise translate_error(error, path) from error
-    finally:
-        connection.close()

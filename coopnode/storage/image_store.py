@@ -80,11 +80,8 @@ class ImageStore:
                 mkdir_durably(path.parent)
                 write_durably(path, resized, mode=0o600)
             except OSError as error:
-                advice = (
-                    "The disk reports I/O errors: run `coopnode doctor`"
-                    if error.errno == errno.EIO
-                    else "Free up disk space"
-                )
+                is_failing = error.errno == errno.EIO
+                advice = "The disk reports I/O errors: run `coopnode doctor`" if is_failing else "Free up disk space"
                 message = f"Could not save the image: {error.strerror}. {advice} and try again."
                 raise NodeError(message, status=507, code="no_space") from error
             if self._own_bytes is not None and is_new:
@@ -118,10 +115,8 @@ class ImageStore:
     def _check_quota(self, added_bytes: int) -> None:
         if not self._max_own_bytes:
             return
-        if (
-            self._own_bytes is None or self._own_bytes + added_bytes > self._max_own_bytes
-        ):  # Files may have been deleted.
-            self._own_bytes = sum(file.size for file in self.iter_own_images())
+        if self._own_bytes is None or self._own_bytes + added_bytes > self._max_own_bytes:
+            self._own_bytes = sum(file.size for file in self.iter_own_images())  # Files may have been deleted.
         if self._own_bytes + added_bytes > self._max_own_bytes:
             raise NodeError(
                 "Your images have reached the limit of {limit:,} MB. Increase `max_own_images_mb` in the "
@@ -156,9 +151,8 @@ class ImageStore:
             with suppress(OSError):
                 temp_path.unlink(missing_ok=True)
         self._bytes_since_eviction += len(data)
-        if self._bytes_since_eviction >= self._max_cache_bytes // _EVICTION_DIVISOR and self._eviction_lock.acquire(
-            blocking=False
-        ):
+        is_due = self._bytes_since_eviction >= self._max_cache_bytes // _EVICTION_DIVISOR
+        if is_due and self._eviction_lock.acquire(blocking=False):
             try:
                 self._bytes_since_eviction = 0
                 self._evict()

@@ -22,7 +22,7 @@ from coopnode.storage._sqlite_utils import Database
 from coopnode.storage.database import IncompatibleSchemaError, Transaction
 from coopnode.storage.migrations import build_migrations
 from coopnode.storage.table_layouts import get_table_layouts
-from coopnode.storage.tables.catalogs import StreamState
+from coopnode.storage.tables.catalogs import CollectionRow, StreamState
 from coopnode.storage.trie.collections import CollectionStore, StaleOutlineError
 from coopnode.storage.trie.outline import ChunkRow, TrieOutline
 
@@ -78,12 +78,11 @@ def check_version(tx: Transaction) -> None:
 
 def check_structure(tx: Transaction, is_expired: DeadlineCheck) -> tuple[str, ...]:
     """Run SQLite's integrity check on each table and its indexes until the deadline; return the corrupt tables."""
-    corrupt_tables = list[str]()
     connection: Any = tx.connection
     if not isinstance(connection, sqlite3.Connection):
         return ()  # PostgreSQL checks its own pages.
     names = [row[0] for row in connection.execute("SELECT name FROM sqlite_master WHERE type = 'table' ORDER BY name")]
-    corrupt_tables += _find_schema_mismatches(connection, names)
+    corrupt_tables = _find_schema_mismatches(connection, names)
     connection.set_progress_handler(is_expired, PROGRESS_INTERVAL)
     try:
         for name in sorted(names, key=lambda table: LARGE_TABLES.index(table) if table in LARGE_TABLES else -1):
@@ -175,22 +174,15 @@ def _matches_head(tx: Transaction, state: StreamState, is_expired: DeadlineCheck
         if state.head is None or head.decode_head(state.head).state_root != state.root:
             return False
         tries = CollectionStore(tx.connection)
-        for collection in state.collections.values():
-            if (
-                collection.is_local
-                and _recompute_outline(tries, collection.collection_id, collection.local_summary.hash, is_expired).root
-                != collection.summary
-            ):
-                return False
+        local = (collection for collection in state.collections.values() if collection.is_local)
+        return all(_recompute_outline(tries, collection, is_expired).root == collection.summary for collection in local)
     except CORRUPTION_ERRORS:
         return False
-    return True
 
 
-def _recompute_outline(
-    tries: CollectionStore, collection_id: int, root: bytes, is_expired: DeadlineCheck
-) -> TrieOutline:
+def _recompute_outline(tries: CollectionStore, collection: CollectionRow, is_expired: DeadlineCheck) -> TrieOutline:
     """Recompute a collection's trie hashes from its records. Raises ValueError if they differ from the stored ones."""
+    collection_id, root = collection.collection_id, collection.local_summary.hash
     chunk_rows = {}
     for prefix in tries.list_chunk_prefixes(collection_id):
         if is_expired():
@@ -208,16 +200,15 @@ def iter_intact_records(tx: Transaction, state: StreamState) -> Iterator[tuple[s
     """Yield (collection, key, value) for the records of a corrupt catalog that still match their stored hashes."""
     tries = CollectionStore(tx.connection)
     for name, collection in state.collections.items():
-        for prefix in tries.list_chunk_prefixes(collection.collection_id) if collection.is_local else ():
+        collection_id, root = collection.collection_id, collection.local_summary.hash
+        for prefix in tries.list_chunk_prefixes(collection_id) if collection.is_local else ():
             try:
-                rows = tries.get_records_by_prefix(collection.collection_id, prefix)
-                signed = (
-                    tries.get_outline(collection.collection_id, collection.local_summary.hash).chunks[prefix].summary
-                )
+                rows = tries.get_records_by_prefix(collection_id, prefix)
+                signed = tries.get_outline(collection_id, root).chunks[prefix].summary
                 if trie.summarize_entries(trie.make_entries(rows), len(prefix)) == signed:
                     yield from ((name, key, value) for key, value in rows)
                     continue
-                entries = tries.get_entries(collection.collection_id, collection.local_summary.hash, prefix)
+                entries = tries.get_entries(collection_id, root, prefix)
             except CORRUPTION_ERRORS:
                 continue
             for key, value in rows:

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import re
 import sqlite3
+from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 
@@ -50,20 +51,18 @@ def salvage_database(source: Path, target: Path) -> Counter[str]:
     """
     open_database(target).close()  # Creates the current schema.
     row_counts: Counter[str] = Counter()
-    with open_read_only(source, ignore_schema_errors=True) as old:
-        new = sqlite3.connect(target, isolation_level=None)
-        try:
-            new.execute("PRAGMA synchronous = FULL")
-            with suppress(sqlite3.DatabaseError, UnicodeError, TypeError):  # Their record may be corrupt too.
-                build_migrations(newer=list_newer_migrations(old.connection)).apply(Database(new))
-            new.execute("BEGIN")
-            for (name,) in new.execute(
-                "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE '%sqlite_%'"
-            ).fetchall():
-                row_counts[name] = _copy_table(old.connection, new, name)
-            new.execute("COMMIT")
-        finally:
-            new.close()
+    with (
+        open_read_only(source, ignore_schema_errors=True) as old,
+        closing(sqlite3.connect(target, isolation_level=None)) as new,
+    ):
+        new.execute("PRAGMA synchronous = FULL")
+        with suppress(sqlite3.DatabaseError, UnicodeError, TypeError):  # Their record may be corrupt too.
+            build_migrations(newer=list_newer_migrations(old.connection)).apply(Database(new))
+        new.execute("BEGIN")
+        sql = "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE '%sqlite_%'"
+        for (name,) in new.execute(sql).fetchall():
+            row_counts[name] = _copy_table(old.connection, new, name)
+        new.execute("COMMIT")
     return row_counts
 
 
@@ -162,19 +161,15 @@ def _iter_readable_rows(
             return
         return
     after: int | None = MIN_ROWID
+    remaining = f"FROM {table} WHERE rowid > ? ORDER BY rowid"
     while after is not None:
         try:
-            for rowid, *row in old.execute(
-                f"SELECT rowid, {column_list} FROM {table} WHERE rowid > ? ORDER BY rowid",
-                (after,),
-            ):
+            for rowid, *row in old.execute(f"SELECT rowid, {column_list} {remaining}", (after,)):
                 after = rowid
                 yield row
             return
         except sqlite3.DatabaseError:
-            after = _find_next_readable(
-                old, f"SELECT {column_list} FROM {table} WHERE rowid > ? ORDER BY rowid LIMIT 1", after
-            )
+            after = _find_next_readable(old, f"SELECT {column_list} {remaining} LIMIT 1", after)
 
 
 def _find_next_readable(old: sqlite3.Connection, sql: str, after: int) -> int | None:
@@ -191,11 +186,5 @@ def _find_next_readable(old: sqlite3.Connection, sql: str, after: int) -> int | 
         step *= 2
         if low + step > MAX_ROWID:
             return None
-    high, low = low + step, low + step // 2
-    while high - low > 1:
-        middle = (low + high) // 2
-        if is_readable(middle):
-            high = middle
-        else:
-            low = middle
-    return high
+    candidates = range(low + step // 2 + 1, low + step)
+    return candidates.start + bisect_left(candidates, True, key=is_readable)

@@ -9,7 +9,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 from coopnode.storage.change_log import ChangeLog
-from coopnode.storage.database import StorageError, Transaction, translate_error
+from coopnode.storage.database import StorageError, Transaction, translate_errors
 
 
 def create_snapshot(tx: Transaction, path: Path) -> None:
@@ -20,36 +20,24 @@ def create_snapshot(tx: Transaction, path: Path) -> None:
     assert tx.connection.execute("PRAGMA query_only").fetchone()[0], "snapshots require a read-only transaction"
     path.unlink(missing_ok=True)
     os.close(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600))
-    target = sqlite3.connect(path)
-    try:
+    with closing(sqlite3.connect(path)) as target, translate_errors(path):
         target.execute("PRAGMA synchronous = OFF")  # The backup that contains this copy is synced separately.
         tx.connection.backup(target)
-    except sqlite3.Error as error:
-        raise translate_error(error, path) from error
-    finally:
-        target.close()
 
 
 def checkpoint_wal(path: Path) -> None:
     """Checkpoint the write-ahead log of an unused database, so that the main file is complete."""
-    connection = sqlite3.connect(path)
-    try:
+    with closing(sqlite3.connect(path)) as connection, translate_errors(path):
         connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
-    except sqlite3.Error as error:
-        raise translate_error(error, path) from error
-    finally:
-        connection.close()
 
 
 def verify_snapshot(path: Path) -> None:
     """Run SQLite's integrity check on a snapshot. Raises StorageError if it is corrupt."""
-    connection = sqlite3.connect(path)
-    try:
-        results = [row[0] for row in connection.execute("PRAGMA integrity_check(1)")]
-    except sqlite3.DatabaseError as error:
-        results = [str(error)]
-    finally:
-        connection.close()
+    with closing(sqlite3.connect(path)) as connection:
+        try:
+            results = [row[0] for row in connection.execute("PRAGMA integrity_check(1)")]
+        except sqlite3.DatabaseError as error:
+            results = [str(error)]
     if results != ["ok"]:
         raise StorageError(f"The database in this backup is corrupt ({results[0]}). Use another backup.")
 
@@ -60,9 +48,6 @@ def open_for_replay(path: Path) -> Iterator[ChangeLog]:
 
     Raises StorageError or RejectedValueError.
     """
-    try:
-        with closing(sqlite3.connect(path, isolation_level=None)) as connection:
-            connection.executescript("PRAGMA synchronous = OFF; PRAGMA secure_delete = ON; BEGIN")
-            yield ChangeLog(connection)
-    except sqlite3.Error as error:
-        raise translate_error(error, path) from error
+    with translate_errors(path), closing(sqlite3.connect(path, isolation_level=None)) as connection:
+        connection.executescript("PRAGMA synchronous = OFF; PRAGMA secure_delete = ON; BEGIN")
+        yield ChangeLog(connection)

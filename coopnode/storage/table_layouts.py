@@ -40,14 +40,7 @@ def get_table_layouts(applied: frozenset[str] | None = None, newer: NewerMigrati
         columns = scratch.execute("SELECT name, pk, type FROM pragma_table_info(?)", (name,)).fetchall()
         primary_key = tuple(row[0] for row in sorted(columns, key=lambda row: row[1]) if row[1])
         key = (ROWID,) if has_implicit_rowid(sql) else primary_key
-        auto_column = next(
-            (
-                candidate
-                for candidate, key_position, kind in columns
-                if key_position and kind == "INTEGER" and key == (candidate,)
-            ),
-            None,
-        )
+        auto_column = next((column for column, _, kind in columns if kind == "INTEGER" and key == (column,)), None)
         types = {column: POSTGRES_TYPES.get(kind, kind) for column, _, kind in columns}
         layouts[name] = TableLayout(tuple(row[0] for row in columns), key, primary_key, types, auto_column)
     scratch.close()

@@ -48,11 +48,8 @@ class AuditLogTable(Table):
     def list_entries(self, selection: AuditFilter, limit: int, offset: int = 0) -> list[AuditRow]:
         """Return the matching entries, newest first."""
         condition, parameters = _build_condition(selection)
-        return self._list(
-            AuditRow,
-            f"SELECT {_COLUMNS}, id FROM audit_log WHERE {condition} ORDER BY id DESC LIMIT ? OFFSET ?",
-            (*parameters, limit, offset),
-        )
+        sql = f"SELECT {_COLUMNS}, id FROM audit_log WHERE {condition} ORDER BY id DESC LIMIT ? OFFSET ?"
+        return self._list(AuditRow, sql, (*parameters, limit, offset))
 
     def count(self, selection: AuditFilter) -> int:
         """Return the number of matching entries."""

@@ -8,6 +8,7 @@ from msgspec.structs import astuple
 from coopnode.storage.tables.users import PasskeyTable
 
 _ACCOUNT_TABLES = ("buyer_addresses", "buyer_checkouts")
+_UNUSED_LINKS = "SELECT * FROM buyer_sign_in_links WHERE created_at_ms >= ? AND email <> ''"
 
 
 class BuyerUserRow(Struct, frozen=True):
@@ -87,19 +88,11 @@ class BuyerUserTable(PasskeyTable):
 
     def get_link(self, link_id: bytes, since_ms: int) -> SignInLinkRow | None:
         """Return an unused link that was requested since *since_ms*, or None."""
-        return next(iter(self._select_links("id = ?", since_ms, link_id)), None)
+        return self._get(SignInLinkRow, f"{_UNUSED_LINKS} AND id = ?", (since_ms, link_id))
 
     def list_links(self, email: str, since_ms: int) -> list[SignInLinkRow]:
         """Return an address's unused links that were requested since *since_ms*."""
-        return self._select_links("email = ?", since_ms, email)
-
-    def _select_links(self, condition: str, since_ms: int, *parameters: object) -> list[SignInLinkRow]:
-        return self._list(
-            SignInLinkRow,
-            f"SELECT * FROM buyer_sign_in_links WHERE created_at_ms >= ? AND email <> '' AND {condition}"
-            " ORDER BY created_at_ms",
-            (since_ms, *parameters),
-        )
+        return self._list(SignInLinkRow, f"{_UNUSED_LINKS} AND email = ? ORDER BY created_at_ms", (since_ms, email))
 
     def count_link_requests(self, since_ms: int) -> int:
         """Return how many links were requested since *since_ms*, whether or not they were sent."""

@@ -24,6 +24,7 @@ from coopnode.protocol.catalog.trie import EMPTY_HASH, EMPTY_SUMMARY, SubtreeSum
 from coopnode.protocol.limits import CHUNK_ENTRIES, MAX_CHUNK_BYTES, MIB, STREAM_PUBLIC
 from coopnode.protocol.p2p.catalog_sync import SubtreeReplacement
 from coopnode.storage.query_cache import CachingConnection
+from coopnode.storage.table import Table
 from coopnode.storage.trie.chunk_cache import ChunkCache
 from coopnode.storage.trie.chunk_rows import HashedEdit
 from coopnode.storage.trie.collections import CollectionChanges, CollectionStore
@@ -68,11 +69,7 @@ class StreamState(Struct, frozen=True):
     @property
     def local_summaries(self) -> dict[str, SubtreeSummary]:
         """Hash, record count and size of each non-empty collection (record type) that is stored locally."""
-        return {
-            name: collection.summary
-            for name, collection in self.collections.items()
-            if collection.is_local and collection.summary.count
-        }
+        return {name: row.summary for name, row in self.collections.items() if row.is_local and row.summary.count}
 
     @property
     def remote_summaries(self) -> dict[str, SubtreeSummary]:
@@ -85,11 +82,11 @@ class StreamState(Struct, frozen=True):
         return trie.compute_state_root(self.all_summaries)
 
 
-class CatalogTable:
+class CatalogTable(Table):
     """Access to members' catalogs and their records on one connection."""
 
     def __init__(self, connection: sqlite3.Connection, chunk_cache: ChunkCache | None = None) -> None:
-        self._db = connection
+        super().__init__(connection)
         self._tries = CollectionStore(connection, chunk_cache)
         self._prefetcher = RecordPrefetcher(connection, chunk_cache or ChunkCache())
         self._data_version: int | None = None
@@ -130,12 +127,9 @@ class CatalogTable:
 
     def list_streams(self, *, include_incomplete: bool = False) -> list[StreamState]:
         """Return all synced catalogs and, with *include_incomplete*, those still being fetched for the first time."""
-        rows = self._db.execute(
-            "SELECT member_id, number FROM streams WHERE head IS NOT NULL OR ? = 1 ORDER BY id", (include_incomplete,)
-        ).fetchall()
-        return [
-            state for member_id, number in rows if (state := self.get_stream(StreamId(member_id, number))) is not None
-        ]
+        sql = "SELECT member_id, number FROM streams WHERE head IS NOT NULL OR ? = 1 ORDER BY id"
+        streams = self._list(StreamId, sql, (include_incomplete,))
+        return [state for state in map(self.get_stream, streams) if state is not None]
 
     def iter_stream_totals(self) -> Iterator[tuple[StreamId, bytes, int, int, str | None]]:
         """Yield (ID, signed version, record count, size in bytes, sync error or None) for every synced catalog."""
@@ -206,22 +200,19 @@ class CatalogTable:
 
     def get_stream_change_seq(self, stream: StreamId) -> int:
         """Return the local sequence number of the latest change to one catalog."""
-        row = self._db.execute("SELECT changed_seq FROM streams WHERE member_id = ? AND number = ?", stream).fetchone()
-        return 0 if row is None else int(row[0])
+        return self._get(int, "SELECT changed_seq FROM streams WHERE member_id = ? AND number = ?", stream) or 0
 
     def count_records(self, collection: str) -> int:
         """Return how many records of one type (*collection*) are stored locally across all members' catalogs."""
-        row = self._db.execute(
+        return self._get_int(
             "SELECT coalesce(sum(c.count), 0) FROM collections c JOIN streams s ON s.id = c.stream_id"
             " WHERE c.name = ? AND c.is_local = 1 AND s.head IS NOT NULL",
             (collection,),
-        ).fetchone()
-        return int(row[0])
+        )
 
     def has_remote_listings(self) -> bool:
         """Return whether any catalog has listings or stock that are not stored here."""
-        sql = "SELECT 1 FROM collections WHERE is_local = 0 AND name IN (?, ?) LIMIT 1"
-        return self._db.execute(sql, (LISTING, STOCK)).fetchone() is not None
+        return self._exists("SELECT 1 FROM collections WHERE is_local = 0 AND name IN (?, ?) LIMIT 1", (LISTING, STOCK))
 
     def get_collection_roots(self, collection: str) -> dict[bytes, bytes]:
         """Return the Merkle root hash of *collection* in each member's locally stored catalog, by member ID."""
@@ -237,14 +228,10 @@ class CatalogTable:
 
         Saves PostgreSQL round trips.
         """
-        stream_skus = ((StreamId(member_id, STREAM_PUBLIC), sku) for member_id, sku in listings)
         self._prefetcher.prefetch(
-            locator
-            for stream, sku in stream_skus
-            for locator in (
-                (stream, LISTING, records.make_listing_key(sku)),
-                (stream, STOCK, records.make_stock_key(sku)),
-            )
+            (StreamId(member_id, STREAM_PUBLIC), collection, key)
+            for member_id, sku in listings
+            for collection, key in ((LISTING, records.make_listing_key(sku)), (STOCK, records.make_stock_key(sku)))
         )
 
     def clear_prefetched(self) -> None:
@@ -298,30 +285,25 @@ class CatalogTable:
 
     def get_summary(self, state: StreamState, collection: str, prefix: str) -> SubtreeSummary:
         """Return the hash, record count and size of a catalog's Merkle subtree at *prefix*."""
-        stored = state.collections.get(collection)
-        return (
-            EMPTY_SUMMARY
-            if stored is None
-            else self._tries.get_summary(stored.collection_id, stored.local_summary.hash, prefix)
-        )
+        if (stored := state.collections.get(collection)) is None:
+            return EMPTY_SUMMARY
+        return self._tries.get_summary(stored.collection_id, stored.local_summary.hash, prefix)
 
     def get_entries(self, state: StreamState, collection: str, prefix: str) -> bytes:
         """Return each catalog record's key hash, value hash and size as bytes, for the Merkle subtree at *prefix*."""
-        stored = state.collections.get(collection)
-        return (
-            b"" if stored is None else self._tries.get_entries(stored.collection_id, stored.local_summary.hash, prefix)
-        )
+        if (stored := state.collections.get(collection)) is None:
+            return b""
+        return self._tries.get_entries(stored.collection_id, stored.local_summary.hash, prefix)
 
     def get_trie_node(self, state: StreamState, collection: str, prefix: str) -> bytes | list[SubtreeSummary]:
         """Return a catalog's Merkle subtree for a peer: its encoded records if they fit in one chunk.
 
         For a larger subtree, return the hash, record count and size of each of its sixteen children.
         """
+        if (stored := state.collections.get(collection)) is None:
+            return b""
         summary = self.get_summary(state, collection, prefix)
-        stored = state.collections.get(collection)
-        if stored is None or (summary.count <= CHUNK_ENTRIES and summary.size <= MAX_CHUNK_BYTES):
-            if stored is None:
-                return b""
+        if summary.count <= CHUNK_ENTRIES and summary.size <= MAX_CHUNK_BYTES:
             return self._tries.get_encoded_chunk(stored.collection_id, stored.local_summary.hash, prefix)
         return [self.get_summary(state, collection, prefix + nibble) for nibble in trie.HEX]
 
@@ -332,9 +314,7 @@ class CatalogTable:
         if (state := self.get_stream(stream)) is not None:
             return state
         self._db.execute("INSERT OR IGNORE INTO streams (member_id, number) VALUES (?, ?)", stream)
-        state = self.get_stream(stream)
-        assert state is not None
-        return state
+        return self._reload(stream)
 
     def apply_deltas(
         self, state: StreamState, deltas: CatalogDelta
@@ -350,7 +330,7 @@ class CatalogTable:
                 collection.collection_id, collection.local_summary.hash, changes
             )
             self._set_summary(collection.collection_id, summary)
-        return self._reload(state), changed
+        return self._reload(state.stream), changed
 
     def stage_subtree(self, state: StreamState, change: SubtreeReplacement) -> int:
         """Store a verified part of a catalog's Merkle trie until the sync completes, and return its chunk ID."""
@@ -402,7 +382,7 @@ class CatalogTable:
                     collection.collection_id, collection.local_summary.hash, is_urgent=is_urgent
                 )
                 self._set_summary(collection.collection_id, summary)
-        return self._reload(state), changed
+        return self._reload(state.stream), changed
 
     def delete_replaced_chunks(self, limit: int) -> bool:
         """Delete up to *limit* chunks that an urgent `commit_staged` has left behind. Return False if none."""
@@ -422,7 +402,7 @@ class CatalogTable:
                 self._delete_records(collection.collection_id)
                 changed[name] = CollectionChanges(is_reset=True)
             self._set_summary(collection.collection_id, signed, is_local=False)
-        return (self._reload(state) if remote_summaries else state), changed
+        return (self._reload(state.stream) if remote_summaries else state), changed
 
     def delete_stream_data(self, state: StreamState) -> dict[str, CollectionChanges]:
         """Delete a catalog's records, change history and signed version, and return the changes per collection."""
@@ -522,7 +502,7 @@ class CatalogTable:
         for table in ("chunks", "recent_records"):
             self._db.execute(f"DELETE FROM {table} WHERE collection_id = ?", (collection_id,))
 
-    def _reload(self, state: StreamState) -> StreamState:
-        reloaded = self.get_stream(state.stream)
+    def _reload(self, stream: StreamId) -> StreamState:
+        reloaded = self.get_stream(stream)
         assert reloaded is not None
         return reloaded

@@ -33,8 +33,8 @@ class EmailSubscriptionTable(Table):
 
     def get_consent(self, subscription_id: bytes | None) -> EmailConsent:
         """Return the state of a subscription; `NONE` if there is none."""
-        row = self._execute("SELECT consent FROM email_subscriptions WHERE id = ?", (subscription_id,)).fetchone()
-        return EmailConsent.NONE if row is None else EmailConsent(row[0])
+        sql = "SELECT consent FROM email_subscriptions WHERE id = ?"
+        return self._get(EmailConsent, sql, (subscription_id,)) or EmailConsent.NONE
 
     def set_consent(self, subscription_id: bytes, consent: EmailConsent) -> None:
         """Change the state of an existing subscription."""

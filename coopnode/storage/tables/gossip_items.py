@@ -56,12 +56,9 @@ class GossipItemTable(Table):
         *topic* groups related items, such as the ballots on one proposal.
         """
         self._db.execute("DELETE FROM gossip_items WHERE kind = ? AND slot = ?", (kind.value, slot))
-        cursor = self._db.execute(
-            "INSERT INTO gossip_items (kind, slot, item_id, member_id, topic, data, received_ms) VALUES "
-            "(?,?,?,?,?,?,?)",
-            (kind.value, slot, item_id, member_id, topic, data, received_ms),
-        )
-        return cursor.lastrowid or 0
+        columns = "kind, slot, item_id, member_id, topic, data, received_ms"
+        row = kind.value, slot, item_id, member_id, topic, data, received_ms
+        return self._db.execute(f"INSERT INTO gossip_items ({columns}) VALUES (?,?,?,?,?,?,?)", row).lastrowid or 0
 
     def delete(self, item_id: bytes) -> None:
         """Delete a gossip item that is no longer valid."""
@@ -152,8 +149,7 @@ class GossipItemTable(Table):
         # Every insert raises the seq and every delete lowers the count, even when made by another connection.
         state = (self.get_last_seq(), self.count())
         if self._frontier is None or self._frontier[0] != state:
-            rows = self._db.execute("SELECT item_id FROM gossip_items ORDER BY item_id")
-            self._frontier = (state, hashlib.sha256(b"".join(row[0] for row in rows)).digest())
+            self._frontier = (state, hashlib.sha256(b"".join(self.list_ids())).digest())
         return self._frontier[1]
 
     def list_ids(self) -> list[bytes]:

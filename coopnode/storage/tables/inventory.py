@@ -17,8 +17,7 @@ from typing import Any, NamedTuple, TypeVar
 import msgspec
 
 from coopnode.protocol.catalog.records import LISTING, STOCK
-from coopnode.storage.table import Table
-from coopnode.storage.text_search import MAX_QUERY_CHARS, SEARCH_CONDITION, to_search_pattern
+from coopnode.storage.table import MAX_QUERY_CHARS, SEARCH_CONDITION, Table, to_search_pattern
 
 T = TypeVar("T")
 CATEGORY_SEPARATOR = " > "

@@ -31,7 +31,7 @@ class IssuedInvoiceTable(Table):
     def find(self, number: str) -> IssuedInvoiceRow | None:
         """Return the document with a number, in any letter case."""
         sql = "SELECT * FROM issued_invoices WHERE lower(number) = ? ORDER BY issued_ms LIMIT 1"
-        return next(iter(self._list(IssuedInvoiceRow, sql, (number.lower(),))), None)
+        return self._get(IssuedInvoiceRow, sql, (number.lower(),))
 
     def list_after(self, issued_ms: int, number: str, kind: str, limit: int) -> list[IssuedInvoiceRow]:
         """Return the documents that follow a position in the order of issue time, number and kind."""

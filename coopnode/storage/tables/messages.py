@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from enum import StrEnum
+from operator import attrgetter
 from typing import NamedTuple
 
 from msgspec import Struct
@@ -71,12 +72,9 @@ class MessageTable(Table):
         at_ms: int,
     ) -> int:
         """Insert a direct message and return its local sequence number. Its (thread, author, number) must be unused."""
-        cursor = self._execute(
-            "INSERT INTO messages (thread, author, number, message_id, data, private, at_ms) VALUES (?, ?, ?, "
-            "?, ?, ?, ?)",
-            (thread_id, author, number, message_id, data, private, at_ms),
-        )
-        return cursor.lastrowid or 0
+        columns = "thread, author, number, message_id, data, private, at_ms"
+        row = thread_id, author, number, message_id, data, private, at_ms
+        return self._execute(f"INSERT INTO messages ({columns}) VALUES (?, ?, ?, ?, ?, ?, ?)", row).lastrowid or 0
 
     def get_id_at(self, thread_id: bytes, author: bytes, number: int) -> bytes | None:
         """Return the ID of an author's *number*-th direct message in a thread, or None."""
@@ -253,20 +251,11 @@ class MessageTable(Table):
 
     def reschedule(self, entries: Iterable[OutboxEntry]) -> None:
         """Record failed delivery attempts for outbox entries, and when to retry them."""
+        to_row = attrgetter("next_attempt_ms", "attempts", "relay_count", "last_error", "message_id", "member_id")
         self._execute_many(
             "UPDATE outbox SET next_ms = ?, attempts = ?, relayed = ?, last_error = ?"
             " WHERE message_id = ? AND member_id = ?",
-            (
-                (
-                    entry.next_attempt_ms,
-                    entry.attempts,
-                    entry.relay_count,
-                    entry.last_error,
-                    entry.message_id,
-                    entry.member_id,
-                )
-                for entry in entries
-            ),
+            map(to_row, entries),
         )
 
     def retry_now(self, member_id: bytes) -> int:

@@ -14,8 +14,7 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import astuple, replace
 
-from coopnode.storage.table import Table
-from coopnode.storage.text_search import SEARCH_CONDITION, to_search_pattern
+from coopnode.storage.table import SEARCH_CONDITION, Table, to_search_pattern
 
 _THREAD_HEX_LENGTH = 32
 _THREAD_PREFIX = re.compile(r"[0-9a-fA-F]{1,32}")
@@ -197,15 +196,9 @@ class OrderTable(Table):
     ) -> list[OrderRow]:
         """Return the matching orders that follow a position in the order of last update and ID."""
         condition, values = _build_where(order_filter)
-        return self._select(
-            f"{condition} AND updated_at_ms >= ? AND (updated_at_ms > ? OR thread > ?)"
-            " ORDER BY updated_at_ms, thread LIMIT ?",
-            *values,
-            updated_at_ms,
-            updated_at_ms,
-            thread_id,
-            limit,
-        )
+        condition += " AND updated_at_ms >= ? AND (updated_at_ms > ? OR thread > ?)"
+        values += updated_at_ms, updated_at_ms, thread_id
+        return self._select(f"{condition} ORDER BY updated_at_ms, thread LIMIT ?", *values, limit)
 
     def get_sale_by_number(self, number: str) -> OrderRow | None:
         """Return the sale with an order number, or None unless there is exactly one."""
@@ -317,12 +310,8 @@ class OrderTable(Table):
         first, last = b"", b""
         if _THREAD_PREFIX.fullmatch(text):
             first, last = (bytes.fromhex(text.ljust(_THREAD_HEX_LENGTH, digit)) for digit in "0f")
-        return self._select(
-            "side <> 'guest' AND (number = ? OR thread BETWEEN ? AND ?) ORDER BY updated_at_ms DESC LIMIT 10",
-            text,
-            first,
-            last,
-        )
+        condition = "side <> 'guest' AND (number = ? OR thread BETWEEN ? AND ?)"
+        return self._select(f"{condition} ORDER BY updated_at_ms DESC LIMIT 10", text, first, last)
 
     def list_guest_orders_by_number(self, number: str) -> list[OrderRow]:
         """Return the orders of this node's guests with an order number. Several sellers may have used it."""
@@ -335,13 +324,8 @@ class OrderTable(Table):
     ) -> None:
         """Replace an order's stock reservations. *is_unsecured* makes them count in `get_unsecured_milli`."""
         self._execute("DELETE FROM stock_reservations WHERE thread = ?", (thread_id,))
-        rows = (
-            (thread_id, reservation.sku, reservation.location, reservation.quantity_milli, reservation.expires_at_ms)
-            for reservation in reservations
-        )
-        self._execute_many(
-            "INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?, ?)", ((*row, int(is_unsecured)) for row in rows)
-        )
+        rows = ((thread_id, *astuple(reservation), int(is_unsecured)) for reservation in reservations)
+        self._execute_many("INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?, ?)", rows)
 
     def list_reservations(self, thread_id: bytes) -> list[ReservationRow]:
         """Return the stock reserved for or sold with an order."""
@@ -476,23 +460,19 @@ def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
         words = [word.strip("#€$£,") or word for word in order_filter.text.split()[:_MAX_SEARCH_WORDS]] or [""]
         conditions.append(f"({' AND '.join([SEARCH_CONDITION] * len(words))}{member_condition})")
         values += [*map(to_search_pattern, words), *order_filter.members]
-    if order_filter.contact:
-        conditions.append("contact = ?")
-        values.append(order_filter.contact)
     if order_filter.needs_action:
         conditions.append("next_action <> ''")
-    if order_filter.statuses:
-        conditions.append(f"status IN ({', '.join('?' * len(order_filter.statuses))})")
-        values += order_filter.statuses
-    if order_filter.payment_statuses:
-        conditions.append(f"payment_status IN ({', '.join('?' * len(order_filter.payment_statuses))})")
-        values += order_filter.payment_statuses
-    for condition, time_ms in (
+    for column, choices in (("status", order_filter.statuses), ("payment_status", order_filter.payment_statuses)):
+        if choices:
+            conditions.append(f"{column} IN ({', '.join('?' * len(choices))})")
+            values += choices
+    for condition, value in (
+        ("contact = ?", order_filter.contact or None),
         ("payment_due_ms < ?", order_filter.due_before_ms),
         ("created_at_ms >= ?", order_filter.created_since_ms),
         ("created_at_ms < ?", order_filter.created_before_ms),
     ):
-        if time_ms is not None:
+        if value is not None:
             conditions.append(condition)
-            values.append(time_ms)
+            values.append(value)
     return " AND ".join(conditions), values

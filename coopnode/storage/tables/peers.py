@@ -8,6 +8,9 @@ from coopnode.protocol.p2p.circuits import get_direct_url, is_circuit_url
 from coopnode.storage.table import Table
 from coopnode.storage.tables.gossip_items import MAX_SEQ
 
+_ADDRESSES = "SELECT url, member_id, source, seen_ms FROM peer_addresses"
+_LAST_SEQ = "coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'gossip_items'), 0)"
+
 
 def get_invitation_source(url: str) -> str:
     """Return the source label of a URL in an invitation. A circuit URL was chosen by the relay, not by the inviter."""
@@ -63,17 +66,11 @@ class PeerTable(Table):
 
     def list_addresses(self) -> list[PeerAddressRow]:
         """Return all known peer URLs, most recently seen first."""
-        return self._list(
-            PeerAddressRow, "SELECT url, member_id, source, seen_ms FROM peer_addresses ORDER BY seen_ms DESC, url"
-        )
+        return self._list(PeerAddressRow, f"{_ADDRESSES} ORDER BY seen_ms DESC, url")
 
     def list_member_addresses(self, member_id: bytes) -> list[PeerAddressRow]:
         """Return the known URLs of a member's node, most recently seen first."""
-        return self._list(
-            PeerAddressRow,
-            "SELECT url, member_id, source, seen_ms FROM peer_addresses WHERE member_id = ? ORDER BY seen_ms DESC, url",
-            (member_id,),
-        )
+        return self._list(PeerAddressRow, f"{_ADDRESSES} WHERE member_id = ? ORDER BY seen_ms DESC, url", (member_id,))
 
     def get_cursor(self, member_id: bytes) -> tuple[bytes, int] | None:
         """Return (the peer's database ID, sequence number) up to which we have fetched its gossip, or None."""
@@ -84,19 +81,13 @@ class PeerTable(Table):
         """Record up to which sequence number a peer's gossip has been fetched, capped at `MAX_SEQ`."""
         self._execute(
             "INSERT OR REPLACE INTO peer_cursors (member_id, store_nonce, cursor, own_seq) VALUES"
-            " (?, ?, ?, coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'gossip_items'), 0))",
+            f" (?, ?, ?, {_LAST_SEQ})",
             (member_id, store_nonce, min(cursor, MAX_SEQ)),
         )
 
     def count_items_since_cursor(self, member_id: bytes) -> int:
         """Return how many gossip items were stored since the last catch-up with a peer, or 0 if there was none."""
-        row = self._execute(
-            "SELECT coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'gossip_items'), 0) - own_seq FROM "
-            "peer_cursors"
-            " WHERE member_id = ?",
-            (member_id,),
-        ).fetchone()
-        return 0 if row is None else int(row[0])
+        return self._get(int, f"SELECT {_LAST_SEQ} - own_seq FROM peer_cursors WHERE member_id = ?", (member_id,)) or 0
 
     def clear_cursors(self) -> None:
         """Delete all sync cursors. Required after a restore, because gossip that was received may be missing."""

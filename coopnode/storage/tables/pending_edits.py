@@ -13,6 +13,7 @@ import zlib
 from bisect import bisect_left
 from collections.abc import Container, Iterable, Iterator
 from itertools import chain, filterfalse, islice
+from os.path import commonprefix
 from typing import Self
 
 import msgspec
@@ -109,10 +110,8 @@ class PendingEditTable(Table):
         """Return (True, new value) if the catalog record *key* has an unpublished edit, or else (False, None)."""
         if self._is_empty():
             return False, None
-        key_hash, sql = (
-            _sha256(key).digest(),
-            "SELECT /* cached */ 0, value FROM pending_edits WHERE collection = ? AND key_hash = ?",
-        )
+        key_hash = _sha256(key).digest()
+        sql = "SELECT /* cached */ 0, value FROM pending_edits WHERE collection = ? AND key_hash = ?"
         values: tuple[object, ...] = collection, key_hash
         if collection in _BULK_COLLECTIONS:
             sql += f" UNION ALL {_SELECT_BLOCKS}"
@@ -198,10 +197,8 @@ class PendingEditTable(Table):
         )
 
     def _list_rows(self, collection: str, low: bytes, high: bytes) -> list[HashedEdit]:
-        sql = "SELECT key_hash, key, value FROM pending_edits WHERE collection = ?"
-        return self._execute(
-            f"{sql} AND key_hash BETWEEN ? AND ? ORDER BY key_hash", (collection, low, high)
-        ).fetchall()
+        sql = "SELECT key_hash, key, value FROM pending_edits WHERE collection = ? AND key_hash BETWEEN ? AND ?"
+        return self._execute(f"{sql} ORDER BY key_hash", (collection, low, high)).fetchall()
 
     def _list_collections(self) -> list[str]:
         # Jumps from one value to the next in the index, where DISTINCT would read every edit.
@@ -225,9 +222,5 @@ def _override(older: list[HashedEdit], newer: list[HashedEdit]) -> list[HashedEd
 def _find_subtree_boundary(hashes: list[bytes]) -> int:
     """Return the index at which to split sorted key hashes without cutting the last Merkle subtree in two."""
     first, last = hashes[0].hex(), hashes[-1].hex()
-    depth = next(
-        position
-        for position, (first_digit, last_digit) in enumerate(zip(first, last, strict=True), 1)
-        if first_digit != last_digit
-    )
+    depth = len(commonprefix((first, last))) + 1  # noqa: RUF071 - not file paths
     return bisect_left(hashes, bytes.fromhex(last[:depth].ljust(64, "0")))

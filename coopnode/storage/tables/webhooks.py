@@ -98,17 +98,8 @@ class WebhookTable(Table):
     def enqueue(self, endpoint: str, event: WebhookEvent) -> None:
         """Queue an event for one endpoint, unless its ID is already queued or logged there."""
         key, payload = f"{endpoint} {event.event_id}", msgspec.json.encode(event)
-        self._jobs.add(
-            JobRow(
-                WEBHOOK_JOB,
-                key,
-                event.created_at_ms,
-                payload,
-                endpoint,
-                subject_id=event.thread_id or b"",
-                origin=endpoint,
-            )
-        )
+        at_ms, subject_id = event.created_at_ms, event.thread_id or b""
+        self._jobs.add(JobRow(WEBHOOK_JOB, key, at_ms, payload, endpoint, subject_id=subject_id, origin=endpoint))
 
     def count_undelivered(self, endpoint: str) -> tuple[int, int]:
         """Return how many of an endpoint's deliveries are pending, and how many have been given up."""
