@@ -43,28 +43,20 @@ def look_up_barcode(
             "'{gtin}' is not a valid barcode: a GTIN has 8, 12, 13 or 14 digits and ends with a matching check digit.",
             gtin=gtin[:40],
         )
-    results = search_service.search(
-        tx, SearchQuery(digits, grouping=ProductGrouping.NONE, limit=MAX_PAGE_SIZE, facets=False)
-    )
-    listings = [catalog.get_listing(product.offer.member_id, product.offer.sku) for product in results.products]
+    query = SearchQuery(digits, grouping=ProductGrouping.NONE, limit=MAX_PAGE_SIZE, facets=False)
+    offers = (product.offer for product in search_service.search(tx, query).products)
+    listings = filter(None, (catalog.get_listing(offer.member_id, offer.sku) for offer in offers))
     # A 12-digit GTIN equals the 13-digit form with a leading zero.
-    matches = [
-        listing
-        for listing in listings
-        if listing is not None and (listing.get("gtin") or "").lstrip("0") == digits.lstrip("0")
-    ]
+    matches = [listing for listing in listings if listing.get("gtin", "").lstrip("0") == digits.lstrip("0")]
     matches = list({listing["member"]: listing for listing in matches}.values())  # one vote per seller
     fields = {
         name: value
         for name in SUGGESTED_FIELDS
         if (value := _pick_majority_value([listing.get(name) for listing in matches])) is not None
     }
-    image_listing = next(
-        (listing for listing in matches if listing.get("image_urls") == fields.get("image_urls", "")), None
-    )
-    return BarcodeLookupResult(
-        digits, fields, tuple(dict.fromkeys(listing["member_name"] for listing in matches)), image_listing
-    )
+    with_images = (listing for listing in matches if listing.get("image_urls") == fields.get("image_urls", ""))
+    sellers = tuple(dict.fromkeys(listing["member_name"] for listing in matches))
+    return BarcodeLookupResult(digits, fields, sellers, next(with_images, None))
 
 
 def _pick_majority_value(values: list[object]) -> object:

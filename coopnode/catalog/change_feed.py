@@ -15,6 +15,7 @@ from enum import StrEnum
 from msgspec import Struct
 
 from coopnode.catalog.queries import parse_sku
+from coopnode.core.supervision import wait_for_event
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.limits import STREAM_PUBLIC
@@ -91,11 +92,7 @@ class ChangeFeed:
 
     async def wait(self, seconds: float) -> None:
         """Wait for the next change, for at most *seconds*."""
-        try:
-            async with asyncio.timeout(seconds):
-                await self._changed.wait()
-        except TimeoutError:
-            pass
+        await wait_for_event(self._changed, seconds)
 
     def close(self) -> None:
         """Wake all waiting subscribers and close the feed."""

@@ -14,7 +14,15 @@ import msgspec
 from msgspec import Meta
 from msgspec.structs import replace
 
-from coopnode.catalog.models import ListingHits, OfferHit, ProductCode, SearchLocation, SearchQuery, SearchResults
+from coopnode.catalog.models import (
+    ListingHits,
+    OfferHit,
+    ProductCode,
+    SearchFacet,
+    SearchLocation,
+    SearchQuery,
+    SearchResults,
+)
 from coopnode.catalog.search.facets import MAX_FACET_ATTRIBUTES, MAX_FACET_VALUES
 from coopnode.common.schemas import MAX_OFFSET
 from coopnode.p2p import remote_catalogs
@@ -132,17 +140,17 @@ def _decode_answer(search: ForwardedSearch[T], data: bytes) -> T:
         re.fullmatch("([A-Za-z]{3})?", answer.currency)
         and (answer.currency or not any(facet.name == "price" and facet.counts for facet in answer.facets))
         and len(answer.facets) <= len(_FACET_VALUES)
-        and all(
-            facet.name in _FACET_VALUES and len(facet.counts) <= _MAX_COUNTS.get(facet.name, MAX_FACET_VALUES)
-            for facet in answer.facets
-        )
-        and all(
-            re.fullmatch(_FACET_VALUES[facet.name], entry.value) for facet in answer.facets for entry in facet.counts
-        )
+        and all(map(_is_valid_facet, answer.facets))
         and all(0 <= (product.min_price_minor or 0) <= MAX_PRICE_MINOR for product in answer.products)
     ):
         raise msgspec.ValidationError("invalid currency, facet or price")
     return answer
+
+
+def _is_valid_facet(facet: SearchFacet) -> bool:
+    if facet.name not in _FACET_VALUES or len(facet.counts) > _MAX_COUNTS.get(facet.name, MAX_FACET_VALUES):
+        return False
+    return all(re.fullmatch(_FACET_VALUES[facet.name], entry.value) for entry in facet.counts)
 
 
 def blur_location(query: SearchQuery) -> SearchQuery:

@@ -19,7 +19,7 @@ MAX_LISTED_MATCHES = 5
 
 def resolve_current_member(tx: Transaction, context: NodeContext, text: str) -> bytes:
     """Resolve a name or ID prefix to the ID of a current member. Raises NotFoundError or InvalidInputError."""
-    catalog, roster = CatalogReader(tx, context), context.require_membership().roster
+    catalog, roster = CatalogReader(tx, context), context.require_roster()
     members = [(member_id, catalog.get_member_name(member_id)) for member_id in roster.current]
     return resolve_member(text, members, "coopnode coop roster")
 
@@ -49,15 +49,9 @@ def resolve_member(text: str, members: Iterable[tuple[bytes, str]], list_command
             text=truncate_input(text),
             list_command=list_command,
         )
-    names = dict(candidates)
-    choices = ", ".join(
-        f"{names[member_id]} ({member_id.hex()[:SHORT_ID_LENGTH]})" for member_id in matches[:MAX_LISTED_MATCHES]
-    )
-    more = (
-        ""
-        if len(matches) <= MAX_LISTED_MATCHES
-        else Message(" and {count} more", count=len(matches) - MAX_LISTED_MATCHES)
-    )
+    names, listed = dict(candidates), matches[:MAX_LISTED_MATCHES]
+    choices = ", ".join(f"{names[member_id]} ({member_id.hex()[:SHORT_ID_LENGTH]})" for member_id in listed)
+    more = "" if listed == matches else Message(" and {count} more", count=len(matches) - len(listed))
     raise InvalidInputError(
         "'{text}' matches {names}{more}. Enter more of the name, or the ID.", text=text, names=choices, more=more
     )

@@ -53,13 +53,9 @@ def parse_opening_hours(text: str) -> str:
 
 def format_opening_hours(hours: str) -> str:
     """Format opening hours in the current locale, one rule per line."""
-    translations = dict(zip(DAYS, _DAY_ABBREVIATIONS[i18n.get_locale()], strict=True)) | {
-        "PH": i18n._("public holidays")
-    }
-    translations |= {"off": i18n._("closed"), "closed": i18n._("closed")}
-    return "\n".join(
-        _WORD.sub(lambda match: translations.get(match[0], match[0]), rule.strip()) for rule in hours.split(";")
-    )
+    words = dict(zip(DAYS, _DAY_ABBREVIATIONS[i18n.get_locale()], strict=True))
+    words |= {"PH": i18n._("public holidays"), "off": i18n._("closed"), "closed": i18n._("closed")}
+    return "\n".join(_WORD.sub(lambda match: words.get(match[0], match[0]), rule.strip()) for rule in hours.split(";"))
 
 
 def get_local_time(now_ms: int, place: SearchLocation) -> datetime:

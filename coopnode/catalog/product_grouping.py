@@ -60,10 +60,8 @@ def find_merge_targets(
     match each other, stays unmerged: a title without a GTIN cannot say which of two GTINs it means.
     """
     pairs = _list_candidate_pairs(listings)
-    profiles = {
-        key: product_matching.build_profile(_check_cost(listings[key]))
-        for key in {key for pair in pairs for key in pair}
-    }
+    paired = {key for pair in pairs for key in pair}
+    profiles = {key: product_matching.build_profile(_check_cost(listings[key])) for key in paired}
     kinds = {key: _get_strongest_kind(profile) for key, profile in profiles.items()}
     matches = {key: {key} for key in profiles}
     for first, second in pairs:

@@ -162,11 +162,9 @@ def _fingerprint_gtin(gtin: str, title: str, amount: BaseAmount | None) -> int:
         terms = title_structure.parse_title(title)
         nouns = [text for clause, kind, text in terms if not clause and kind == title_structure.NAME]
         return _hash_fingerprint(f"{int(gtin)}/{_format_amount(amount)}/{nouns[-1:]}", ProductMatchKind.GTIN)
-    return (
-        int(gtin) * _KIND_MODULUS
-        if amount is None
-        else _hash_fingerprint(f"{int(gtin)}/{_format_amount(amount)}", ProductMatchKind.GTIN)
-    )
+    if amount is None:
+        return int(gtin) * _KIND_MODULUS
+    return _hash_fingerprint(f"{int(gtin)}/{_format_amount(amount)}", ProductMatchKind.GTIN)
 
 
 def _fingerprint_mpn(brand: str, mpn: str, amount: BaseAmount | None) -> int:

@@ -92,13 +92,9 @@ class RecordProver:
 
     def _prove_record(self, stream_state: StreamState, head: SignedHead, collection: str, key: bytes) -> ProvedRecord:
         value = self._tx.catalogs.get(stream_state.stream, collection, key)
-        record_proof = proof.build_record_proof(
-            stream_state.all_summaries,
-            collection,
-            key,
-            partial(self._get_entries, stream_state, collection),
-            partial(self._get_summary, stream_state, collection),
-        )
+        get_entries = partial(self._get_entries, stream_state, collection)
+        get_summary = partial(self._get_summary, stream_state, collection)
+        record_proof = proof.build_record_proof(stream_state.all_summaries, collection, key, get_entries, get_summary)
         return ProvedRecord(head, collection, key, value, record_proof)
 
     def _get_stream_state(self, member_id: bytes) -> tuple[StreamState, SignedHead] | None:

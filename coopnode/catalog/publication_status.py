@@ -72,12 +72,8 @@ def list_quota_warnings(context: NodeContext, own_head: SignedHead | None) -> li
     quota = context.get_quota(context.member_id)
     if quota.allows_head(own_head):
         return []
-    return [
-        _(
-            "Your catalog has {excess}, so other members will not replicate it.",
-            excess=describe_size_excess(own_head, quota),
-        )
-    ]
+    excess = describe_size_excess(own_head, quota)
+    return [_("Your catalog has {excess}, so other members will not replicate it.", excess=excess)]
 
 
 def list_author_faults(tx: Transaction, catalog: CatalogReader) -> list[AuthorFault]:

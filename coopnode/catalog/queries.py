@@ -11,6 +11,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable, Mapping
 from functools import cached_property, lru_cache
 from hashlib import sha256
+from itertools import chain
 from typing import Any, NamedTuple, Protocol, TypeVar, cast
 from weakref import WeakKeyDictionary
 
@@ -24,6 +25,7 @@ from coopnode.catalog.categories.tree import Category, CategoryTree, build_tree
 from coopnode.catalog.listing_views import ListingView, StockView
 from coopnode.catalog.models import ListingHits
 from coopnode.catalog.rpc_schemas import NamedMember
+from coopnode.catalog.schemas import ProfileSchema
 from coopnode.catalog.skipped_records import load_valid_counts
 from coopnode.catalog.unit_prices import format_listing_price
 from coopnode.catalog.visibility import load_visibility
@@ -39,7 +41,7 @@ from coopnode.p2p import remote_catalogs
 from coopnode.p2p.cut_off import get_cut_off_since_ms
 from coopnode.protocol.catalog import head, records
 from coopnode.protocol.catalog.head import SignedHead, StreamId
-from coopnode.protocol.catalog.listings import ListingRecord
+from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
 from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY
 from coopnode.protocol.durations import DAY_MS
@@ -50,58 +52,9 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.catalogs import StreamState
 
 T = TypeVar("T")
-LISTING_FIELDS = (
-    "title",
-    "brand",
-    "category",
-    "text",
-    "attributes",
-    "gtin",
-    "mpn",
-    "variant_of",
-    "unit",
-    "pack_milli",
-    "min_quantity",
-    "weight_g",
-    "language",
-    "tags",
-    "tax_bp",
-    "tax_included",
-    "tax_category",
-    "tax_class",
-    "exemption_reason",
-    "base_quantity",
-    "quantity_step",
-    "deposit_minor",
-    "regular_price_minor",
-    "weight_tolerance_bp",
-    "fulfillment",
-    "price_tiers",
-    "url",
-    "image_urls",
-    "images",
-    "image_alts",
-    "manufacturer",
-    "responsible_person",
-    "safety_information",
-    "ingredients",
-    "allergens",
-    "allergen_traces",
-)
+LISTING_FIELDS = (*ListingDetails.__annotations__, "images")
 """Listing fields that are returned unchanged. Price and currency are combined into `price`."""
-PROFILE_FIELDS = (
-    "name",
-    "text",
-    "address",
-    "country",
-    "place",
-    "phone",
-    "email",
-    "url",
-    "languages",
-    "opening_hours",
-    "logo",
-)
+PROFILE_FIELDS = ProfileSchema.__struct_fields__
 MAX_CACHED_LISTINGS = 2_000
 
 _TREES: WeakKeyDictionary[NodeContext, tuple[object, CategoryTree]] = WeakKeyDictionary()
@@ -330,13 +283,11 @@ class CatalogReader:
         """Return the SKUs of a member's listings for which the SKU's hex SHA-256 starts with *hash_prefix*."""
         if self._get_seller(member_id) is None:
             return []
-        stream = StreamId(member_id, STREAM_PUBLIC)
-        prefixes = self._tx.catalogs.list_chunk_prefixes(stream, LISTING)
-        overlapping = (
-            prefix for prefix in prefixes if prefix.startswith(hash_prefix) or hash_prefix.startswith(prefix)
-        )
-        rows = (
-            row for prefix in overlapping for row in self._tx.catalogs.get_records_by_prefix(stream, LISTING, prefix)
+        catalogs, stream = self._tx.catalogs, StreamId(member_id, STREAM_PUBLIC)
+        rows = chain.from_iterable(
+            catalogs.get_records_by_prefix(stream, LISTING, prefix)
+            for prefix in catalogs.list_chunk_prefixes(stream, LISTING)
+            if prefix.startswith(hash_prefix) or hash_prefix.startswith(prefix)
         )
         return [
             sku
@@ -388,7 +339,8 @@ class CatalogReader:
         A member that this site does not show has no profile and no listings, except with *include_hidden*.
         """
         summary = self._get_member_summary(member_id)
-        member = summary.data | {"age_s": None if summary.as_of_ms is None else self._compute_age_s(summary.as_of_ms)}
+        age_s = None if summary.as_of_ms is None else max(0, self._now_ms - summary.as_of_ms) // 1000
+        member = summary.data | {"age_s": age_s}
         member["listings"] = self._valid_counts.get(member_id, member["listings"])
         member["badges"] = self.list_badges(member_id)
         if include_hidden:
@@ -403,14 +355,13 @@ class CatalogReader:
 
     def list_badges(self, member_id: bytes) -> list[Json]:
         """Return the membership criteria that a member meets, with who attested them and until when."""
-        membership = self._context.membership
-        return (
-            [] if membership is None else list_badges(membership.roster, member_id, self._now_ms, self.get_member_name)
-        )
+        if self._context.membership is None:
+            return []
+        return list_badges(self._context.membership.roster, member_id, self._now_ms, self.get_member_name)
 
     def require_shown_member(self, member_id: bytes) -> None:
         """Raise NotFoundError unless a member has a page here. Former members keep one, with only their name."""
-        roster = self._context.require_membership().roster
+        roster = self._context.require_roster()
         if member_id not in roster.members:
             raise NotFoundError("Member not found in this co-op.")
         if roster.is_member(member_id) and not self.visibility.shows_member(member_id):
@@ -430,7 +381,7 @@ class CatalogReader:
 
     def has_left(self, member_id: bytes) -> bool:
         """Return whether this is a former member."""
-        entry = self._context.require_membership().roster.members.get(member_id)
+        entry = self._context.require_roster().members.get(member_id)
         return entry is not None and not entry.is_current
 
     def get_named_member(self, member_id: bytes) -> NamedMember:
@@ -482,15 +433,13 @@ class CatalogReader:
 
     def _load_member_summary(self, member_id: bytes) -> _MemberSummary:
         stream = StreamId(member_id, STREAM_PUBLIC)
-        stream_state = self._tx.catalogs.get_stream(stream)
-        head = None if stream_state is None or stream_state.head is None else _parse_head(stream_state.head)
-        summaries = {} if stream_state is None or stream_state.head is None else stream_state.local_summaries
+        state = self._tx.catalogs.get_stream(stream)
+        head, summaries, remote_collections = None, {}, {}
+        if state is not None and state.head is not None:
+            head, summaries, remote_collections = _parse_head(state.head), state.local_summaries, state.remote_summaries
         latest = self._tx.gossip_items.get_by_slot(ItemKind.HEAD, stream.member_id + bytes([stream.number]))
         latest_head = None if latest is None else _parse_head(latest)
-        remote_collections = {} if stream_state is None or stream_state.head is None else stream_state.remote_summaries
-        complete = (
-            latest is not None and stream_state is not None and stream_state.head == latest and not remote_collections
-        )
+        complete = latest is not None and state is not None and state.head == latest and not remote_collections
         as_of_ms = None if head is None else head.signed_at_ms
         data: Json = {
             "member": member_id.hex(),
@@ -528,10 +477,9 @@ class CatalogReader:
         if seller is None or not self.visibility.shows_listing(member_id, sku, None):
             return None
         if (remote := remote_catalogs.read_listing(self._tx, member_id, sku)) is not None:
-            value = remote.listing.value
-            decoded = (
-                None if value is None else self._decode_listing(remote.listing.head, sku, value, remote.stock.value)
-            )
+            if remote.listing.value is None:
+                return None
+            decoded = self._decode_listing(remote.listing.head, sku, remote.listing.value, remote.stock.value)
             return decoded and decoded | {"is_stale": remote.is_stale}
         read = self._tx.catalogs.get_from_state
         if (value := read(seller.state, LISTING, key)) is None:
@@ -557,9 +505,6 @@ class CatalogReader:
         """Return a decoded catalog record, or None if it is missing or invalid."""
         value = self._tx.catalogs.get(stream, collection, key)
         return None if value is None else _decode_record(collection, key, value)
-
-    def _compute_age_s(self, updated_at_ms: int) -> int:
-        return max(0, (self._now_ms - updated_at_ms) // 1000)
 
 
 def get_category_tree(context: NodeContext) -> CategoryTree:

@@ -86,16 +86,14 @@ class SearchService:
             products = remote.products[:MAX_PAGE_SIZE]
             offers = self._check_offers(tx, [product.offer for product in products], query)
             products = tuple(structs.replace(hit, offer=offers[hit.offer]) for hit in products if hit.offer in offers)
-            members = {member_id.hex() for member_id in self._context.require_membership().roster.current}
+            members = {member_id.hex() for member_id in self._context.require_roster().current}
             results = _filter_facet(replace(remote, products=products), "seller", lambda value: value in members)
             return _drop_unknown_categories(results, get_category_tree(self._context))
         results = self._search_index(tx, query)
         tx.catalogs.prefetch_listings((product.offer.member_id, product.offer.sku) for product in results.products)
-        return (
-            product_grouping.merge_products(results, query.grouping, partial(_get_identity, tx))
-            if merge_equivalent
-            else results
-        )
+        if not merge_equivalent:
+            return results
+        return product_grouping.merge_products(results, query.grouping, partial(_get_identity, tx))
 
     def suggest(self, tx: Transaction, text: str, limit: int) -> list[str]:
         """Return up to *limit* completions of a search text that is being typed. Raises CorruptIndexError."""
@@ -272,14 +270,9 @@ class SearchService:
         return load_visibility(tx, self._context)
 
     def _build_ranking_context(self, tx: Transaction, query: SearchQuery) -> RankingContext:
-        membership = self._context.membership
-        ranking_context = self._seller_signals.build_ranking_context(
-            tx,
-            None if membership is None else membership.roster,
-            self._indexer.locations,
-            query.near,
-            self._context.env.now_ms(),
-        )
+        roster = None if self._context.membership is None else self._context.membership.roster
+        locations, now_ms = self._indexer.locations, self._context.env.now_ms()
+        ranking_context = self._seller_signals.build_ranking_context(tx, roster, locations, query.near, now_ms)
         exclusions = self._build_exclusions(tx)
         excluded = () if query.excluded_seller is None else (query.excluded_seller.hex(),)
         return structs.replace(
@@ -294,7 +287,7 @@ class SearchService:
     def _build_exclusions(self, tx: Transaction) -> RankingContext:
         visibility = self.load_visibility(tx)
         if self._also_hidden:
-            roster = self._context.require_membership().roster
+            roster = self._context.require_roster()
             visibility = CatalogVisibility(roster, visibility.targets | self._also_hidden)
         return RankingContext(
             hidden=visibility.hidden_sellers, hidden_listings=visibility.hidden_listings, stock=self._indexer.stock

@@ -7,7 +7,8 @@ See protocol/spec/catalog.md.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
@@ -109,19 +110,13 @@ def parse_shipping_terms(key: bytes, value: Mapping[str, Any]) -> ShippingTerms 
 
 def list_shipping_terms(tx: Transaction, member_id: bytes) -> tuple[ShippingTerms, ...]:
     """Return all of a member's shipping methods, sorted by key."""
-    return tuple(_iter_shipping_terms(tx, StreamId(member_id, STREAM_PUBLIC)))
+    methods = []
+    for key, value in sorted(tx.catalogs.list_bounded(StreamId(member_id, STREAM_PUBLIC), POLICY)):
+        with suppress(ProtocolError):  # Treat invalid records as absent.
+            methods.append(parse_shipping_terms(key, records.decode_record(POLICY, key, value)))
+    return tuple(filter(None, methods))
 
 
 def offers_pickup(tx: Transaction, member_id: bytes) -> bool:
     """Return whether buyers may collect goods from a member."""
     return tx.catalogs.get(StreamId(member_id, STREAM_PUBLIC), POLICY, NO_PICKUP_KEY) is None
-
-
-def _iter_shipping_terms(tx: Transaction, stream: StreamId) -> Iterator[ShippingTerms]:
-    for key, value in sorted(tx.catalogs.list_bounded(stream, POLICY)):
-        try:
-            terms = parse_shipping_terms(key, records.decode_record(POLICY, key, value))
-        except ProtocolError:
-            continue  # Treat invalid records as absent.
-        if terms is not None:
-            yield terms

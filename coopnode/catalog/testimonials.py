@@ -56,9 +56,7 @@ def parse_testimonial_record(
 
 
 def _is_shown(tx: Transaction, context: NodeContext, member_id: bytes) -> bool:
-    return context.require_membership().roster.is_member(member_id) and load_visibility(tx, context).shows_member(
-        member_id
-    )
+    return context.require_roster().is_member(member_id) and load_visibility(tx, context).shows_member(member_id)
 
 
 def find_testimonial(tx: Transaction, context: NodeContext, member_id: bytes, key: bytes) -> SignedTestimonial | None:
@@ -75,11 +73,7 @@ def list_published_testimonials(tx: Transaction, context: NodeContext, member_id
     if not _is_shown(tx, context, member_id):
         return []
     rows = islice(tx.catalogs.iter_records(StreamId(member_id, STREAM_PUBLIC), TESTIMONIAL), MAX_TESTIMONIALS)
-    verified = [
-        signed_testimonial
-        for key, value in rows
-        if (signed_testimonial := parse_testimonial_record(context, member_id, key, value)) is not None
-    ]
+    verified = filter(None, (parse_testimonial_record(context, member_id, key, value) for key, value in rows))
     return sorted(verified, key=lambda signed_testimonial: (-signed_testimonial.at_ms, signed_testimonial.key))
 
 
@@ -107,7 +101,7 @@ def serialize_testimonial(
 ) -> TestimonialSchema:
     """Return a testimonial with its author and age."""
     buyer, now_ms = get_party_member_id(signed_testimonial.buyer), context.env.now_ms()
-    buyer_member = context.require_membership().roster.members.get(buyer)
+    buyer_member = context.require_roster().members.get(buyer)
     at_ms = min(signed_testimonial.at_ms, now_ms)  # Clamp future timestamps.
     return TestimonialSchema(
         key=signed_testimonial.key.decode(),

@@ -131,7 +131,7 @@ def load_visibility(tx: Transaction, context: NodeContext, change_seq: int | Non
 
 def get_holds_in_force(context: NodeContext) -> dict[bytes, HoldEntry]:
     """Return the holds by poll ID. They end by this node's clock, so they lapse even if consensus has stalled."""
-    roster = context.require_membership().roster
+    roster = context.require_roster()
     now_ms = max(context.env.now_ms(), roster.time_ms)
     return {poll_id: hold for poll_id, hold in roster.holds.items() if hold.until_ms > now_ms}
 
