@@ -11,20 +11,19 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from msgspec import Struct
+
 from coopnode.core import local_coop_state as core_membership
 from coopnode.core.consensus.trustees import TrusteeBoard, verify_counted_ballots
 from coopnode.core.context import NodeContext
 from coopnode.core.local_coop_state import CoopMembership
-from coopnode.governance.minutes import replay_certificate
+from coopnode.governance.minutes import BATCH_SIZE, replay_certificate
 from coopnode.governance.rpc_schemas import AuditFault, MinutesVerification, UnverifiedTally
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import blocks, statements
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.blocks import FinalityCertificate
 from coopnode.storage import Transaction
-
-BATCH_SIZE = 500
-"""Finality certificates (finalized blocks with the tellers' signatures) loaded per query."""
 
 
 @dataclass(slots=True)
@@ -70,10 +69,8 @@ class AuditReport:
             polls = _pluralize(len(self.missing_messages), "secret poll")
             parts.append(f"key and totals of {polls} accepted as signed: trustee messages unavailable")
         if self.interim_counts:
-            parts.append(
-                f"{_pluralize(self.interim_counts, 'count')} before closing accepted as signed: ballots have "
-                "changed since"
-            )
+            counts = _pluralize(self.interim_counts, "count")
+            parts.append(f"{counts} before closing accepted as signed: ballots have changed since")
         parts.append(_pluralize(len(self.faults), "fault") if self.faults else "no faults found")
         return "; ".join(parts) + "."
 
@@ -171,28 +168,27 @@ def _verify_trustee_steps(
                 report.faults.append(AuditFault(block.slot, RejectionReason.WRONG_COUNT.value, detail))
 
 
-class _BallotSource:
+class _BallotSource(Struct):
     """Looks up locally stored ballots for the tallies in one batch of finalized blocks."""
 
-    def __init__(self, tx: Transaction, membership: CoopMembership, before: CoopMembership) -> None:
-        self._tx = tx
-        self._membership = membership
-        self._before = before
-        self.available: set[tuple[bytes, int]] = set()
-        """(poll ID, count index) of tallies whose ballots were found."""
+    tx: Transaction
+    membership: CoopMembership
+    before: CoopMembership
+    available: set[tuple[bytes, int]] = set()
+    """(poll ID, count index) of tallies whose ballots were found."""
 
     def get_ballots(self, action: dict[str, Any]) -> Sequence[statements.SignedStatement] | None:
         """Return the ballots behind a tally in a block, sorted by voter, or None if they are unavailable.
 
         Raises ProtocolError if a ballot is not signed by its voter.
         """
-        poll = self._before.roster.polls.get(action["poll"])
+        poll = self.before.roster.polls.get(action["poll"])
         if poll is None:
             return None
         voted = set(poll_lifecycle.decode_voter_bitmap(action["voted"], poll))
         stored = [
-            *self._tx.poll_archive.list_statements(poll.poll_id, statements.BALLOT),
-            *(item.data for item in self._tx.gossip_items.list_by_topic(poll.poll_id)),
+            *self.tx.poll_archive.list_statements(poll.poll_id, statements.BALLOT),
+            *(item.data for item in self.tx.gossip_items.list_by_topic(poll.poll_id)),
         ]
         latest: dict[bytes, statements.SignedStatement] = {}
         for data in stored:
@@ -206,7 +202,7 @@ class _BallotSource:
         ballots = [latest[voter] for voter in sorted(latest)]
         if hashlib.sha256(b"".join(ballot.statement_id for ballot in ballots)).digest() != action["ballots"]:
             return None
-        verify_counted_ballots(ballots, poll, self._membership)
+        verify_counted_ballots(ballots, poll, self.membership)
         self.available.add((action["poll"], action["count_index"]))
         return ballots
 

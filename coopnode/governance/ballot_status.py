@@ -27,7 +27,7 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
     """Return what this node knows about its member's ballot in a poll."""
     governance, member_id = GovernanceView(tx, context), context.member_id
     summary, count = governance.chain.last_tallies.get(poll_id, (None, None))
-    poll = context.require_membership().roster.polls.get(poll_id) or (count.poll if count else None)
+    poll = context.require_roster().polls.get(poll_id) or (count.poll if count else None)
     if governance.get_state(poll_id) == "withdrawn":
         return _build_status("not_cast", _("This proposal has been withdrawn."))
     if poll is not None and member_id not in poll.electorate:
@@ -36,12 +36,15 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
         text = _("You are not eligible for this poll: the voters are fixed when a poll opens.")
         return _build_status("not_cast", text)
     if summary is not None and count is not None and count.is_decisive:
-        record = own_ballots.load_ballot(tx, poll_id)
-        last_cast = None if record is None else record.statement
+        last_cast = _load_last_cast(tx, poll_id)
         if member_id in count.voted:
-            return _describe_counted(tx, governance, member_id, poll_id, last_cast, summary.slot)
+            return _describe_counted(governance, _load_counted(tx, poll_id, member_id), last_cast, summary.slot)
         if count.poll is not None and (holder_id := count.poll.get_represented(count.voted).get(member_id)):
-            return _describe_proxy_vote(tx, governance, count.poll, holder_id, last_cast, summary.slot)
+            counted = _load_counted(tx, poll_id, holder_id)
+            text = _describe_proxy_vote(governance, count.poll, holder_id, counted)
+            if last_cast is not None:
+                text += " " + _("Your own ballot did not count.")
+            return _build_status("counted_by_proxy", text, counted, block=summary.slot)
         if last_cast is None:
             return _build_status("not_cast", _("The final count includes no ballot from you."))
         text = _(
@@ -59,7 +62,7 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
         if is_open and poll is not None and poll.secret is not None and own_ballots.load_ballot(tx, poll_id):
             text = _("Your earlier ballot is void, because your key or the vote has changed. Please vote again.")
         return _build_status("not_cast", text, can_vote=is_open)
-    stage, text = _describe_delivery(ballot, context.require_membership().roster, is_open=is_open)
+    stage, text = _describe_delivery(ballot, context.require_roster(), is_open=is_open)
     return _build_status(stage, text, ballot.statement, can_vote=is_open)
 
 
@@ -93,25 +96,27 @@ def _describe_delivery(ballot: OwnBallot, state: CoopState, *, is_open: bool) ->
 
 def _describe_decrypting(tx: Transaction, poll: PollState, member_id: bytes) -> BallotStatus:
     """Describe a voter's ballot in a secret poll whose ballots are counted but whose totals are not known yet."""
-    record = own_ballots.load_ballot(tx, poll.poll_id)
-    last_cast = None if record is None else record.statement
+    last_cast = _load_last_cast(tx, poll.poll_id)
     if member_id in decode_voter_bitmap(poll.require_secret().voted, poll):
         return _build_status("delivered", _("Your ballot is among those whose totals are being decrypted."), last_cast)
     stage: BallotStage = "not_cast" if last_cast is None else "not_counted"
     return _build_status(stage, _("The final count includes no ballot from you."), last_cast)
 
 
+def _load_last_cast(tx: Transaction, poll_id: bytes) -> SignedStatement | None:
+    record = own_ballots.load_ballot(tx, poll_id)
+    return None if record is None else record.statement
+
+
+def _load_counted(tx: Transaction, poll_id: bytes, member_id: bytes) -> SignedStatement | None:
+    archived = map(statements.decode_statement, tx.poll_archive.list_statements(poll_id, statements.BALLOT))
+    return next((ballot for ballot in archived if ballot.member_id == member_id), None)
+
+
 def _describe_counted(
-    tx: Transaction,
-    governance: GovernanceView,
-    member_id: bytes,
-    poll_id: bytes,
-    last_cast: SignedStatement | None,
-    slot: int,
+    governance: GovernanceView, counted: SignedStatement | None, last_cast: SignedStatement | None, slot: int
 ) -> BallotStatus:
     """Describe a voter's ballot in a final count. The block names the voters, but not which ballots counted."""
-    archived = map(statements.decode_statement, tx.poll_archive.list_statements(poll_id, statements.BALLOT))
-    counted = next((ballot for ballot in archived if ballot.member_id == member_id), None)
     if counted is None and last_cast is not None and "earlier" in last_cast.fields:
         text = _(
             "One of your ballots is included in the final count in block {block} of the minutes. You changed your "
@@ -127,7 +132,7 @@ def _describe_counted(
                 block=slot,
             )
             return _build_status("counted_earlier", text, counted, block=slot)
-        fields = governance.get_fields(governance.require_proposal(poll_id))
+        fields = governance.get_fields(governance.require_proposal(counted.fields["proposal"]))
         text = _(
             "Your last change did not count. The final count in block {block} of the minutes includes your earlier "
             "ballot: {choice}.",
@@ -140,25 +145,14 @@ def _describe_counted(
 
 
 def _describe_proxy_vote(
-    tx: Transaction,
-    governance: GovernanceView,
-    poll: PollState,
-    holder_id: bytes,
-    last_cast: SignedStatement | None,
-    slot: int,
-) -> BallotStatus:
+    governance: GovernanceView, poll: PollState, holder_id: bytes, counted: SignedStatement | None
+) -> str:
     """Tell the giver of a proxy how their vote was cast."""
-    archived = map(statements.decode_statement, tx.poll_archive.list_statements(poll.poll_id, statements.BALLOT))
-    counted = next((ballot for ballot in archived if ballot.member_id == holder_id), None)
     name = governance.get_member_name(holder_id)
     if counted is None:
-        text = _("{name} voted for you by proxy. Run `coopnode minutes verify` to fetch the ballot.", name=name)
-    else:
-        choice = labels.format_choice(counted.fields["choice"], governance.get_fields(poll.proposal))
-        text = _("{name} voted for you by proxy: {choice}.", name=name, choice=choice)
-    if last_cast is not None:
-        text += " " + _("Your own ballot did not count.")
-    return _build_status("counted_by_proxy", text, counted, block=slot)
+        return _("{name} voted for you by proxy. Run `coopnode minutes verify` to fetch the ballot.", name=name)
+    choice = labels.format_choice(counted.fields["choice"], governance.get_fields(poll.proposal))
+    return _("{name} voted for you by proxy: {choice}.", name=name, choice=choice)
 
 
 def _build_status(

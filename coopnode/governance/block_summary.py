@@ -18,13 +18,13 @@ from coopnode.core.trading_names import SHORT_ID_LENGTH
 from coopnode.governance import labels
 from coopnode.governance.labels import NameResolver, Phrase, make_phrase
 from coopnode.governance.procedure import history, schedule
-from coopnode.governance.secret_poll_summary import describe_trustee_action
 from coopnode.protocol.governance import ballot_timeliness, parameters, statements
 from coopnode.protocol.governance.actions import Action, poll_lifecycle, procedure
 from coopnode.protocol.governance.blocks import Block
 from coopnode.protocol.governance.polls import PollResult, PollState, PollTally
 from coopnode.protocol.governance.revisions import revise_proposal
 from coopnode.protocol.governance.secret_ballots import elections
+from coopnode.protocol.governance.secret_ballots.progress import SecretStep
 from coopnode.protocol.governance.state import (
     ACTIVE,
     ASSOCIATE,
@@ -145,18 +145,16 @@ def _iter_tallies(
             continue
         poll = before.polls[action["poll"]]
         if "result" in action:
-            yield _summarize_count(
-                action, poll, poll_lifecycle.decode_count_result(action["result"]), after, load_ballots
-            )
+            count = poll_lifecycle.decode_count_result(action["result"])
+            yield _summarize_count(action, poll, count, after, load_ballots)
         elif "totals" in action:
             secret, message_ids = poll.require_secret(), tuple(message_id for _, message_id in action["messages"])
             poll = replace(poll, secret=replace(secret, message_ids=(*secret.message_ids, message_ids)))  # for export
             count = elections.count_totals(poll, action["totals"])
             yield _summarize_count({"voted": secret.voted}, poll, count, after, load_ballots)
         elif action.get("sum") == b"":
-            count = poll_lifecycle.make_undecrypted_result(
-                len(poll_lifecycle.decode_voter_bitmap(action["voted"], poll))
-            )
+            voters = poll_lifecycle.decode_voter_bitmap(action["voted"], poll)
+            count = poll_lifecycle.make_undecrypted_result(len(voters))
             yield _summarize_count(action, poll, count, after, load_ballots)
         elif "sum" in action:
             text = make_phrase(
@@ -229,12 +227,7 @@ def _iter_ended_polls(before: CoopState, after: CoopState) -> Iterator[BlockChan
     """Yield the polls that took effect, became void or lapsed in a block."""
     for poll_id, outcome in after.outcomes.items():
         poll = before.polls.get(poll_id)
-        if (
-            poll is not None
-            and outcome.result is PollResult.NO_QUORUM
-            and poll.secret
-            and poll.secret.is_generating_key
-        ):
+        if poll and outcome.result is PollResult.NO_QUORUM and poll.secret and poll.secret.is_generating_key:
             text = make_phrase("{title} lapsed: too few tellers remain for a secret ballot.", title=_quote_title(poll))
             yield BlockChange("ended", text, poll)
         if poll_id in before.outcomes or outcome.result not in (PollResult.PASSED, PollResult.VOID):
@@ -258,10 +251,8 @@ def _iter_policy_changes(before: CoopState, after: CoopState) -> Iterator[BlockC
         parameter = parameters.PARAMETERS.get(name)
         old = previous.value if previous is not None else None if parameter is None else parameter.default
         suffix = "" if old is None else _(", previously {value}", value=labels.format_policy_value(name, old))
-        text = (
-            f"{_capitalize(labels.get_parameter_label(name))}: "
-            f"{labels.format_policy_value(name, current.value)}{suffix}"
-        )
+        label = labels.get_parameter_label(name)
+        text = f"{label[:1].upper()}{label[1:]}: {labels.format_policy_value(name, current.value)}{suffix}"
         yield BlockChange("policy", make_phrase("{text}", text=labels.ensure_period(text)))
     for decision, rule in after.charter.items():
         if rule != before.charter[decision]:
@@ -282,11 +273,8 @@ def _iter_membership_changes(before: CoopState, after: CoopState) -> Iterator[Bl
         if previous is None:
             inviter = "" if entry.sponsor is None else make_phrase(", invited by {member}", member=entry.sponsor)
             ending = make_phrase(" as a non-voting associate.") if entry.status == ASSOCIATE else "."
-            yield BlockChange(
-                "joined",
-                make_phrase("{member} joins{inviter}{ending}", member=member_id, inviter=inviter, ending=ending),
-                member_change=int(entry.is_current),
-            )
+            text = make_phrase("{member} joins{inviter}{ending}", member=member_id, inviter=inviter, ending=ending)
+            yield BlockChange("joined", text, member_change=int(entry.is_current))
         else:
             for index, phrase in enumerate(_describe_member_change(previous, entry)):
                 yield BlockChange(
@@ -398,5 +386,43 @@ def _quote_title(poll: PollState) -> str:
     return labels.quote_text(poll.proposal.fields["title"])
 
 
-def _capitalize(text: str) -> str:
-    return text[:1].upper() + text[1:]
+# The entries of the minutes about a secret poll's trustees.
+
+
+def describe_trustee_action(action: Action, before: PollState, after: PollState | None) -> Phrase | None:
+    """Describe a `trustees` action other than the decryption, or return None if it is routine."""
+    if after is None:
+        return None
+    title, secret = labels.quote_text(before.proposal.fields["title"]), before.require_secret()
+    if "keys" in action:
+        return make_phrase(
+            "{title}: the key for the secret ballots is ready. It takes {threshold} of these trustees to decrypt: "
+            "{members}. Voting is from {opens:datetime} to {closes:datetime}.",
+            title=title,
+            threshold=secret.threshold,
+            members=labels.join_members(secret.trustees),
+            opens=after.opens_at_ms,
+            closes=after.closes_at_ms,
+        )
+    if "faulty" in action:
+        return make_phrase(
+            "{title}: the trustee {member} sent a false message and is excluded. A new key is made.",
+            title=title,
+            member=action["faulty"],
+        )
+    if after.require_secret().attempt == secret.attempt:
+        return None
+    answered = {author for author, _ in action["messages"]}
+    silent = labels.join_members([member for member in secret.trustees if member not in answered])
+    if secret.step is SecretStep.DECRYPT:
+        return make_phrase(
+            "{title}: too few trustees decrypted the totals in time (missing: {members}). The ballots are void, and "
+            "the vote is held again with a new key.",
+            title=title,
+            members=silent,
+        )
+    return make_phrase(
+        "{title}: a new key is made without the trustees who missed the deadline: {members}.",
+        title=title,
+        members=silent,
+    )

@@ -8,6 +8,7 @@ change or remove them.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from coopnode.core import own_records
@@ -51,7 +52,7 @@ class OfficeRecords:
     def __init__(self, tx: Transaction, context: NodeContext, office: str, terms: TermsByMember) -> None:
         self._tx = tx
         self._context = context
-        self._roster = context.require_membership().roster
+        self._roster = context.require_roster()
         self._office = office
         self._collections = (ACCOUNT_COLLECTION,) if office == MEMBER_OFFICE else COLLECTIONS[office]
         self._terms = terms
@@ -116,21 +117,11 @@ class OfficeRecords:
 
     def _get_author_records(self, author: bytes) -> dict[bytes, RawRecord]:
         """Return an officeholder's records for this office by hash, including unpublished ones if they are ours."""
-        by_digest: dict[bytes, RawRecord] = {}
-        for collection in self._collections:
-            if author == self._context.member_id:
-                rows: Iterable[tuple[bytes, bytes]] = own_records.get_own_records(
-                    self._tx, self._context, collection
-                ).items()
-            else:
-                rows = self._tx.catalogs.iter_records(
-                    StreamId(author, records.get_stream_number(collection)), collection
-                )
-            by_digest |= {
-                countersignatures.compute_record_digest(collection, key, value): (collection, key, value)
-                for key, value in rows
-            }
-        return by_digest
+        return {
+            countersignatures.compute_record_digest(collection, key, value): (collection, key, value)
+            for collection in self._collections
+            for key, value in self._get_records(author, collection)
+        }
 
     def _iter_archived_records(
         self, author: bytes, missing: Iterable[bytes] | None = None
@@ -139,19 +130,13 @@ class OfficeRecords:
 
         With `missing`, yield only the records with those hashes.
         """
-        prefix, wanted_keys = (
-            f"{author.hex()}/".encode(),
-            {countersignatures.make_copy_key(author, digest) for digest in missing or ()},
-        )
-        for archiver in (
-            countersignatures.order_witnesses(author, self._get_witness_lists(author))
-            if wanted_keys or missing is None
-            else ()
-        ):
+        prefix = f"{author.hex()}/".encode()
+        wanted_keys = {countersignatures.make_copy_key(author, digest) for digest in missing or ()}
+        if missing is not None and not wanted_keys:
+            return
+        for archiver in countersignatures.order_witnesses(author, self._get_witness_lists(author)):
             if missing is None:
-                copies = [
-                    (key, value) for key, value in self._get_records(archiver, RECORD_COPIES) if key.startswith(prefix)
-                ]
+                copies = [row for row in self._get_records(archiver, RECORD_COPIES) if row[0].startswith(prefix)]
             else:
                 rows = ((key, self._get_record(archiver, RECORD_COPIES, key)) for key in sorted(wanted_keys))
                 copies = [(key, value) for key, value in rows if value is not None]
@@ -192,10 +177,8 @@ class OfficeRecords:
             value = self._get_record(member_id, COUNTERSIGNED, key)
             if value is None:
                 return
-            try:
+            with suppress(ProtocolError):
                 yield countersignatures.decode_witness_list(key, value)
-            except ProtocolError:
-                continue
 
     def _get_records(self, member_id: bytes, collection: str) -> Iterable[tuple[bytes, bytes]]:
         if member_id == self._context.member_id:
@@ -214,13 +197,10 @@ class OfficeRecords:
         enough signatures.
         """
         ranking = countersignatures.order_witnesses(author, self._roster.current)
-        group, groups = (
-            ranking.index(self._context.member_id) // countersignatures.MAX_WITNESSES,
-            -(-len(ranking) // countersignatures.MAX_WITNESSES),
-        )
-        return group == 0 or (
-            list_count <= countersignatures.MIN_WITNESSES and self._now_ms // WITNESS_ROTATION_MS % groups == group
-        )
+        group = ranking.index(self._context.member_id) // countersignatures.MAX_WITNESSES
+        groups = -(-len(ranking) // countersignatures.MAX_WITNESSES)
+        has_turn = self._now_ms // WITNESS_ROTATION_MS % groups == group
+        return group == 0 or (has_turn and list_count <= countersignatures.MIN_WITNESSES)
 
     def _has_complete_catalog(self, author: bytes, overdue_ms: int) -> bool:
         """Return whether this node has a former officeholder's latest catalog in full, as needed to countersign it.
@@ -229,16 +209,12 @@ class OfficeRecords:
         """
         for item in self._tx.gossip_items.list_by_kind(ItemKind.HEAD, author):
             head = catalog_head.decode_head(item.data)
-            stream_state = self._tx.catalogs.get_stream(head.stream)
+            state = self._tx.catalogs.get_stream(head.stream)
             if self._tx.gossip_items.get_by_slot(ItemKind.HEAD, get_head_slot(head)) != item.data:
                 continue  # superseded by a later head
-            if (
-                stream_state is None
-                or stream_state.head is None
-                or not stream_state.remote_summaries.keys().isdisjoint(self._collections)
-            ):
+            if state is None or state.head is None or not state.remote_summaries.keys().isdisjoint(self._collections):
                 return False
-            if stream_state.head != item.data and overdue_ms < CATALOG_WAIT_MS and self._roster.is_member(author):
+            if state.head != item.data and overdue_ms < CATALOG_WAIT_MS and self._roster.is_member(author):
                 return False
         return True
 
@@ -255,9 +231,7 @@ def countersign_ended_terms(tx: Transaction, context: NodeContext) -> None:
         terms = offices.get_terms(tx, context.membership, office)
         office_records, roster = OfficeRecords(tx, context, office, terms), context.membership.roster
         for author, author_terms in terms.items():
-            if (
-                author == context.member_id or not author_terms
-            ):  # recalled, but the election has not been replicated yet
+            if author == context.member_id or not author_terms:  # recalled, but the election is not replicated yet
                 continue
             if offices.is_office_holder(terms, author, now_ms) and roster.is_member(author):
                 continue

@@ -274,12 +274,8 @@ def describe_effect(effect: Effect) -> Phrase:
         case "set_parameter" if str(effect["name"]).startswith(CATEGORY_PREFIX):
             return _describe_category_change(parse_parameter(effect["name"], str(effect["value"])))
         case "set_parameter":
-            name = effect["name"]
-            return make_phrase(
-                "sets {name} to {value}",
-                name=get_parameter_label(name),
-                value=format_policy_value(name, effect["value"]),
-            )
+            value = format_policy_value(effect["name"], effect["value"])
+            return make_phrase("sets {name} to {value}", name=get_parameter_label(effect["name"]), value=value)
         case "set_by_median":
             return make_phrase("sets {name} to the median of all ballots", name=get_parameter_label(effect["name"]))
         case "set_rule":
@@ -363,13 +359,10 @@ def with_candidate_names(fields: Mapping[str, Any], get_name: NameResolver) -> M
 
 def format_choice(choice: Any, proposal: Mapping[str, Any]) -> str:
     """Format a ballot for display."""
+    if isinstance(choice, int):
+        return format_policy_value(get_parameter_name(proposal["effect"]), choice)
     if not isinstance(choice, list):
-        name = get_parameter_name(proposal["effect"])
-        return (
-            format_policy_value(name, choice)
-            if isinstance(choice, int)
-            else {"yes": _("yes"), "no": _("no"), "abstain": _("abstain")}.get(choice, choice)
-        )
+        return {"yes": _("yes"), "no": _("no"), "abstain": _("abstain")}.get(choice) or str(choice)
     options: Sequence[str] = proposal["options"]
     if proposal["method"] in ("score", "star"):
         return ", ".join(f"{option}: {score}" for option, score in zip(options, choice, strict=False))
@@ -473,18 +466,12 @@ def _format_tie(tie: TieSchema) -> str:
 
 def format_turnout(voters: int, eligible: int, quorum: int) -> str:
     """Describe the turnout and whether the quorum is reached."""
-    missing = quorum - voters
-    voted = _(
-        "{voters} of {eligible} voted", voters=i18n.format_integer(voters), eligible=i18n.format_integer(eligible)
-    )
-    if missing > 0:
-        more = _(
-            "{number} more needed for the quorum of {quorum}",
-            number=i18n.format_integer(missing),
-            quorum=i18n.format_integer(quorum),
-        )
-        return join_clauses(voted, more)
-    return join_clauses(voted, _("quorum of {quorum} reached", quorum=i18n.format_integer(quorum)))
+    number = i18n.format_integer
+    voted = _("{voters} of {eligible} voted", voters=number(voters), eligible=number(eligible))
+    if voters >= quorum:
+        return join_clauses(voted, _("quorum of {quorum} reached", quorum=number(quorum)))
+    more = _("{number} more needed for the quorum of {quorum}", number=number(quorum - voters), quorum=number(quorum))
+    return join_clauses(voted, more)
 
 
 def serialize_tally(tally: PollTally, proposal: Mapping[str, Any]) -> TallySchema:

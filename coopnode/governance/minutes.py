@@ -67,6 +67,10 @@ class ChainSummary(Struct, frozen=True):
     public_polls: frozenset[bytes] = frozenset()
     """IDs of the polls that opened while the charter chose full publicity."""
 
+    def get_last_count(self, poll_id: bytes) -> BlockChange | None:
+        """Return the change that records a poll's latest tally, if it has one."""
+        return self.last_tallies[poll_id][1] if poll_id in self.last_tallies else None
+
 
 class MinutesCache:
     """Thread-safe cache of the summaries of all finalized blocks."""

@@ -6,6 +6,7 @@ Each record has a subject, such as one particular brand. Records with the same s
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError
@@ -57,7 +58,5 @@ def publish_office_records(
 
 def _parse_records(rows: Iterable[tuple[bytes, str, bytes, bytes]]) -> Iterator[OfficeRecord]:
     for author, collection, key, value in rows:
-        try:
+        with suppress(ProtocolError):  # an invalid record counts as absent
             yield office_records.decode_office_record(author, collection, key, value)
-        except ProtocolError:
-            continue  # an invalid record counts as absent

@@ -20,19 +20,15 @@ def get_terms(tx: Transaction, membership: CoopMembership, office: str) -> dict[
     for proposal, outcome in list_passed_proposals(tx, membership):
         effect = proposal.effect
         if effect["kind"] == "elect" and effect["office"] == office:
+            term = outcome.time_ms, outcome.time_ms + effect["term_ms"]
             for index in outcome.chosen:
-                terms_by_member[effect["candidates"][index]].append(
-                    (outcome.time_ms, outcome.time_ms + effect["term_ms"])
-                )
+                terms_by_member[effect["candidates"][index]].append(term)
         elif effect["kind"] == "recall" and effect["office"] == office:
             ended = [(start_ms, min(end_ms, outcome.time_ms)) for start_ms, end_ms in terms_by_member[effect["member"]]]
             terms_by_member[effect["member"]] = ended
     for member_id, terms in terms_by_member.items():
         for resigned_ms in membership.roster.resignations.get((member_id, office), ()):
-            terms[:] = [
-                (start_ms, min(end_ms, resigned_ms) if start_ms <= resigned_ms else end_ms)
-                for start_ms, end_ms in terms
-            ]
+            terms[:] = [(start, min(end, resigned_ms) if start <= resigned_ms else end) for start, end in terms]
     for member_id, until_ms in membership.roster.offices.get(office, ()):
         terms_by_member[member_id] = terms_by_member[member_id] or [(0, until_ms)]
     holders = dict(membership.roster.offices.get(office, ()))

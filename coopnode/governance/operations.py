@@ -16,37 +16,11 @@ from coopnode.governance import (
     minutes,
     parsing,
     proposal_builder,
+    rpc_schemas,
     secret_polls,
     service,
 )
 from coopnode.governance.procedure.views import serialize_procedure
-from coopnode.governance.rpc_schemas import (
-    BallotStatus,
-    CastBallot,
-    CastBallotResult,
-    CommentOnProposal,
-    ConcludeProposal,
-    ConfirmBallot,
-    CreateProposal,
-    ExportSecretPoll,
-    ExportVoteCalendar,
-    GetMinutes,
-    GetPolicyParameter,
-    GetProposal,
-    ListPolicy,
-    ListProposals,
-    MinutesVerification,
-    MinutesView,
-    PolicyList,
-    PolicyParameterView,
-    ProposalList,
-    ProposalView,
-    RecordedTally,
-    SecondProposal,
-    SecretPollExport,
-    VerifyMinutes,
-    VoteCalendar,
-)
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.effect_types import (
@@ -59,14 +33,18 @@ from coopnode.storage import Transaction
 # Proposals
 
 
-def create_proposal(tx: Transaction, context: NodeContext, request: CreateProposal) -> ProposalView:
+def create_proposal(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.CreateProposal
+) -> rpc_schemas.ProposalView:
     """Submit a proposal."""
     proposal = service.submit_proposal(tx, context, proposal_builder.build_draft(tx, context, request))
     context.process_pending(tx)
     return serialize_proposal(tx, context, proposal)
 
 
-def second_proposal(tx: Transaction, context: NodeContext, request: SecondProposal) -> ProposalView:
+def second_proposal(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.SecondProposal
+) -> rpc_schemas.ProposalView:
     """Second a proposal so that it goes to a vote."""
     statement = find_proposal(tx, context, request.proposal)
     if statement.member_id == context.member_id:
@@ -82,10 +60,10 @@ def second_proposal(tx: Transaction, context: NodeContext, request: SecondPropos
     return serialize_proposal(tx, context, statement)
 
 
-def cast_ballot(tx: Transaction, context: NodeContext, request: CastBallot) -> CastBallotResult:
+def cast_ballot(tx: Transaction, context: NodeContext, request: rpc_schemas.CastBallot) -> rpc_schemas.CastBallotResult:
     """Cast or change this member's ballot. A string choice is parsed as user input."""
     statement = find_proposal(tx, context, request.proposal)
-    poll = context.require_membership().roster.polls.get(statement.statement_id)
+    poll = context.require_roster().polls.get(statement.statement_id)
     if poll is None:
         stage = GovernanceView(tx, context).get_state(statement.statement_id)
         if stage == "withdrawn":
@@ -100,22 +78,28 @@ def cast_ballot(tx: Transaction, context: NodeContext, request: CastBallot) -> C
         choice = parsing.parse_choice(choice, fields["method"], fields["options"], get_parameter_name(fields["effect"]))
     service.cast_ballot(tx, context, poll, choice, request.reason)
     proposal = serialize_proposal(tx, context, statement)
-    return CastBallotResult(**asdict(proposal), choice_text=labels.format_choice(choice, fields))
+    return rpc_schemas.CastBallotResult(**asdict(proposal), choice_text=labels.format_choice(choice, fields))
 
 
-def get_ballot_status(tx: Transaction, context: NodeContext, request: ConfirmBallot) -> BallotStatus:
+def get_ballot_status(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.ConfirmBallot
+) -> rpc_schemas.BallotStatus:
     """Return the status of this member's ballot, from the confirmations received so far."""
     return ballot_status.get_ballot_status(tx, context, find_proposal(tx, context, request.proposal).statement_id)
 
 
-def comment_on_proposal(tx: Transaction, context: NodeContext, request: CommentOnProposal) -> ProposalView:
+def comment_on_proposal(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.CommentOnProposal
+) -> rpc_schemas.ProposalView:
     """Comment on a proposal."""
     statement = find_proposal(tx, context, request.proposal)
     service.add_comment(tx, context, statement.statement_id, request.text)
     return serialize_proposal(tx, context, statement)
 
 
-def conclude_proposal(tx: Transaction, context: NodeContext, request: ConcludeProposal) -> ProposalView:
+def conclude_proposal(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.ConcludeProposal
+) -> rpc_schemas.ProposalView:
     """Publish the proposer's summary of the outcome of a vote."""
     statement = find_proposal(tx, context, request.proposal)
     if statement.member_id != context.member_id:
@@ -124,26 +108,32 @@ def conclude_proposal(tx: Transaction, context: NodeContext, request: ConcludePr
     return serialize_proposal(tx, context, statement)
 
 
-def get_proposal(tx: Transaction, context: NodeContext, request: GetProposal) -> ProposalView:
+def get_proposal(tx: Transaction, context: NodeContext, request: rpc_schemas.GetProposal) -> rpc_schemas.ProposalView:
     """Return a proposal with its ballots, comments, latest finalized tally and the status of this member's ballot."""
     return serialize_proposal(tx, context, find_proposal(tx, context, request.proposal))
 
 
-def list_proposals(tx: Transaction, context: NodeContext, request: ListProposals) -> ProposalList:
+def list_proposals(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.ListProposals
+) -> rpc_schemas.ProposalList:
     """List all proposals and those awaiting this member's ballot."""
     governance = GovernanceView(tx, context)
-    return ProposalList(governance.list_polls(), governance.list_awaiting_ballot())
+    return rpc_schemas.ProposalList(governance.list_polls(), governance.list_awaiting_ballot())
 
 
-def export_vote_calendar(tx: Transaction, context: NodeContext, request: ExportVoteCalendar) -> VoteCalendar:
+def export_vote_calendar(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.ExportVoteCalendar
+) -> rpc_schemas.VoteCalendar:
     """Return all voting dates as iCalendar, with reminders for polls in which this member has not voted."""
     governance, now_ms = GovernanceView(tx, context), context.env.now_ms()
     polls, awaiting_ids = governance.list_polls(), {poll.id for poll in governance.list_awaiting_ballot()}
-    text = calendar.render_feed(context.require_membership().roster.name, polls, now_ms, awaiting_ids)
-    return VoteCalendar(text, event_count=len(list(calendar.iter_events(polls, now_ms))))
+    text = calendar.render_feed(context.require_roster().name, polls, now_ms, awaiting_ids)
+    return rpc_schemas.VoteCalendar(text, event_count=len(list(calendar.iter_events(polls, now_ms))))
 
 
-def export_secret_poll(tx: Transaction, context: NodeContext, request: ExportSecretPoll) -> SecretPollExport:
+def export_secret_poll(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.ExportSecretPoll
+) -> rpc_schemas.SecretPollExport:
     """Return a decrypted secret poll as a Belenios archive."""
     poll = find_decrypted_poll(tx, context, request.proposal)
     return secret_polls.export_poll(tx, poll, context.require_membership().coop_id)
@@ -152,21 +142,21 @@ def export_secret_poll(tx: Transaction, context: NodeContext, request: ExportSec
 def find_decrypted_poll(tx: Transaction, context: NodeContext, text: str) -> PollState:
     """Return the secret poll whose ID starts with `text`, with the IDs of all its records. Raises NodeError."""
     poll_id = find_proposal(tx, context, text).statement_id
-    _block, count = GovernanceView(tx, context).chain.last_tallies.get(poll_id, (None, None))
+    count = GovernanceView(tx, context).chain.get_last_count(poll_id)
     if count is None or count.poll is None or count.poll.secret is None or not count.poll.secret.encrypted_sum:
         raise NodeError("There is nothing to export: only a secret vote whose totals were decrypted has an archive.")
     return count.poll
 
 
-def serialize_proposal(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> ProposalView:
+def serialize_proposal(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> rpc_schemas.ProposalView:
     """Return a proposal with the details that concern only this node's member, such as their ballot status."""
     governance, poll_id, last_count = GovernanceView(tx, context), proposal.statement_id, None
     if last_tally := governance.chain.last_tallies.get(poll_id):
         block, change = last_tally
         tally = minutes.serialize_recorded_tally(change, governance.get_member_name)
         assert tally is not None, "this change is a tally"
-        last_count = RecordedTally(block.slot, block.time_ms, tally)
-    return ProposalView(
+        last_count = rpc_schemas.RecordedTally(block.slot, block.time_ms, tally)
+    return rpc_schemas.ProposalView(
         **asdict(governance.serialize_detail(proposal)),
         own_ballot=ballot_status.get_ballot_status(tx, context, poll_id),
         can_appeal=poll_id in proposal_builder.list_own_expulsions(context),
@@ -179,12 +169,8 @@ def serialize_proposal(tx: Transaction, context: NodeContext, proposal: SignedSt
 
 def find_proposal(tx: Transaction, context: NodeContext, text: str) -> SignedStatement:
     """Return the proposal whose ID starts with `text`."""
-    prefix = text.strip().lower()
-    matches = [
-        proposal
-        for proposal in GovernanceView(tx, context).list_proposals()
-        if prefix and proposal.statement_id.hex().startswith(prefix)
-    ]
+    prefix, proposals = text.strip().lower(), GovernanceView(tx, context).list_proposals()
+    matches = [proposal for proposal in proposals if prefix and proposal.statement_id.hex().startswith(prefix)]
     if not matches:
         raise NotFoundError(
             "No proposal ID starts with '{text}'. Run `coopnode vote list` to see all proposals.", text=text
@@ -199,26 +185,28 @@ def find_proposal(tx: Transaction, context: NodeContext, text: str) -> SignedSta
 # Policy
 
 
-def list_policy(tx: Transaction, context: NodeContext, request: ListPolicy) -> PolicyList:
+def list_policy(tx: Transaction, context: NodeContext, request: rpc_schemas.ListPolicy) -> rpc_schemas.PolicyList:
     """Return the policy parameters and voting rules."""
     governance = GovernanceView(tx, context)
-    return PolicyList(governance.list_policy(), governance.list_charter_rules())
+    return rpc_schemas.PolicyList(governance.list_policy(), governance.list_charter_rules())
 
 
-def get_policy_parameter(tx: Transaction, context: NodeContext, request: GetPolicyParameter) -> PolicyParameterView:
+def get_policy_parameter(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.GetPolicyParameter
+) -> rpc_schemas.PolicyParameterView:
     """Return a policy parameter with its history and the rule for changing it."""
     governance = GovernanceView(tx, context)
     parameter = governance.get_policy_parameter(proposal_builder.resolve_parameter_name(context, request.name))
     if parameter is None:
         raise NotFoundError("Unknown policy parameter '{name}'. Run `coopnode policy` to list them.", name=request.name)
     rule = next((rule for rule in governance.list_charter_rules() if rule.decision == parameter.decision), None)
-    return PolicyParameterView(**asdict(parameter), rule=rule)
+    return rpc_schemas.PolicyParameterView(**asdict(parameter), rule=rule)
 
 
 # Minutes
 
 
-def get_minutes(tx: Transaction, context: NodeContext, request: GetMinutes) -> MinutesView:
+def get_minutes(tx: Transaction, context: NodeContext, request: rpc_schemas.GetMinutes) -> rpc_schemas.MinutesView:
     """Return the co-op's minutes for the blocks that match the request, with the names of all voters."""
     cache, catalog = minutes.get_minutes_cache(context), CatalogReader(tx, context)
     chain = cache.get_chain(tx, context)
@@ -233,32 +221,34 @@ def get_minutes(tx: Transaction, context: NodeContext, request: GetMinutes) -> M
             )
     matching = [block for block in blocks if block.slot >= request.since_block and block.time_ms >= request.since_ms]
     latest = matching if request.limit is None else matching[-max(1, request.limit) :]
-    return MinutesView(
-        coop=context.require_membership().roster.name,
+    return rpc_schemas.MinutesView(
+        coop=context.require_roster().name,
         total=len(chain.blocks),
         is_complete=len(latest) == len(chain.blocks),
         blocks=[minutes.serialize_block(block, chain.decisions, renderer) for block in latest],
     )
 
 
-def verify_minutes(tx: Transaction, context: NodeContext, request: VerifyMinutes) -> MinutesVerification:
+def verify_minutes(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.VerifyMinutes
+) -> rpc_schemas.MinutesVerification:
     """Verify all blocks behind the minutes, including signatures and tallies."""
     return audit.audit_chain(tx, context).to_result()
 
 
 OPERATIONS = (
-    mutation(CreateProposal, create_proposal),
-    mutation(SecondProposal, second_proposal),
-    mutation(CastBallot, cast_ballot),
-    mutation(CommentOnProposal, comment_on_proposal),
-    mutation(ConcludeProposal, conclude_proposal),
-    query(ConfirmBallot, get_ballot_status),
-    query(GetProposal, get_proposal),
-    query(ListProposals, list_proposals),
-    query(ExportSecretPoll, export_secret_poll),
-    query(ExportVoteCalendar, export_vote_calendar),
-    query(ListPolicy, list_policy),
-    query(GetPolicyParameter, get_policy_parameter),
-    query(GetMinutes, get_minutes),
-    query(VerifyMinutes, verify_minutes),
+    mutation(rpc_schemas.CreateProposal, create_proposal),
+    mutation(rpc_schemas.SecondProposal, second_proposal),
+    mutation(rpc_schemas.CastBallot, cast_ballot),
+    mutation(rpc_schemas.CommentOnProposal, comment_on_proposal),
+    mutation(rpc_schemas.ConcludeProposal, conclude_proposal),
+    query(rpc_schemas.ConfirmBallot, get_ballot_status),
+    query(rpc_schemas.GetProposal, get_proposal),
+    query(rpc_schemas.ListProposals, list_proposals),
+    query(rpc_schemas.ExportSecretPoll, export_secret_poll),
+    query(rpc_schemas.ExportVoteCalendar, export_vote_calendar),
+    query(rpc_schemas.ListPolicy, list_policy),
+    query(rpc_schemas.GetPolicyParameter, get_policy_parameter),
+    query(rpc_schemas.GetMinutes, get_minutes),
+    query(rpc_schemas.VerifyMinutes, verify_minutes),
 )

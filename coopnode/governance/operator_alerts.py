@@ -119,7 +119,7 @@ def _suggest_release(tx: Transaction, state: CoopState, version: int) -> str:
 
 def get_chain_time_ms(context: NodeContext) -> int:
     """Return the date of the latest block on which this node would build, final or not."""
-    return max(context.require_membership().roster.time_ms, context.consensus.tip_time_ms)
+    return max(context.require_roster().time_ms, context.consensus.tip_time_ms)
 
 
 def _iter_clock_alerts(tx: Transaction, context: NodeContext) -> Iterator[OperatorAlert]:
@@ -159,7 +159,7 @@ def _iter_clock_alerts(tx: Transaction, context: NodeContext) -> Iterator[Operat
 
 
 def _iter_membership_alerts(tx: Transaction, context: NodeContext) -> Iterator[OperatorAlert]:
-    state = context.require_membership().roster
+    state = context.require_roster()
     if (leaves_at_ms := state.departures.get(context.member_id)) is not None:
         text = _(
             "Notice was given in your name: your membership ends on {time}. To stay, run `coopnode coop reactivate`. "
@@ -183,7 +183,7 @@ def _iter_membership_alerts(tx: Transaction, context: NodeContext) -> Iterator[O
 
 
 def _build_hearing_alert(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> OperatorAlert:
-    state, get_name = context.require_membership().roster, context.get_trading_names(tx).get_name
+    state, get_name = context.require_roster(), context.get_trading_names(tx).get_name
     text = _(
         "{name} has made a proposal about you, “{title}”: it {effect}. You can answer with a comment.",
         name=get_name(proposal.member_id),
@@ -200,14 +200,12 @@ def _build_hearing_alert(tx: Transaction, context: NodeContext, proposal: Signed
 
 def _iter_proposals_about_us(tx: Transaction, context: NodeContext) -> Iterator[SignedStatement]:
     """Yield the polls and the standing proposals whose effect names this member."""
-    state, own_id = context.require_membership().roster, context.member_id
+    state, own_id = context.require_roster(), context.member_id
     for item in tx.gossip_items.list_by_topic(statements.PROPOSAL.encode()):
         if own_id in item.data:  # cheap prefilter: runs for every web page
             proposal = statements.decode_statement(item.data)
-            if proposal.fields["effect"].get("member") == own_id and (
-                item.item_id,
-                proposal.member_id,
-            ) not in list_withdrawals(tx):
+            is_about_us = proposal.fields["effect"].get("member") == own_id
+            if is_about_us and (item.item_id, proposal.member_id) not in list_withdrawals(tx):
                 yield proposal
     yield from (
         poll.proposal for poll in state.polls.values() if poll.proposal.fields["effect"].get("member") == own_id
@@ -276,7 +274,7 @@ def _is_teller_election(poll: PollState) -> bool:
 
 def _iter_rekey_proposals(tx: Transaction, context: NodeContext) -> Iterator[SignedStatement]:
     """Yield still-valid proposals that would replace this member's key with one that this node does not hold."""
-    state, own_key_log = context.require_membership().roster, set(context.keys.identity_log)
+    state, own_key_log = context.require_roster(), set(context.keys.identity_log)
     for proposal in _iter_proposals_about_us(tx, context):
         effect = proposal.effect
         if effect["kind"] != "rekey" or effect["statement"] in own_key_log:
@@ -289,7 +287,7 @@ def _iter_rekey_proposals(tx: Transaction, context: NodeContext) -> Iterator[Sig
 
 
 def _build_takeover_alert(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> OperatorAlert:
-    state = context.require_membership().roster
+    state = context.require_roster()
     poll = state.polls.get(proposal.statement_id)
     proposer_name = context.get_trading_names(tx).get_name(proposal.member_id)
     until = "" if poll is None else _(", open for voting until {moment}", moment=format_datetime(poll.closes_at_ms))

@@ -22,11 +22,8 @@ def get_parameter_history(
         initial = parameter.default
     history = [] if initial is None else [_build_entry(name, initial, 0, membership.genesis.time_ms, None)]
     decision = parameters.get_decision_class(membership.roster.policy, name)
-    passed = [
-        candidate
-        for candidate in membership.roster.outcomes.values()
-        if candidate.result is PollResult.PASSED and candidate.decision == decision
-    ]
+    outcomes = membership.roster.outcomes.values()
+    passed = [outcome for outcome in outcomes if outcome.result is PollResult.PASSED and outcome.decision == decision]
     for outcome in sorted(passed, key=lambda candidate: (candidate.slot, candidate.time_ms)):
         for proposal in load_final_proposals(tx, outcome):
             effect = proposal.effect

@@ -16,16 +16,9 @@ from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import parse_percentage
 from coopnode.common.unicode import normalize_unicode
-from coopnode.protocol.durations import DAY_MS, SECOND_MS
+from coopnode.protocol.durations import DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS
 
-_UNITS_MS = {
-    "s": SECOND_MS,
-    "m": 60 * SECOND_MS,
-    "h": 3_600 * SECOND_MS,
-    "d": DAY_MS,
-    "w": 7 * DAY_MS,
-    "y": 365 * DAY_MS,
-}
+_UNITS_MS = {"s": SECOND_MS, "m": MINUTE_MS, "h": HOUR_MS, "d": DAY_MS, "w": 7 * DAY_MS, "y": 365 * DAY_MS}
 MAX_DURATION_MS = 10 * 366 * DAY_MS
 MAX_DENOMINATOR = 10_000
 MAX_SCORE = 5

@@ -7,6 +7,7 @@ candidates, and a numeric vote uses the median. Nothing is signed here.
 from __future__ import annotations
 
 from functools import partial
+from operator import attrgetter
 from typing import Any
 
 import msgspec
@@ -42,11 +43,7 @@ MAX_OPTION_BYTES = 100
 
 def resolve_member(tx: Transaction, context: NodeContext, text: str) -> bytes:
     """Return the ID of a current or former member. Raises NotFoundError or InvalidInputError."""
-    catalog = CatalogReader(tx, context)
-    candidates = [
-        (member_id, catalog.get_member_name(member_id)) for member_id in context.require_membership().roster.members
-    ]
-    return member_names.resolve_member(text, candidates, ROSTER_COMMAND)
+    return member_names.resolve_member(text, _load_member_names(tx, context).items(), ROSTER_COMMAND)
 
 
 def resolve_member_or_applicant(tx: Transaction, context: NodeContext, text: str) -> bytes:
@@ -60,23 +57,20 @@ def get_display_name(tx: Transaction, context: NodeContext, member_id: bytes) ->
 
 
 def _names_by_id(tx: Transaction, context: NodeContext) -> dict[bytes, str]:
-    catalog = CatalogReader(tx, context)
     applicants = {application.member_id: application.fields["name"] for application in get_pending_applications(tx)}
-    return applicants | {
-        member_id: catalog.get_member_name(member_id) for member_id in context.require_membership().roster.members
-    }
+    return applicants | _load_member_names(tx, context)
+
+
+def _load_member_names(tx: Transaction, context: NodeContext) -> dict[bytes, str]:
+    catalog = CatalogReader(tx, context)
+    return {member_id: catalog.get_member_name(member_id) for member_id in context.require_roster().members}
 
 
 def get_pending_applications(tx: Transaction) -> list[SignedStatement]:
     """Return the latest pending application of each applicant."""
     applications = tx.gossip_items.list_statements(statements.APPLICATION.encode())
-    latest = {
-        application.member_id: application
-        for application in sorted(applications, key=lambda application: application.order)
-    }
-    return sorted(
-        latest.values(), key=lambda application: (application.fields["name"].casefold(), application.member_id)
-    )
+    latest = {application.member_id: application for application in sorted(applications, key=attrgetter("order"))}
+    return sorted(latest.values(), key=lambda entry: (entry.fields["name"].casefold(), entry.member_id))
 
 
 def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) -> ProposalDraft:
@@ -87,7 +81,7 @@ def build_draft(tx: Transaction, context: NodeContext, request: CreateProposal) 
         raise InvalidInputError(
             "Invalid proposal effect. See the API reference for the supported effects and their fields."
         ) from error
-    proposal_checks.check_effect(context.require_membership().roster, effect)
+    proposal_checks.check_effect(context.require_roster(), effect)
     method, options, seats = request.method, request.options, request.seats
     if effect["kind"] == "elect":
         if options:
@@ -142,7 +136,7 @@ def _find_payee(tx: Transaction, context: NodeContext, recipient: str) -> bytes 
     catalog, query = CatalogReader(tx, context), parsing.normalize_option(recipient)
     matches = [
         member_id
-        for member_id in context.require_membership().roster.current
+        for member_id in context.require_roster().current
         if query in (parsing.normalize_option(catalog.get_member_name(member_id)), member_id.hex())
     ]
     if len(matches) > 1:
@@ -152,7 +146,7 @@ def _find_payee(tx: Transaction, context: NodeContext, recipient: str) -> bytes 
 
 def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffect) -> Effect:
     """Return what a proposal does if it passes, in protocol form (protocol/spec/voting.md)."""
-    resolve, roster = partial(resolve_member, tx, context), context.require_membership().roster
+    resolve, roster = partial(resolve_member, tx, context), context.require_roster()
     match requested:
         case rpc_schemas.ResolveEffect():
             return {"kind": "resolve"}
@@ -198,26 +192,22 @@ def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffe
 
 def _require_parameter(context: NodeContext, text: str) -> str:
     name = resolve_parameter_name(context, text)
-    proposal_checks.check_parameter_name(context.require_membership().roster, name)
+    proposal_checks.check_parameter_name(context.require_roster(), name)
     return name
 
 
 def _default_election_method(context: NodeContext, request: CreateProposal) -> str:
     """Return approval for an election that will be secret, because ranked ballots cannot be."""
-    state = context.require_membership().roster
+    state = context.require_roster()
     is_wanted = secrecy.is_secrecy_expected(state, ELECTION, request.secret)
-    return (
-        "approval" if request.secret or (is_wanted and secrecy.is_large_enough(state, len(state.active))) else "ranked"
-    )
+    is_secret = request.secret or (is_wanted and secrecy.is_large_enough(state, len(state.active)))
+    return "approval" if is_secret else "ranked"
 
 
 def _default_seats(context: NodeContext, fields: OfficeElection) -> int:
     if fields["office"] != effects.TELLERS_OFFICE:
         return 1
-    return min(
-        len(fields["candidates"]),
-        parameters.get_int_parameter(context.require_membership().roster.policy, "teller_seats"),
-    )
+    return min(len(fields["candidates"]), parameters.get_int_parameter(context.require_roster().policy, "teller_seats"))
 
 
 def _resolve_application(tx: Transaction, text: str) -> bytes:
@@ -232,7 +222,7 @@ def _resolve_application(tx: Transaction, text: str) -> bytes:
 def _resolve_key_claim(context: NodeContext, text: str) -> tuple[bytes, bytes]:
     """Return the member ID and signed key change in a request for a new key. Raises NodeError or InvalidInputError."""
     claim = keystore.parse_claim(text)
-    for entry in context.require_membership().roster.members.values():
+    for entry in context.require_roster().members.values():
         if entry.identity_id == claim.prev and entry.is_current:
             return entry.member_id, claim.signed.to_bytes()
     raise InvalidInputError(
@@ -245,7 +235,7 @@ def list_own_expulsions(context: NodeContext) -> list[bytes]:
     """Return the IDs of the polls that decided to expel this member and can still be appealed."""
     return [
         poll.poll_id
-        for poll in context.require_membership().roster.polls.values()
+        for poll in context.require_roster().polls.values()
         if poll.effect["kind"] == "expel"
         and poll.effect["member"] == context.member_id
         and poll.enact_at_ms is not None
@@ -261,7 +251,7 @@ def _find_own_expulsion(context: NodeContext) -> bytes:
 
 def _find_sole_office(context: NodeContext, member_id: bytes) -> str:
     """Return the only elected office that a member holds. Raises InvalidInputError for none or several."""
-    roster = context.require_membership().roster
+    roster = context.require_roster()
     offices = [name for name, holders in roster.offices.items() if member_id in dict(holders)]
     offices += [effects.TELLERS_OFFICE] if member_id in roster.elected else []
     if not offices:
@@ -278,23 +268,17 @@ def _find_sole_office(context: NodeContext, member_id: bytes) -> str:
 def resolve_parameter_name(context: NodeContext, text: str) -> str:
     """Return a policy parameter's full name: `fee_bp` for "fee", `criterion_local` for "local"."""
     normalized = text.strip().lower().replace(" ", "_").replace("-", "_")
-    parameter_names = [*PARAMETERS, *context.require_membership().roster.policy_entries]
-    if text in parameter_names:
-        return text
-    for candidate in (normalized, f"{normalized}_bp", f"{normalized}_ms", CRITERION_PREFIX + normalized):
-        if candidate in parameter_names:
-            return candidate
-    return text
+    parameter_names = [*PARAMETERS, *context.require_roster().policy_entries]
+    candidates = text, normalized, f"{normalized}_bp", f"{normalized}_ms", CRITERION_PREFIX + normalized
+    return next((candidate for candidate in candidates if candidate in parameter_names), text)
 
 
 def parse_parameter_value(name: str, text: str) -> int | str:
     """Parse user input for a policy parameter. Raises InvalidInputError."""
     if name == BRANDING_PARAMETER:
         return parse_branding(text).to_policy_value()
-    parameter = PARAMETERS.get(name)
-    if name.startswith((CATEGORY_PREFIX, CRITERION_PREFIX, SHARE_PRICE)) or (
-        parameter is not None and parameter.choices
-    ):
+    has_choices = name in PARAMETERS and PARAMETERS[name].choices
+    if has_choices or name.startswith((CATEGORY_PREFIX, CRITERION_PREFIX, SHARE_PRICE)):
         return text
     return text if find_parameter_owner(name) else parsing.parse_policy_value(name, text)
 
@@ -302,7 +286,7 @@ def parse_parameter_value(name: str, text: str) -> int | str:
 def resolve_candidate(tx: Transaction, context: NodeContext, text: str) -> bytes:
     """Return a candidate's ID. Raises InvalidInputError if they are not eligible."""
     member_id = resolve_member(tx, context, text)
-    if not context.require_membership().roster.is_active(member_id):
+    if not context.require_roster().is_active(member_id):
         raise InvalidInputError(
             "{name} currently has no voting rights and cannot hold an office.",
             name=get_display_name(tx, context, member_id),

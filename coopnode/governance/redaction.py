@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from functools import cache
 from string import ascii_uppercase
-from typing import Any, TypeVar
+from types import NoneType
+from typing import Annotated, Any, TypeVar, get_args, get_origin
 
-import msgspec.inspect
 from msgspec import Struct, structs
 
 from coopnode.common.i18n import _
@@ -82,7 +82,7 @@ def redact_proposal(proposal: ProposalT, chain: ChainSummary) -> ProposalT:
         # A warning can quote a conflicting proposal, which may be private.
         hidden = {"warnings"} if is_about_person(kind) else set()
         return _keep(proposal, set(proposal.__struct_fields__) - hidden, superseded_by=successors)
-    count = chain.last_tallies.get(bytes.fromhex(proposal.id), (None, None))[1]
+    count = chain.get_last_count(bytes.fromhex(proposal.id))
     # Two counts that differ by one ballot would reveal it, so only the count that ends the voting is public.
     if count is not None and count.is_decisive:
         tally = _serialize_totals(count)
@@ -173,12 +173,8 @@ def _keep(value: StructT, names: Collection[str], **replacements: Any) -> Struct
 
 @cache
 def _list_nullable_fields(struct_type: type[Struct]) -> frozenset[str]:
-    info = msgspec.inspect.type_info(struct_type)
-    assert isinstance(info, msgspec.inspect.StructType)
+    fields = structs.fields(struct_type)
     types = {
-        field.name: field.type.type if isinstance(field.type, msgspec.inspect.Metadata) else field.type
-        for field in info.fields
+        field.name: get_args(field.type)[0] if get_origin(field.type) is Annotated else field.type for field in fields
     }
-    return frozenset(
-        name for name, item in types.items() if isinstance(item, msgspec.inspect.UnionType) and item.includes_none
-    )
+    return frozenset(name for name, field_type in types.items() if NoneType in get_args(field_type))

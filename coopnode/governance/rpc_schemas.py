@@ -9,7 +9,6 @@ from msgspec import Struct
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.governance.parsing import BallotChoice
-from coopnode.governance.procedure.schemas import ProposalProcedure
 from coopnode.governance.schemas import (
     CharterRuleSchema,
     MinutesBlockSchema,
@@ -18,6 +17,7 @@ from coopnode.governance.schemas import (
     ProposalDetailSchema,
     ProposalSchema,
     TallySchema,
+    WordingChangeSchema,
 )
 
 # Proposal effects, as entered by a user. Members are given by name or ID. See protocol/spec/voting.md.
@@ -142,6 +142,56 @@ ProposalEffect = (
     | ReinstateEffect
     | RekeyEffect
 )
+
+
+# What a member sees of a proposal's amendments, candidates, recusal and proxies.
+
+CandidateStatus = Literal["nominated", "accepted", "declined"]
+
+
+class PendingAmendment(Struct):
+    """An amendment that has not been adopted."""
+
+    id: str
+    author_name: str
+    changes: tuple[WordingChangeSchema, ...]
+    """Compared with the current wording."""
+    support: str
+    """Who supports it, and what its adoption needs."""
+    can_endorse: bool
+
+
+class AdoptedAmendment(Struct):
+    """An amendment as the minutes record it."""
+
+    block: int
+    text: str
+    changes: tuple[WordingChangeSchema, ...]
+
+
+class ElectionCandidate(Struct):
+    """A candidate and their answer to the nomination."""
+
+    member: str
+    name: str
+    status: CandidateStatus
+    status_text: str
+
+
+class ProposalProcedure(Struct):
+    """The procedural state of a proposal, and what this node's member can do about it."""
+
+    notes: tuple[str, ...]
+    """Who is recused and why, and which of this member's proxies apply."""
+    pending: tuple[PendingAmendment, ...]
+    adopted: tuple[AdoptedAmendment, ...]
+    candidates: tuple[ElectionCandidate, ...]
+    can_withdraw: bool
+    can_amend: bool
+    can_nominate: bool
+    can_accept: bool
+    can_decline: bool
+
 
 # Proposals
 

@@ -1,4 +1,4 @@
-"""Governance actions of this member: propose, vote, comment, leave and so on.
+"""Governance actions of this member: propose, vote and comment.
 
 Each action is a signed statement. Functions run in a write transaction and return their statements for broadcast.
 Protocol rules are checked up front so that the user gets a useful error.
@@ -58,24 +58,20 @@ def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft)
     if draft.effect["kind"] != "appeal":
         require_voting_rights(context)
     proposal_checks.check_rules_version(membership.roster, draft.effect, context.get_trading_names(tx).get_name)
-    item = context.sign_statement(
-        tx,
-        statements.PROPOSAL,
-        {
-            "title": draft.title,
-            "text": draft.text,
-            "method": draft.method,
-            "options": list(draft.options),
-            "seats": draft.seats,
-            "window_ms": draft.window_ms or 0,
-            "hidden": draft.is_hidden,
-            "review_ms": draft.review_ms,
-            "effect": draft.effect,
-            **draft.dates,
-            **({} if draft.is_secret is None else {"secret": draft.is_secret}),
-        },
-    )
-    proposal = statements.decode_statement(item.data)
+    fields = {
+        "title": draft.title,
+        "text": draft.text,
+        "method": draft.method,
+        "options": list(draft.options),
+        "seats": draft.seats,
+        "window_ms": draft.window_ms or 0,
+        "hidden": draft.is_hidden,
+        "review_ms": draft.review_ms,
+        "effect": draft.effect,
+        **draft.dates,
+        **({} if draft.is_secret is None else {"secret": draft.is_secret}),
+    }
+    proposal = statements.decode_statement(context.sign_statement(tx, statements.PROPOSAL, fields).data)
     now_ms = max(context.env.now_ms(), membership.roster.time_ms)
     try:
         poll = poll_lifecycle.create_poll(proposal, replace(membership.roster, time_ms=now_ms))
@@ -90,7 +86,7 @@ def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft)
 
 def require_voting_rights(context: NodeContext) -> None:
     """Raise NodeError with an explanation if this member cannot vote at present."""
-    state = context.require_membership().roster
+    state = context.require_roster()
     entry = state.members.get(context.member_id)
     if entry is None or entry.is_active or not entry.is_current:
         return  # non-members are reported elsewhere
@@ -177,33 +173,3 @@ def add_comment(tx: Transaction, context: NodeContext, proposal_id: bytes, text:
     ]
     fields = {"proposal": proposal_id, "number": max(numbers, default=-1) + 1, "text": text}
     context.sign_statement(tx, statements.COMMENT, fields)
-
-
-def leave_coop(tx: Transaction, context: NodeContext, reason: str) -> None:
-    """Give notice to leave the co-op."""
-    membership = context.require_membership()
-    if membership.roster.active == (context.member_id,):
-        raise NodeError("You are the only active member, so nobody could record your departure. Stop the node instead.")
-    context.sign_statement(tx, statements.LEAVE, {"slot": membership.roster.slot, "reason": reason})
-
-
-def reactivate_membership(tx: Transaction, context: NodeContext) -> None:
-    """End this member's dormancy, or cancel their notice to leave."""
-    membership = context.require_membership()
-    entry = membership.roster.members.get(context.member_id)
-    if entry is None or not membership.roster.can_reactivate(entry):
-        raise NodeError("This member is not dormant and does not need reactivating.")
-    context.sign_statement(tx, statements.REACTIVATE, {"slot": membership.roster.slot})
-
-
-def call_to_reconvene(tx: Transaction, context: NodeContext) -> None:
-    """Call on the members to replace unresponsive tellers."""
-    if context.member_id not in context.require_membership().roster.members.teller_candidates:
-        raise NodeError(
-            "You cannot call to reconvene: only voting members whose node was running before the stall can. Keep your "
-            "node running; it rejoins once the others have reconvened."
-        )
-    if context.consensus.has_standing_call(tx):
-        return  # A new call would restart the waiting period.
-    fields = {"parent": context.consensus.get_tip_block_id(tx), "updated_at_ms": context.env.now_ms(), "group": b""}
-    context.sign_statement(tx, statements.RECONVENE, fields)

@@ -118,10 +118,8 @@ def _list_claims(poll: PollState, before: CoopState, after: CoopState) -> list[D
         case "hold":
             subjects, can_expire = [DecisionSubject("hold", poll.poll_id.hex(), effect["member"])], True
         case "reinstate" | "expel":
-            subjects, can_expire = (
-                [DecisionSubject("membership", member_id=effect["member"])],
-                effect["kind"] == "reinstate",
-            )
+            subjects = [DecisionSubject("membership", member_id=effect["member"])]
+            can_expire = effect["kind"] == "reinstate"
         case "suspend":
             subjects, can_expire = [DecisionSubject("suspension", member_id=effect["member"])], True
         case "rekey":

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from functools import cached_property, partial
+from operator import attrgetter
 from typing import Any, cast
 
 from msgspec.structs import asdict
@@ -31,7 +32,7 @@ from coopnode.protocol.governance import effects, parameters, statements, visibi
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.simplex import quorum_size
-from coopnode.protocol.governance.state import NEWCOMER, CoopState, PollOutcome
+from coopnode.protocol.governance.state import NEWCOMER, CoopState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction
 
@@ -47,7 +48,7 @@ class GovernanceView:
         self._context = context
         self._catalog = catalog or CatalogReader(tx, context)
         self._now_ms = context.env.now_ms()
-        self._state: CoopState = context.require_membership().roster
+        self._state: CoopState = context.require_roster()
 
     @cached_property
     def chain(self) -> minutes.ChainSummary:
@@ -73,11 +74,8 @@ class GovernanceView:
         """Return all pending, active and ended proposals."""
         pending = self._tx.gossip_items.list_statements(statements.PROPOSAL.encode())
         active = [item.proposal for item in self._state.polls.values()]
-        ended = [
-            proposal
-            for outcome in self._state.outcomes.values()
-            for proposal in load_final_proposals(self._tx, outcome)
-        ]
+        outcomes = self._state.outcomes.values()
+        ended = [proposal for outcome in outcomes for proposal in load_final_proposals(self._tx, outcome)]
         # Deduplicate: the state may be one block ahead of this snapshot, so a new poll can also appear as pending.
         return list({item.statement_id: item for item in (*pending, *active, *ended)}.values())
 
@@ -105,7 +103,7 @@ class GovernanceView:
             updated_at_ms=proposal.revision // 1_000,
             method=fields["method"],
             effect=labels.serialize_effect(fields["effect"], self.get_member_name),
-            decision=self._get_decision_class(proposal, poll, outcome),
+            decision=self._get_decision_class(proposal),
             hidden=fields["hidden"],
             is_public=self._is_public(proposal),
             is_secret=known_poll is not None and known_poll.secret is not None,
@@ -176,14 +174,11 @@ class GovernanceView:
     def list_awaiting_second(self) -> list[schemas.ProposalSchema]:
         """Return the other members' proposals that lack seconders and that this member can still second."""
         member_id = self._context.member_id
-        pending = (
-            self._tx.gossip_items.list_statements(statements.PROPOSAL.encode())
-            if self._state.is_active(member_id)
-            else ()
-        )
+        if not self._state.is_active(member_id):
+            return []
         return [
             self.serialize_summary(proposal)
-            for proposal in pending
+            for proposal in self._tx.gossip_items.list_statements(statements.PROPOSAL.encode())
             if proposal.member_id != member_id
             and self.get_state(proposal.statement_id) == "proposed"
             and len((detail := self.serialize_detail(proposal)).seconders) < detail.required_seconders
@@ -298,7 +293,7 @@ class GovernanceView:
         """Return a proposal's poll as it is now, as it was when last counted, or as it would open."""
         poll_id = proposal.statement_id
         if poll_id in self._state.outcomes:
-            _, count = self.chain.last_tallies.get(poll_id, (None, None))
+            count = self.chain.get_last_count(poll_id)
             return None if count is None else count.poll
         return self._state.polls.get(poll_id) or secret_polls.preview_poll(proposal, self._state)
 
@@ -338,8 +333,7 @@ class GovernanceView:
             if "closes_ms" in fields:
                 fields = {**fields, "window_ms": fields["closes_ms"] - poll.opens_at_ms}
             return labels.serialize_poll_rule(poll.rule, fields, len(poll.voters))
-        decision = self._get_decision_class(proposal, None, self._state.outcomes.get(proposal.statement_id))
-        if decision is None or proposal.statement_id in self._state.outcomes:
+        if proposal.statement_id in self._state.outcomes or (decision := self._get_decision_class(proposal)) is None:
             return None
         rule, fields = self._state.charter[decision], proposal.fields
         if "closes_ms" in fields:
@@ -360,10 +354,8 @@ class GovernanceView:
             warnings += proposal_warnings.iter_poll_warnings(poll, names)
         return tuple(warnings)
 
-    def _get_decision_class(
-        self, proposal: SignedStatement, poll: PollState | None, outcome: PollOutcome | None
-    ) -> str | None:
-        if source := poll or outcome:
+    def _get_decision_class(self, proposal: SignedStatement) -> str | None:
+        if source := self._state.polls.get(proposal.statement_id) or self._state.outcomes.get(proposal.statement_id):
             return source.decision
         try:
             return effects.check_effect(proposal, self._state)
@@ -372,7 +364,7 @@ class GovernanceView:
 
     def _serialize_final_tally(self, poll_id: bytes) -> schemas.TallySchema | None:
         """Return the count that decided a poll, or None while the state is a block ahead of this snapshot."""
-        _, change = self.chain.last_tallies.get(poll_id, (None, None))
+        change = self.chain.get_last_count(poll_id)
         if change is None or not change.is_decisive:
             return None
         return minutes.serialize_recorded_tally(change, self.get_member_name)
@@ -426,16 +418,13 @@ class GovernanceView:
         if poll is not None and not poll.has_closed:
             countable = (ballot for ballot in ballots if poll_lifecycle.is_countable(ballot, poll, self._state))
             return poll.get_represented([ballot.member_id for ballot in countable])
-        _, count = self.chain.last_tallies.get(poll_id, (None, None))
+        count = self.chain.get_last_count(poll_id)
         return {} if count is None or count.poll is None else count.poll.get_represented(count.voted)
 
     def _serialize_comments(
         self, items: Iterable[SignedStatement], kind: str
     ) -> tuple[schemas.ProposalCommentSchema, ...]:
-        comments = sorted(
-            (comment for comment in items if comment.kind == kind),
-            key=lambda comment: (comment.revision, comment.statement_id),
-        )
+        comments = sorted((item for item in items if item.kind == kind), key=attrgetter("revision", "statement_id"))
         return tuple(
             schemas.ProposalCommentSchema(
                 member=comment.member_id.hex(),

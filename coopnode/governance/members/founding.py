@@ -11,21 +11,7 @@ from coopnode.common.i18n import Message
 from coopnode.core.charter_presets import CHARTER_PRESETS
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.governance.members.rpc_schemas import (
-    CoopView,
-    CreateCoop,
-    CreatedCoop,
-    CreatedInvitation,
-    CreateInvitation,
-    GetCoop,
-    InvitationList,
-    JoinCoop,
-    JoinResult,
-    ListInvitations,
-    OpenInvitation,
-    RevokedInvitation,
-    RevokeInvitation,
-)
+from coopnode.governance.members import rpc_schemas
 from coopnode.p2p import join
 from coopnode.p2p.address_policy import AddressKind, classify_url
 from coopnode.protocol.governance import parameters, statements
@@ -35,7 +21,7 @@ from coopnode.storage import Transaction
 MAX_INVITATION_DAYS = 366
 
 
-def create_coop(tx: Transaction, context: NodeContext, request: CreateCoop) -> CreatedCoop:
+def create_coop(tx: Transaction, context: NodeContext, request: rpc_schemas.CreateCoop) -> rpc_schemas.CreatedCoop:
     """Create a co-op with this member as its founder."""
     preset = CHARTER_PRESETS.get(request.charter)
     if preset is None:
@@ -47,10 +33,12 @@ def create_coop(tx: Transaction, context: NodeContext, request: CreateCoop) -> C
     context.create_coop(tx, request.name, preset)
     membership = context.require_membership()
     tx.post_commit.roster_changed = True
-    return CreatedCoop(membership.roster.name, membership.coop_id.hex(), context.member_id.hex())
+    return rpc_schemas.CreatedCoop(membership.roster.name, membership.coop_id.hex(), context.member_id.hex())
 
 
-def create_invitation(tx: Transaction, context: NodeContext, request: CreateInvitation) -> CreatedInvitation:
+def create_invitation(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.CreateInvitation
+) -> rpc_schemas.CreatedInvitation:
     """Create an invitation."""
     if not 1 <= request.days <= MAX_INVITATION_DAYS:
         raise InvalidInputError("An invitation must be valid for 1 to {limit} days.", limit=MAX_INVITATION_DAYS)
@@ -58,16 +46,18 @@ def create_invitation(tx: Transaction, context: NodeContext, request: CreateInvi
         raise InvalidInputError("An invitation must allow 1 to 100 uses.")
     urls = request.endpoints or get_own_endpoints(context)
     text = context.create_invitation(tx, request.uses, request.days, urls)
-    admission = parameters.get_choice_parameter(context.require_membership().roster.policy, "admission")
-    return CreatedInvitation(text, request.uses, request.days, urls, admission, _check_urls(urls))
+    admission = parameters.get_choice_parameter(context.require_roster().policy, "admission")
+    return rpc_schemas.CreatedInvitation(text, request.uses, request.days, urls, admission, _check_urls(urls))
 
 
-def list_invitations(tx: Transaction, context: NodeContext, request: ListInvitations) -> InvitationList:
+def list_invitations(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.ListInvitations
+) -> rpc_schemas.InvitationList:
     """Return this member's invitations that are neither expired nor used up."""
     membership = context.require_membership()
     urls = tuple(get_own_endpoints(context) if request.endpoints is None else request.endpoints)
     invitations = [
-        OpenInvitation(
+        rpc_schemas.OpenInvitation(
             id=_get_invitation_id(statement),
             invitation=format_invitation(InvitationCode(membership.coop_id, statement, urls)),
             created_at_ms=statement.revision // 1_000,
@@ -78,24 +68,23 @@ def list_invitations(tx: Transaction, context: NodeContext, request: ListInvitat
         )
         for statement in _load_own_invitations(tx, context)
     ]
-    return InvitationList(sorted(invitations, key=lambda entry: (entry.is_revoked, -entry.created_at_ms)))
+    return rpc_schemas.InvitationList(sorted(invitations, key=lambda entry: (entry.is_revoked, -entry.created_at_ms)))
 
 
-def revoke_invitation(tx: Transaction, context: NodeContext, request: RevokeInvitation) -> RevokedInvitation:
+def revoke_invitation(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.RevokeInvitation
+) -> rpc_schemas.RevokedInvitation:
     """Replace an invitation with its revocation (protocol/spec/identity.md section 3.1). Raises NotFoundError."""
     for statement in _load_own_invitations(tx, context):
         if _get_invitation_id(statement) == request.id:
             context.sign_statement(tx, statements.INVITATION, {**statement.fields, "revoked": True})
-            return RevokedInvitation(request.id)
+            return rpc_schemas.RevokedInvitation(request.id)
     raise NotFoundError(Message("There is no such invitation. It may have expired or been used up."))
 
 
 def _load_own_invitations(tx: Transaction, context: NodeContext) -> list[statements.SignedStatement]:
-    items, now_ms = tx.gossip_items.list_by_topic(statements.INVITATION.encode()), context.env.now_ms()
-    invitations = (statements.decode_statement(item.data) for item in items)
-    return [
-        entry for entry in invitations if entry.member_id == context.member_id and entry.fields["until_ms"] >= now_ms
-    ]
+    invitations, now_ms = tx.gossip_items.list_statements(statements.INVITATION.encode()), context.env.now_ms()
+    return [item for item in invitations if item.member_id == context.member_id and item.fields["until_ms"] >= now_ms]
 
 
 def _get_invitation_id(statement: statements.SignedStatement) -> str:
@@ -115,14 +104,14 @@ def _check_urls(urls: list[str]) -> Message | None:
     )
 
 
-async def join_coop(context: NodeContext, request: JoinCoop) -> JoinResult:
+async def join_coop(context: NodeContext, request: rpc_schemas.JoinCoop) -> rpc_schemas.JoinResult:
     """Apply for membership in a co-op.
 
     Cannot run in one transaction, because it alternates database writes with network requests.
     """
     await join.join_coop(context, request.invitation, associate=request.associate)
     membership = context.require_membership()
-    return JoinResult(
+    return rpc_schemas.JoinResult(
         coop=membership.roster.name,
         coop_id=membership.coop_id.hex(),
         member_count=len(membership.roster.members),
@@ -132,10 +121,10 @@ async def join_coop(context: NodeContext, request: JoinCoop) -> JoinResult:
     )
 
 
-def get_coop(tx: Transaction, context: NodeContext, request: GetCoop) -> CoopView:
+def get_coop(tx: Transaction, context: NodeContext, request: rpc_schemas.GetCoop) -> rpc_schemas.CoopView:
     """Return the co-op's identity, policy and members."""
     membership = context.require_membership()
-    return CoopView(
+    return rpc_schemas.CoopView(
         coop=membership.roster.name,
         coop_id=membership.coop_id.hex(),
         block=membership.roster.slot,
@@ -164,9 +153,9 @@ def get_own_endpoints(context: NodeContext) -> list[str]:
 
 
 OPERATIONS = (
-    mutation(CreateCoop, create_coop),
-    mutation(CreateInvitation, create_invitation),
-    query(ListInvitations, list_invitations),
-    mutation(RevokeInvitation, revoke_invitation),
-    query(GetCoop, get_coop),
+    mutation(rpc_schemas.CreateCoop, create_coop),
+    mutation(rpc_schemas.CreateInvitation, create_invitation),
+    query(rpc_schemas.ListInvitations, list_invitations),
+    mutation(rpc_schemas.RevokeInvitation, revoke_invitation),
+    query(rpc_schemas.GetCoop, get_coop),
 )

@@ -19,12 +19,9 @@ from coopnode.storage import Transaction
 
 def rotate_keys(tx: Transaction, context: NodeContext, request: rpc_schemas.RotateKey) -> rpc_schemas.RotatedKey:
     """Rotate the signing key. With the recovery key, also replace the rotation and recovery keys."""
-    passphrase = request.passphrase
     seed = None if request.recovery_key is None else keystore.parse_recovery_key(request.recovery_key)
     next_seed = None if seed is None else context.env.random_bytes(32)
-    is_encrypted = keystore.is_encrypted(context.data_dir.keys)
-    if is_encrypted:
-        keystore.load_keys(context.data_dir.keys, passphrase)  # rejects a wrong passphrase before anything changes
+    passphrase = _check_passphrase(context, request.passphrase)
     if context.membership is not None and context.publisher.is_awaiting_key_vote(context.membership):
         raise NodeError("The members have not approved your new key yet, so it cannot be rotated.")
     known = _get_replicated_identity(context) or context.keys.identity
@@ -42,7 +39,7 @@ def rotate_keys(tx: Transaction, context: NodeContext, request: rpc_schemas.Rota
         for stolen_key in tx.relay.list_keys():  # senders encrypt their messages again
             tx.relay.delete_key(stolen_key.key_id)
     # Save the key file first: losing a key after announcing it would lock the member out.
-    keystore.save_keys(context.data_dir.keys, new_keys, passphrase if is_encrypted else None, context.env.random_bytes)
+    keystore.save_keys(context.data_dir.keys, new_keys, passphrase, context.env.random_bytes)
     context.rotate_key(tx, new_keys)
     current = new_keys.identity.current
     recovery_key = None if next_seed is None else keystore.format_recovery_key(next_seed)
@@ -79,6 +76,14 @@ def get_recovery_sheet(
     )
 
 
+def _check_passphrase(context: NodeContext, passphrase: str | None) -> str | None:
+    """Return the key file's passphrase, or None if it has none. Rejects a wrong one before anything changes."""
+    if not keystore.is_encrypted(context.data_dir.keys):
+        return None
+    keystore.load_keys(context.data_dir.keys, passphrase)
+    return passphrase
+
+
 def _next_key_epoch(epoch: int) -> int:
     """Return the first epoch (major version number) of the next signing key.
 
@@ -108,7 +113,7 @@ def get_key(tx: Transaction, context: NodeContext, request: rpc_schemas.GetKey) 
     identity, current = _get_replicated_identity(context), context.keys.identity.current
     state: rpc_schemas.KeyState = "valid"
     claim = own_statement = None
-    if identity is not None and context.require_membership().roster.members.get(context.member_id) is not None:
+    if identity is not None and context.require_roster().members.get(context.member_id) is not None:
         own_statement = _find_successor_statement(context)
         if context.publisher.is_awaiting_key_vote(context.require_membership()):
             state = "pending" if own_statement is not None else "replaced"
@@ -134,7 +139,7 @@ def _get_replicated_identity(context: NodeContext) -> MemberIdentity | None:
 
 def _find_successor_statement(context: NodeContext) -> IdentityStatement | None:
     """Return our first key change that the co-op has not recorded yet, so that a vote can approve it."""
-    recorded = context.require_membership().roster.members[context.member_id].identity_id
+    recorded = context.require_roster().members[context.member_id].identity_id
     statements = (identity.decode_identity_statement(encoded) for encoded in context.keys.identity_log)
     return next((statement for statement in statements if statement.prev == recorded), None)
 
@@ -150,21 +155,14 @@ def recover_keys(
     """
     membership = context.require_membership()
     members = membership.roster.members
-    member_id = catalog_member_names.resolve_member(
-        request.member,
-        [(candidate, member_names.get(candidate, candidate.hex())) for candidate in members],
-        "coopnode coop roster",
-    )
+    candidates = [(candidate, member_names.get(candidate, candidate.hex())) for candidate in members]
+    member_id = catalog_member_names.resolve_member(request.member, candidates, "coopnode coop roster")
     entry, identity = members[member_id], membership.get_identity(member_id)
     name = member_names.get(member_id, member_id.hex())
     if not entry.is_current:
         raise NotFoundError("{name} is no longer a member of the co-op. Join as a new member.", name=name)
     assert identity is not None, "the chain includes the identity of every member on the roster"
-    if keystore.is_encrypted(context.data_dir.keys):
-        passphrase = request.passphrase
-        keystore.load_keys(context.data_dir.keys, passphrase)
-    else:
-        passphrase = None
+    passphrase = _check_passphrase(context, request.passphrase)
     if request.recovery_key is None:
         epoch = (identity.current.era + 1) * EPOCHS_PER_ERA
         keys, recovery_seed = keystore.generate_claim_keys(
@@ -172,13 +170,8 @@ def recover_keys(
         )
     else:
         recovery_seed = context.env.random_bytes(32)
-        keys = keystore.recover_keys(
-            keystore.MemberKeys(b"", b"", ()),
-            identity,
-            context.env.random_bytes,
-            keystore.parse_recovery_key(request.recovery_key),
-            recovery_seed,
-        )
+        lost_keys, seed = keystore.MemberKeys(b"", b"", ()), keystore.parse_recovery_key(request.recovery_key)
+        keys = keystore.recover_keys(lost_keys, identity, context.env.random_bytes, seed, recovery_seed)
     context.consensus.suspend_voting(tx)  # the lost node may have signed blocks that are unknown here
     keystore.save_keys(context.data_dir.keys, keys, passphrase, context.env.random_bytes)
     return rpc_schemas.RecoveredIdentity(

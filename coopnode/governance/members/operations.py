@@ -51,29 +51,24 @@ def get_tellers(tx: Transaction, context: NodeContext, request: GetTellers) -> T
 
 def list_applications(tx: Transaction, context: NodeContext, request: ListApplications) -> ApplicationList:
     """Return the pending membership applications and their unmet criteria."""
-    state = context.require_membership().roster
+    state = context.require_roster()
     names = context.get_trading_names(tx)
     now_ms = context.env.now_ms()
+    criteria = parameters.get_criteria(state.policy) if parameters.get_int_parameter(state.policy, "attesters") else {}
     applications = []
     for application in proposal_builder.get_pending_applications(tx):
-        invitation = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, application.fields["invitation"])
+        member_id, fields = application.member_id, application.fields
+        invitation = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, fields["invitation"])
         inviter = None if invitation is None else statements.decode_statement(invitation).member_id
-        criteria = (
-            parameters.get_criteria(state.policy) if parameters.get_int_parameter(state.policy, "attesters") else {}
-        )
         applications.append(
             MembershipApplication(
-                member=application.member_id.hex(),
-                name=clean_name(application.fields["name"]),
-                similar_names=list(
-                    map(names.get_name, names.find_similar(application.fields["name"], application.member_id))
-                ),
+                member=member_id.hex(),
+                name=clean_name(fields["name"]),
+                similar_names=list(map(names.get_name, names.find_similar(fields["name"], member_id))),
                 updated_at_ms=application.revision // 1_000,
-                is_associate=bool(application.fields.get("associate")),
+                is_associate=bool(fields.get("associate")),
                 invited_by=None if inviter is None else names.get_name(inviter),
-                unmet_criteria=[
-                    name for name in criteria if not state.meets_criterion(application.member_id, name, now_ms)
-                ],
+                unmet_criteria=[name for name in criteria if not state.meets_criterion(member_id, name, now_ms)],
             )
         )
     return ApplicationList(parameters.get_choice_parameter(state.policy, "admission"), applications)
@@ -81,7 +76,7 @@ def list_applications(tx: Transaction, context: NodeContext, request: ListApplic
 
 def attest_member(tx: Transaction, context: NodeContext, request: AttestMember) -> AttestationView:
     """Attest that a member or applicant meets a membership criterion. An `until_ms` of 0 revokes that."""
-    criteria, criterion = parameters.get_criteria(context.require_membership().roster.policy), request.criterion
+    criteria, criterion = parameters.get_criteria(context.require_roster().policy), request.criterion
     if criterion not in criteria:
         raise InvalidInputError(
             "Unknown criterion '{criterion}'. Adopted criteria: {criteria}.",
@@ -104,36 +99,54 @@ def check_name(tx: Transaction, context: NodeContext, request: CheckName) -> Ava
     return AvailableName(request.name)
 
 
-def leave_coop(tx: Transaction, context: NodeContext, request: LeaveCoop) -> MembershipChange:
-    """Leave the co-op."""
-    name = context.require_membership().roster.name
-    governance_service.leave_coop(tx, context, request.reason)
+def _apply_change(tx: Transaction, context: NodeContext) -> MembershipChange:
     context.process_pending(tx)
-    return MembershipChange(name)
+    return MembershipChange(context.require_roster().name)
+
+
+def leave_coop(tx: Transaction, context: NodeContext, request: LeaveCoop) -> MembershipChange:
+    """Give notice to leave the co-op."""
+    roster = context.require_roster()
+    if roster.active == (context.member_id,):
+        raise NodeError(
+            Message("You are the only active member, so nobody could record your departure. Stop the node instead.")
+        )
+    context.sign_statement(tx, statements.LEAVE, {"slot": roster.slot, "reason": request.reason})
+    return _apply_change(tx, context)
 
 
 def reactivate_membership(tx: Transaction, context: NodeContext, request: ReactivateMembership) -> MembershipChange:
-    """Restore the voting rights of this member, which is dormant after a period of inactivity."""
-    governance_service.reactivate_membership(tx, context)
-    context.process_pending(tx)
-    return MembershipChange(context.require_membership().roster.name)
+    """Restore the voting rights of this member, dormant after a period of inactivity, or cancel its notice to leave."""
+    roster = context.require_roster()
+    entry = roster.members.get(context.member_id)
+    if entry is None or not roster.can_reactivate(entry):
+        raise NodeError(Message("This member is not dormant and does not need reactivating."))
+    context.sign_statement(tx, statements.REACTIVATE, {"slot": roster.slot})
+    return _apply_change(tx, context)
 
 
 def call_to_reconvene(tx: Transaction, context: NodeContext, request: CallToReconvene) -> MembershipChange:
     """Sign a call to replace unresponsive tellers; it takes effect once enough members have signed one."""
-    governance_service.call_to_reconvene(tx, context)
-    context.process_pending(tx)
-    return MembershipChange(context.require_membership().roster.name)
+    if context.member_id not in context.require_roster().members.teller_candidates:
+        raise NodeError(
+            Message(
+                "You cannot call to reconvene: only voting members whose node was running before the stall can. "
+                "Keep your node running; it rejoins once the others have reconvened."
+            )
+        )
+    if not context.consensus.has_standing_call(tx):  # A new call would restart the waiting period.
+        fields = {"parent": context.consensus.get_tip_block_id(tx), "updated_at_ms": context.env.now_ms(), "group": b""}
+        context.sign_statement(tx, statements.RECONVENE, fields)
+    return _apply_change(tx, context)
 
 
 def support_member(tx: Transaction, context: NodeContext, request: SupportMember) -> MembershipChange:
     """Support a newcomer on probation. Raises NodeError."""
     newcomer_id = _find_newcomer(tx, context, request.member)
-    if context.require_membership().roster.probations[newcomer_id].supporter_id == context.member_id:
+    if context.require_roster().probations[newcomer_id].supporter_id == context.member_id:
         raise InvalidInputError("You already count as a supporter. They need the support of someone else.")
     context.sign_statement(tx, statements.SUPPORT, {"newcomer": newcomer_id})
-    context.process_pending(tx)
-    return MembershipChange(context.require_membership().roster.name)
+    return _apply_change(tx, context)
 
 
 def object_to_member(tx: Transaction, context: NodeContext, request: ObjectToMember) -> MembershipChange:
@@ -142,14 +155,13 @@ def object_to_member(tx: Transaction, context: NodeContext, request: ObjectToMem
     title = _("Should {name} get a vote?", name=context.get_trading_names(tx).get_name(member_id))
     draft = governance_service.ProposalDraft(title, effect={"kind": "grant_vote", "member": member_id})
     governance_service.submit_proposal(tx, context, draft)
-    context.process_pending(tx)
-    return MembershipChange(context.require_membership().roster.name)
+    return _apply_change(tx, context)
 
 
 def _find_newcomer(tx: Transaction, context: NodeContext, text: str) -> bytes:
     governance_service.require_voting_rights(context)
     member_id = proposal_builder.resolve_member(tx, context, text)
-    if member_id not in context.require_membership().roster.probations:
+    if member_id not in context.require_roster().probations:
         raise InvalidInputError(
             "The vote of '{name}' does not depend on support. See `coopnode coop roster`.", name=text
         )
@@ -162,7 +174,7 @@ def rewind_chain(tx: Transaction, context: NodeContext, request: RewindChain) ->
     if clocks.is_outvoted:
         raise NodeError("This computer's clock differs from the other members'. Correct the wrong clocks first.")
     is_confirmed = clocks.has_peers and context.consensus.heartbeats.is_node_running
-    if len(context.require_membership().roster.tellers) > 1 and not is_confirmed:
+    if len(context.require_roster().tellers) > 1 and not is_confirmed:
         raise NodeError("Another member's node must be connected, to confirm that this computer's clock is right.")
     if context.require_membership().genesis.time_ms > now_ms + MAX_BLOCK_AGE_MS:
         raise NodeError(
@@ -172,17 +184,16 @@ def rewind_chain(tx: Transaction, context: NodeContext, request: RewindChain) ->
     if not block_dates.discard_future(tx, now_ms):
         raise NodeError("No minutes on this node are dated more than a day ahead. Nothing was changed.")
     context.reload(tx)
-    tx.blocks.delete_terms_after(context.require_membership().roster.teller_epoch)
+    tx.blocks.delete_terms_after(context.require_roster().teller_epoch)
     context.consensus.reset_cache()
     tx.post_commit.roster_changed = True
-    context.process_pending(tx)
-    return MembershipChange(context.require_membership().roster.name)
+    return _apply_change(tx, context)
 
 
 def accept_reconvening(tx: Transaction, context: NodeContext, request: AcceptReconvening) -> MembershipChange:
     """Consent to a reconvening with doubtful dates. Raises NodeError if there is none."""
-    block_dates.accept_reconvening(tx, context.require_membership().roster)
-    return MembershipChange(context.require_membership().roster.name)
+    block_dates.accept_reconvening(tx, context.require_roster())
+    return MembershipChange(context.require_roster().name)
 
 
 OPERATIONS = (

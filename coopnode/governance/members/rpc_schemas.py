@@ -132,9 +132,6 @@ class GetCoop(RpcRequest[CoopView], tag="coop.show"):
     permission = Permission.GOVERNANCE_READ
 
 
-# Publishing safeguards
-
-
 # Membership
 
 

@@ -63,11 +63,8 @@ def describe_statement(statement: SignedStatement, poll: PollState | None, curre
     if statement.kind == statements.RESIGNATION:
         return make_phrase("{member} resigns from office: {name}.", member=member, name=fields["office"])
     if statement.kind == statements.VERSION:
-        return make_phrase(
-            "The node of {member} supports rules version {version}.",
-            member=statement.member_id,
-            version=statement.fields["rules"],
-        )
+        version = fields["rules"]
+        return make_phrase("The node of {member} supports rules version {version}.", member=member, version=version)
     if statement.kind == statements.SUPPORT:
         return make_phrase("{member} supports giving {other} a vote.", member=member, other=fields["newcomer"])
     if poll is None:

@@ -10,7 +10,7 @@ from coopnode.common.i18n import _, format_datetime
 from coopnode.core.context import NodeContext
 from coopnode.governance.procedure import history
 from coopnode.governance.procedure.rpc_schemas import ProxyGrant, ProxyOverview
-from coopnode.governance.procedure.schemas import (
+from coopnode.governance.rpc_schemas import (
     AdoptedAmendment,
     CandidateStatus,
     ElectionCandidate,
@@ -38,7 +38,7 @@ def serialize_procedure(
 ) -> ProposalProcedure:
     """Return a proposal's amendments, candidates and recusal, and what this member can do."""
     poll_id, member_id = proposal.statement_id, context.member_id
-    stage, poll = governance.get_state(poll_id), context.require_membership().roster.polls.get(poll_id)
+    stage, poll = governance.get_state(poll_id), context.require_roster().polls.get(poll_id)
     if poll is None and poll_id in governance.chain.last_tallies:
         poll = governance.chain.last_tallies[poll_id][1].poll
     # A secret poll can still be waiting for its key after the notice period.
@@ -127,7 +127,7 @@ def _iter_adopted_amendments(governance: GovernanceView, poll_id: bytes) -> Iter
 
 def serialize_proxies(tx: Transaction, context: NodeContext) -> ProxyOverview:
     """Return the proxies that this member has given or holds."""
-    state, member_id = context.require_membership().roster, context.member_id
+    state, member_id = context.require_roster(), context.member_id
     get_name, now_ms = GovernanceView(tx, context).get_member_name, context.env.now_ms()
     given, held, lines = None, [], []
     for giver_id, holder_id in proxies.get_valid_proxies(state).items():
