@@ -43,10 +43,8 @@ def verify_registration(
     from webauthn.helpers import parse_client_data_json, parse_registration_credential_json
 
     try:
-        credential, hostname = (
-            parse_registration_credential_json(response[:MAX_RESPONSE_CHARS]),
-            urlsplit(origin).hostname or "",
-        )
+        credential = parse_registration_credential_json(response[:MAX_RESPONSE_CHARS])
+        hostname = urlsplit(origin).hostname or ""
         challenge = parse_client_data_json(credential.response.client_data_json).challenge
         issued_ms = _check_challenge(context, purpose, challenge)
         verified = webauthn.verify_registration_response(

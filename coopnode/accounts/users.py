@@ -6,16 +6,7 @@ import re
 
 from msgspec.structs import replace
 
-from coopnode.accounts.rpc_schemas import (
-    AddUser,
-    ListUsers,
-    RemoveUser,
-    ResetUser,
-    SetSecondFactorPolicy,
-    SetUser,
-    UserList,
-    UserView,
-)
+from coopnode.accounts import rpc_schemas
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.common.permissions import Role
 from coopnode.common.unicode import normalize_unicode
@@ -93,9 +84,9 @@ def _is_password_insufficient(tx: Transaction, user: UserRow) -> bool:
     return not user.totp_secret and bool(tx.meta.get_int(SECOND_FACTOR_META_KEY))
 
 
-def build_user_view(tx: Transaction, user: UserRow) -> UserView:
+def build_user_view(tx: Transaction, user: UserRow) -> rpc_schemas.UserView:
     """Describe a user without their secrets."""
-    return UserView(
+    return rpc_schemas.UserView(
         user.username,
         Role(user.role),
         user.can_vote,
@@ -113,20 +104,22 @@ def _create_user(tx: Transaction, username: str, role: Role, *, can_vote: bool) 
     return tx.users.add(user_id, username, role.value, can_vote=can_vote)
 
 
-def _list_users(tx: Transaction, _context: NodeContext, _request: ListUsers) -> UserList:
+def _list_users(tx: Transaction, _context: NodeContext, _request: rpc_schemas.ListUsers) -> rpc_schemas.UserList:
     views = [build_user_view(tx, user) for user in tx.users.list_all()]
-    return UserList(views, bool(tx.meta.get_int(SECOND_FACTOR_META_KEY)))
+    return rpc_schemas.UserList(views, bool(tx.meta.get_int(SECOND_FACTOR_META_KEY)))
 
 
-def _set_second_factor_policy(tx: Transaction, context: NodeContext, request: SetSecondFactorPolicy) -> UserList:
+def _set_second_factor_policy(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.SetSecondFactorPolicy
+) -> rpc_schemas.UserList:
     tx.meta.set_int(SECOND_FACTOR_META_KEY, int(request.is_required))
     for user in tx.users.list_all():
         if user.password_hash and must_use_passkey(tx, user):  # a session may have begun with the password alone
             tx.sessions.delete_for_user(user.user_id)
-    return _list_users(tx, context, ListUsers())
+    return _list_users(tx, context, rpc_schemas.ListUsers())
 
 
-def _add_user(tx: Transaction, _context: NodeContext, request: AddUser) -> UserView:
+def _add_user(tx: Transaction, _context: NodeContext, request: rpc_schemas.AddUser) -> rpc_schemas.UserView:
     username = parse_username(request.username)
     if request.role is not Role.OWNER:
         ensure_owner(tx)
@@ -135,7 +128,7 @@ def _add_user(tx: Transaction, _context: NodeContext, request: AddUser) -> UserV
     return build_user_view(tx, _create_user(tx, username, request.role, can_vote=request.can_vote))
 
 
-def _set_user(tx: Transaction, _context: NodeContext, request: SetUser) -> UserView:
+def _set_user(tx: Transaction, _context: NodeContext, request: rpc_schemas.SetUser) -> rpc_schemas.UserView:
     user = require_user(tx, request.username)
     changed = replace(
         user,
@@ -151,7 +144,7 @@ def _set_user(tx: Transaction, _context: NodeContext, request: SetUser) -> UserV
     return build_user_view(tx, changed)
 
 
-def _remove_user(tx: Transaction, _context: NodeContext, request: RemoveUser) -> UserView:
+def _remove_user(tx: Transaction, _context: NodeContext, request: rpc_schemas.RemoveUser) -> rpc_schemas.UserView:
     user = require_user(tx, request.username)
     _require_other_owner(tx, user)
     view = build_user_view(tx, user)
@@ -160,7 +153,7 @@ def _remove_user(tx: Transaction, _context: NodeContext, request: RemoveUser) ->
     return view
 
 
-def _reset_user(tx: Transaction, _context: NodeContext, request: ResetUser) -> UserView:
+def _reset_user(tx: Transaction, _context: NodeContext, request: rpc_schemas.ResetUser) -> rpc_schemas.UserView:
     user = replace(require_user(tx, request.username), password_hash="", totp_secret=b"", recovery_codes="")
     tx.users.update(user)
     for passkey in tx.users.list_passkeys(user.user_id):
@@ -181,10 +174,10 @@ def _require_other_owner(tx: Transaction, user: UserRow) -> None:
 
 
 OPERATIONS = (
-    query(ListUsers, _list_users),
-    mutation(AddUser, _add_user),
-    mutation(SetUser, _set_user),
-    mutation(RemoveUser, _remove_user),
-    mutation(ResetUser, _reset_user),
-    mutation(SetSecondFactorPolicy, _set_second_factor_policy),
+    query(rpc_schemas.ListUsers, _list_users),
+    mutation(rpc_schemas.AddUser, _add_user),
+    mutation(rpc_schemas.SetUser, _set_user),
+    mutation(rpc_schemas.RemoveUser, _remove_user),
+    mutation(rpc_schemas.ResetUser, _reset_user),
+    mutation(rpc_schemas.SetSecondFactorPolicy, _set_second_factor_policy),
 )

@@ -84,7 +84,7 @@ def _publish(tx: Transaction, context: NodeContext, record: HidingRecord) -> rpc
 
 def propose_hold(tx: Transaction, context: NodeContext, request: rpc_schemas.ProposeHold) -> ProposalView:
     """Submit a hold. An interim hold applies with the next block. Raises NodeError."""
-    reason, roster = reports.parse_text(request.reason, "reason", is_required=True), context.require_membership().roster
+    reason, roster = reports.parse_text(request.reason, "reason", is_required=True), context.require_roster()
     target = _resolve_target(tx, context, resolve_member(tx, context, request.member), request.sku)
     if request.is_interim and not holds.is_steward(roster, context.member_id):
         raise NodeError("Only an elected steward can place a hold before the vote. You can propose one instead.")
@@ -146,15 +146,12 @@ def get_moderation_log(
     tx: Transaction, context: NodeContext, _request: rpc_schemas.GetModerationLog
 ) -> rpc_schemas.ModerationLog:
     """Return the holds in force and the decisions of all current members."""
-    catalog, roster = CatalogReader(tx, context), context.require_membership().roster
+    catalog, roster = CatalogReader(tx, context), context.require_roster()
+    in_force = sorted(visibility.get_holds_in_force(context).items())
+    hidden = (_serialize_record(catalog, *entry) for entry in _iter_records(tx, context))
     return rpc_schemas.ModerationLog(
-        holds=[
-            _serialize_hold(tx, catalog, poll_id, hold)
-            for poll_id, hold in sorted(visibility.get_holds_in_force(context).items())
-        ],
-        hidden=sorted(
-            (_serialize_record(catalog, *entry) for entry in _iter_records(tx, context)), key=lambda view: -view.at_ms
-        ),
+        holds=[_serialize_hold(tx, catalog, poll_id, hold) for poll_id, hold in in_force],
+        hidden=sorted(hidden, key=lambda view: -view.at_ms),
         is_steward=holds.is_steward(roster, context.member_id),
     )
 
@@ -180,7 +177,7 @@ def get_tasks(tx: Transaction, context: NodeContext) -> ModerationTasks:
 
 def _iter_records(tx: Transaction, context: NodeContext) -> Iterator[tuple[bytes, HidingRecord]]:
     """Yield (operator's member ID, decision)."""
-    roster = context.require_membership().roster
+    roster = context.require_roster()
     for record in visibility.list_own_hiding_records(tx, context):
         yield context.member_id, record
     for site_id in tx.catalogs.get_collection_roots(HIDDEN):

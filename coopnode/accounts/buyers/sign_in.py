@@ -65,10 +65,9 @@ def request_link(tx: Transaction, context: NodeContext, email: str, language: st
     else:
         is_allowed = len(tx.buyer_users.list_links(address, now_ms - LINK_TTL_MS)) < MAX_VALID_LINKS
     # A refused request is stored too. Otherwise the site's hourly quota would reveal which limit applied.
-    address, next_path = (
-        (address, next_path if len(next_path) <= MAX_NEXT_PATH_CHARS else "") if is_allowed else ("", "")
-    )
-    tx.buyer_users.add_link(SignInLinkRow(link_id, address, language, next_path, now_ms))
+    if not is_allowed or len(next_path) > MAX_NEXT_PATH_CHARS:
+        next_path = ""
+    tx.buyer_users.add_link(SignInLinkRow(link_id, address if is_allowed else "", language, next_path, now_ms))
     tx.jobs.add(JobRow(emails.SIGN_IN_EMAIL_JOB, link_id.hex(), now_ms))
 
 
