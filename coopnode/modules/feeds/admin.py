@@ -57,11 +57,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Add an inventory feed and start its first run."""
         name, source, kind, missing_policy, secret = (form.get(field, "").strip() for field in (*_FIELDS, "secret"))
         # The browser may be remote, so it must not gain access to this machine's files or local network.
-        await admin.execute(
-            request,
-            AddFeed(name, source, kind, missing_policy=missing_policy, secret=secret, allow_private=False),
-            node.transact,
-        )
+        operation = AddFeed(name, source, kind, missing_policy=missing_policy, secret=secret, allow_private=False)
+        await admin.execute(request, operation, node.transact)
         get_scheduler(node).wake(name, FeedTrigger.MANUAL)
         return see_other(f"{FEEDS_PATH}/{name}", done=_FEED_STARTED)
 

@@ -80,11 +80,7 @@ def plan_feed_run(
     """Compare a feed's staged records with the published catalog and run the safety checks. Writes nothing."""
     report = source.report
     is_incremental = source.shop_sync is not None and source.shop_sync.is_incremental
-    removed = (
-        []
-        if feed.missing_policy is MissingProductPolicy.KEEP
-        else _find_removed(tx, context.import_draft, feed, source)
-    )
+    removed = _find_removed(tx, context.import_draft, feed, source)
     removed_listings = [key for collection, key in removed if collection == LISTING]
     removed_skus = set(removed_listings)
     removed_locations = [
@@ -168,11 +164,8 @@ async def apply_feed_plan(
     def preview(tx: Transaction) -> tuple[str, dict[str, list[bytes]], list[str]]:
         deduction.adjust_draft(tx, context.import_draft)  # A sale may have made an outdated quantity seem unchanged.
         plan_id, keys = _preview_draft(tx, context, feed, source, plan)
-        return (
-            plan_id,
-            keys,
-            list(dict.fromkeys(chain(map(bytes.decode, keys[LISTING]), remote_ids)) if remote_ids else ()),
-        )
+        skus = dict.fromkeys(chain(map(bytes.decode, keys[LISTING]), remote_ids)) if remote_ids else ()
+        return plan_id, keys, list(skus)
 
     plan_id, unclaimed, skus = await host.read(preview)
     while not await run_step(lambda tx: import_operations.prepare_import(tx, context, PrepareImport(plan_id)).is_ready):
@@ -219,28 +212,19 @@ def _join(first: Message, second: Message) -> Message:
 
 def _find_removed(tx: Transaction, draft: ImportDraft, feed: FeedConfig, source: FetchResult) -> RemovedKeys:
     """Return the keys of previously imported records that are definitely no longer in the feed's source."""
-    shop = source.shop_sync
-    if shop is None:
-        is_kept = source.report.invalid or (
-            feed.missing_policy is MissingProductPolicy.REMOVE and _is_price_list(draft)
-        )
-        return [] if is_kept else tx.table(FeedTable).list_missing_from_draft(feed.name, draft)
-    if not shop.is_complete:
+    shop, table, policy = source.shop_sync, tx.table(FeedTable), feed.missing_policy
+    if policy is MissingProductPolicy.KEEP or (shop is not None and not shop.is_complete):
         return []
-    # A product that cannot be parsed still exists.
-    protected_skus = (
-        tx.table(FeedTable).get_keys_for_products(feed.name, {get_product_id(remote_id) for remote_id in shop.errors})
-        if shop.errors
-        else set()
-    )
-    removed = [
-        owned
-        for owned in tx.table(FeedTable).list_missing_from_draft(feed.name, draft)
-        if _sku_from_key(owned[1]) not in protected_skus
-    ]
+    if shop is None:
+        is_kept = source.report.invalid or (policy is MissingProductPolicy.REMOVE and _is_price_list(draft))
+        return [] if is_kept else table.list_missing_from_draft(feed.name, draft)
+    removed = table.list_missing_from_draft(feed.name, draft)
+    if shop.errors:  # A product that cannot be parsed still exists.
+        protected_skus = table.get_keys_for_products(feed.name, set(map(get_product_id, shop.errors)))
+        removed = [entry for entry in removed if _sku_from_key(entry[1]) not in protected_skus]
     if not shop.is_incremental:
         return removed
-    synced_skus = tx.table(FeedTable).get_keys_for_products(feed.name, shop.product_ids)
+    synced_skus = table.get_keys_for_products(feed.name, shop.product_ids)
     return [entry for entry in removed if _sku_from_key(entry[1]) in synced_skus]
 
 
@@ -267,11 +251,8 @@ def _find_paused(
     if shop is None and (not source.report.invalid or feed.missing_policy is MissingProductPolicy.KEEP):
         return []
     # An unreadable row of a file has no reliable SKU, so it may be any of the missing products.
-    missing = {
-        key
-        for collection, key in tx.table(FeedTable).list_missing_from_draft(feed.name, context.import_draft)
-        if collection == LISTING
-    } - removed
+    absent = tx.table(FeedTable).list_missing_from_draft(feed.name, context.import_draft)
+    missing = {key for collection, key in absent if collection == LISTING} - removed
     if missing and shop is not None:
         missing &= tx.table(FeedTable).get_keys_for_products(feed.name, shop.product_ids)
     return sorted(load_own_records(tx, stream, LISTING, list(missing)))

@@ -67,10 +67,8 @@ def build_cursor(newest_s: int, count: int, response: FeedResponse, settings: ob
 
 def parse_timestamp_s(text: str | None) -> int:
     """Parse an ISO 8601 time (UTC by default) to Unix seconds, or 0 if missing or invalid."""
-    if not text:
-        return 0
     try:
-        parsed = datetime.fromisoformat(text)
+        parsed = datetime.fromisoformat(text or "")
     except ValueError:
         return 0
     return int((parsed if parsed.tzinfo else parsed.replace(tzinfo=UTC)).timestamp())

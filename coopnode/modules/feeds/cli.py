@@ -67,15 +67,10 @@ def add_feed(state: CliContext, name: str, source: str, *, kind: str, prompt_cre
     SOURCE is a file, directory, URL or web shop. Credentials are prompted for or read from COOPNODE_FEED_CREDENTIALS,
     and are stored encrypted.
     """
-    result = state.execute(
-        rpc_schemas.AddFeed(
-            name,
-            source if source.startswith(("http://", "https://")) else str(Path(source).absolute()),
-            kind=kind,
-            secret=_read_credentials(prompt=prompt_credentials or kind in _SHOP_KINDS),
-            **fields,
-        )
-    )
+    if not source.startswith(("http://", "https://")):
+        source = str(Path(source).absolute())
+    secret = _read_credentials(prompt=prompt_credentials or kind in _SHOP_KINDS)
+    result = state.execute(rpc_schemas.AddFeed(name, source, kind=kind, secret=secret, **fields))
     output.exit_if_json(result)
     output.print_line(f"Added feed {name} for {result.source}. Preview it with `coopnode feed run {name} --dry-run`.")
 

@@ -9,11 +9,12 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Generator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from email.utils import parsedate_to_datetime
 from http import HTTPStatus
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, TypeVar
 
 from msgspec import Struct
 
@@ -111,7 +112,10 @@ class ProductBatch:
 
 
 ConnectorStep: TypeAlias = FeedRequest | FeedDelay | ProductBatch
-ConnectorSteps: TypeAlias = Generator[ConnectorStep, FeedResponse | None, str]
+T = TypeVar("T")
+Steps: TypeAlias = Generator[ConnectorStep, FeedResponse | None, T]
+"""A part of a connector, whose result `yield from` returns."""
+ConnectorSteps: TypeAlias = Steps[str]
 
 
 def with_retries(steps: ConnectorSteps, now_ms: int = 0) -> ConnectorSteps:
@@ -158,12 +162,8 @@ def raise_for_status(response: FeedResponse) -> None:
 def _parse_retry_after_s(response: FeedResponse, now_ms: int) -> float:
     """Parse Retry-After as seconds or a date (RFC 9110, 10.2.3)."""
     value = response.headers.get("retry-after", "").strip()
-    if not value:
-        return 0
-    try:
+    with suppress(ValueError):
         return max(0.0, float(value))
-    except ValueError:
-        pass
     try:
         return max(0.0, parsedate_to_datetime(value).timestamp() - now_ms / 1000) if now_ms else 0
     except ValueError:

@@ -49,9 +49,8 @@ def decrypt_secrets(context: NodeContext, feed: FeedConfig, ciphertext: bytes | 
     if ciphertext is None:
         return FeedSecrets()
     try:
-        credentials, _, query = (
-            keystore.decrypt_secret(context.keys, ciphertext, _associated_data(feed)).decode().partition("\n")
-        )
+        text = keystore.decrypt_secret(context.keys, ciphertext, _associated_data(feed)).decode()
+        credentials, _, query = text.partition("\n")
         return FeedSecrets(credentials, query)
     except keystore.SecretDecryptionError as error:
         raise FeedSourceError(

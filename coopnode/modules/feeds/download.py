@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Container, Iterator, Mapping
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 import msgpack
@@ -19,7 +20,7 @@ from coopnode.common.i18n import Message
 from coopnode.inventory.importers.patches import EncodedRecord
 from coopnode.inventory.importers.pipeline import MAX_REPORTED_BAD_ROWS, ImportReport
 from coopnode.modules.feeds import connectors, file_source
-from coopnode.modules.feeds.connector_protocol import FullSyncRequiredError, ProductBatch, with_retries
+from coopnode.modules.feeds.connector_protocol import ConnectorSteps, FullSyncRequiredError, ProductBatch, with_retries
 from coopnode.modules.feeds.credentials import FeedSecrets, build_auth_headers
 from coopnode.modules.feeds.http_client import FeedHttpClient
 from coopnode.modules.feeds.models import LOCAL_KINDS, FeedConfig, FeedKind
@@ -92,12 +93,8 @@ async def fetch_source(
     `currency` is the default for shops that report none. Raises NodeError.
     """
     if config.kind in LOCAL_KINDS:
-        return FetchResult(
-            file_source.find_source_file(config),
-            config.format_name,
-            ImportReport(),
-            file_source.get_fingerprint(config),
-        )
+        file = file_source.find_source_file(config)
+        return FetchResult(file, config.format_name, ImportReport(), file_source.get_fingerprint(config))
     if config.kind is FeedKind.URL:
         file = directory / file_source.get_download_name(config.source)
         url = f"{config.source}?{secrets.query}" if secrets.query else config.source
@@ -106,21 +103,22 @@ async def fetch_source(
             with_retries(steps, now_ms), ignore_batch, allow_private=config.allow_private
         )
         return FetchResult(file, config.format_name, ImportReport(), new_checkpoint) if file.exists() else None
+    connect = partial(connectors.create_connector, config, secrets.credentials)
     checkpoint = msgspec.json.decode(last_checkpoint, type=FeedCheckpoint) if last_checkpoint else None
     if checkpoint is not None and now_ms - checkpoint.full_sync_ms < FULL_SYNC_INTERVAL_MS:
         with suppress(FullSyncRequiredError):
-            return await _sync_shop(client, config, secrets, checkpoint, directory, now_ms, currency)
-    return await _sync_shop(client, config, secrets, None, directory, now_ms, currency)
+            steps = connect().fetch_listings(currency, checkpoint.cursor)
+            return await _sync_shop(client, config, steps, checkpoint, directory, now_ms)
+    return await _sync_shop(client, config, connect().fetch_listings(currency), None, directory, now_ms)
 
 
 async def _sync_shop(
     client: FeedHttpClient,
     config: FeedConfig,
-    secrets: FeedSecrets,
+    steps: ConnectorSteps,
     checkpoint: FeedCheckpoint | None,
     directory: Path,
     now_ms: int,
-    currency: str,
 ) -> FetchResult:
     """Fetch a web shop's products, or only the changes since a checkpoint. Raises FullSyncRequiredError."""
     file, report = directory / "shop.records", ImportReport()
@@ -131,9 +129,6 @@ async def _sync_shop(
         client.check_file_size(file)
 
     file.write_bytes(b"")
-    steps = connectors.create_connector(config, secrets.credentials).fetch_listings(
-        currency, "" if checkpoint is None else checkpoint.cursor
-    )
     cursor = await client.run_connector(with_retries(steps, now_ms), save_batch, allow_private=config.allow_private)
     validator.finish()
     full_sync_ms = now_ms if checkpoint is None else checkpoint.full_sync_ms

@@ -24,20 +24,17 @@ def list_warnings(tx: Transaction) -> list[str]:
     """Return warnings about inventory feeds that need the operator's attention."""
     warnings = []
     for feed in tx.table(FeedTable).list_all():
+        cause = translate_message(feed.last_error or "")
         if feed.pending_confirmation is not None:
             text = _(
                 "Feed {name} is paused and needs confirmation: {reason} Check the source and, if it is correct, "
                 "run `coopnode feed accept {name}`.",
                 name=feed.name,
-                reason=translate_message(feed.last_error or ""),
+                reason=cause,
             )
+            warnings.append(text)
         elif feed.failures:
-            text = _(
-                "Feed {name} is failing: {reason}", name=feed.name, reason=translate_message(feed.last_error or "")
-            )
-        else:
-            continue
-        warnings.append(text)
+            warnings.append(_("Feed {name} is failing: {reason}", name=feed.name, reason=cause))
     for name, number, reason in tx.table(FeedSaleTable).list_failing_feeds(MAX_SILENT_SALE_ATTEMPTS):
         warnings.append(
             ngettext(

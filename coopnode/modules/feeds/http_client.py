@@ -17,6 +17,7 @@ import aiohttp
 from coopnode.common.environment import Environment
 from coopnode.modules.feeds.connector_protocol import (
     NO_RESPONSE,
+    ConnectorStep,
     ConnectorSteps,
     FeedDelay,
     FeedRequest,
@@ -86,11 +87,9 @@ class FeedHttpClient:
     async def send_request(self, request: FeedRequest, *, allow_private: bool = True) -> FeedResponse:
         """Send a request and follow redirects."""
         url, method = request.url, request.method
-        redirect_kinds = (
-            frozenset({AddressKind.PUBLIC, classify_url(_base_url(url))})
-            if allow_private
-            else frozenset({AddressKind.PUBLIC})
-        )
+        redirect_kinds = frozenset({AddressKind.PUBLIC})
+        if allow_private:
+            redirect_kinds |= {classify_url(_base_url(url))}
         for _ in range(MAX_REDIRECTS + 1):
             is_same_origin = _origin(url) == _origin(request.url)
             auth_headers = request.secrets if is_same_origin else {}
@@ -135,9 +134,7 @@ class FeedHttpClient:
         return self._sessions[kinds]
 
 
-def _advance_connector(
-    steps: ConnectorSteps, response: FeedResponse | None
-) -> FeedRequest | FeedDelay | ProductBatch | str:
+def _advance_connector(steps: ConnectorSteps, response: FeedResponse | None) -> ConnectorStep | str:
     """Return a connector's next step, or its result."""
     try:
         return steps.send(response)

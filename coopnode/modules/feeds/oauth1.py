@@ -20,10 +20,8 @@ def build_oauth_query(method: str, url: str, credentials: str, time_s: int, nonc
         "oauth_timestamp": str(time_s),
     }
     parts = urlsplit(url)
-    params = sorted(
-        (_percent_encode(name), _percent_encode(value))
-        for name, value in [*_parse_query(parts.query), *oauth_params.items()]
-    )
+    pairs = [*parse_qsl(parts.query, keep_blank_values=True), *oauth_params.items()]
+    params = sorted((_percent_encode(name), _percent_encode(value)) for name, value in pairs)
     port = "" if parts.port in (None, {"http": 80, "https": 443}.get(parts.scheme)) else f":{parts.port}"
     base_url = f"{parts.scheme}://{(parts.hostname or '').lower()}{port}{parts.path or '/'}"
     base_string = "&".join(
@@ -31,10 +29,6 @@ def build_oauth_query(method: str, url: str, credentials: str, time_s: int, nonc
     )
     signature = b64encode(hmac.digest(f"{_percent_encode(secret)}&".encode(), base_string.encode(), "sha256")).decode()
     return urlencode({**oauth_params, "oauth_signature": signature})
-
-
-def _parse_query(query: str) -> list[tuple[str, str]]:
-    return parse_qsl(query, keep_blank_values=True)
 
 
 def _percent_encode(text: str) -> str:

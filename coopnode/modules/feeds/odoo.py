@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Generator
 from decimal import Decimal, InvalidOperation
 from http import HTTPStatus
 from typing import Any, cast
@@ -33,13 +32,13 @@ from coopnode.inventory.importers.sizes import parse_size
 from coopnode.modules.feeds import checkpoints
 from coopnode.modules.feeds.checkpoints import SyncCursor
 from coopnode.modules.feeds.connector_protocol import (
-    ConnectorStep,
     ConnectorSteps,
     FeedRequest,
     FeedResponse,
     FeedSourceError,
     FullSyncRequiredError,
     ProductBatch,
+    Steps,
 )
 from coopnode.modules.feeds.models import FeedConfig
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -53,6 +52,8 @@ _PRODUCT_FIELDS = (
     *("taxes_id", "weight_uom_name", "product_template_attribute_value_ids"),
 )
 _FOR_SALE = (("sale_ok", "=", True), ("active", "=", True))
+_WITH_ARCHIVED = ("active", "in", [True, False])
+_Domain = list[tuple[str, str, Any]]
 _CHANGE_FIELDS = ("create_date", "write_date", "sale_ok", "active")
 _TRACKED_MODELS = ("product.product", "stock.quant", "stock.move")
 """Models whose `write_date` reflects a change to a product or its stock."""
@@ -82,11 +83,8 @@ class OdooConnector:
             raise FeedSourceError("The credentials lack permission. Grant them read access to products and stock.")
         field_names = [name for name in _PRODUCT_FIELDS if name in available_fields]
         if "taxes_id" in field_names:
-            taxes = yield from self._fetch_all(
-                "account.tax",
-                ["amount", "amount_type", "price_include"],
-                [("type_tax_use", "=", "sale"), ("active", "in", [True, False])],
-            )
+            domain: _Domain = [("type_tax_use", "=", "sale"), _WITH_ARCHIVED]
+            taxes = yield from self._fetch_all("account.tax", ["amount", "amount_type", "price_include"], domain)
             self._taxes = {record["id"]: record for record in taxes}
         current = yield from self._fetch_cursor(has_stock="free_qty" in available_fields)
         previous = checkpoints.parse_cursor(cursor)
@@ -97,9 +95,7 @@ class OdooConnector:
         elif not previous.is_unchanged(current):
             changed = yield from self._fetch_changed_ids(previous, current, has_stock="free_qty" in available_fields)
             if changed:
-                yield from self._fetch_products(
-                    field_names, default_currency, [("id", "in", changed), ("active", "in", [True, False])]
-                )
+                yield from self._fetch_products(field_names, default_currency, [("id", "in", changed), _WITH_ARCHIVED])
         return "" if current is None else current.to_text()
 
     def adjust_stock(self, remote_id: str, _location: str, change: int, idempotency_key: str) -> ConnectorSteps:
@@ -115,11 +111,8 @@ class OdooConnector:
         if not quants:
             return ""
         quantity = Decimal(str(quants[0]["quantity"]))
-        if (
-            yield from self._call(
-                "stock.move", "search_count", domain=[product_filter, ("inventory_name", "like", name)]
-            )
-        ):
+        move_filters = [product_filter, ("inventory_name", "like", name)]
+        if (yield from self._call("stock.move", "search_count", domain=move_filters)):
             return _format_decimal(quantity)  # already applied; the response was lost
         quantity += change
         yield from self._call(
@@ -133,44 +126,29 @@ class OdooConnector:
         )
         return _format_decimal(quantity)
 
-    def _fetch_cursor(self, *, has_stock: bool) -> Generator[ConnectorStep, FeedResponse | None, SyncCursor | None]:
+    def _fetch_cursor(self, *, has_stock: bool) -> Steps[SyncCursor | None]:
         """Return a sync cursor with the time of the latest product or stock change, or None if access is denied.
 
         Stock records are queried separately, because a stock change does not update the product's modification time.
         """
         newest_s, response = 0, FeedResponse(200)
+        latest: Json = {"domain": [], "order": "write_date desc", "limit": 1}
         for model in _TRACKED_MODELS if has_stock else _TRACKED_MODELS[:1]:
-            response = yield from self._request(
-                model, "search_read", domain=[], fields=["write_date"], order="write_date desc", limit=1, may_fail=True
-            )
+            response = yield from self._request(model, "search_read", fields=["write_date"], may_fail=True, **latest)
             if response.status != HTTPStatus.OK:
                 return None
-            newest_s = max(
-                [
-                    newest_s,
-                    *(checkpoints.parse_timestamp_s(record.get("write_date") or "") for record in response.json()),
-                ]
-            )
+            for record in response.json():
+                newest_s = max(newest_s, checkpoints.parse_timestamp_s(record.get("write_date")))
         last_option = yield from self._call(
-            _OPTION_MODEL,
-            "search_read",
-            domain=[],
-            fields=["write_date", "price_extra"],
-            order="write_date desc",
-            limit=1,
+            _OPTION_MODEL, "search_read", fields=["write_date", "price_extra"], **latest
         )
         count = yield from self._call("product.product", "search_count", domain=list(_FOR_SALE))
         return checkpoints.build_cursor(newest_s, int(count), response, (self._taxes, last_option))
 
-    def _fetch_changed_ids(
-        self, previous: SyncCursor, current: SyncCursor, *, has_stock: bool
-    ) -> Generator[ConnectorStep, FeedResponse | None, list[int]]:
+    def _fetch_changed_ids(self, previous: SyncCursor, current: SyncCursor, *, has_stock: bool) -> Steps[list[int]]:
         """Return the IDs of the products whose data or stock changed since `previous`."""
         changed_filter = ("write_date", ">", checkpoints.format_timestamp(previous.from_s, " "))
-        include_archived = ("active", "in", [True, False])
-        products: list[Json] = yield from self._fetch_all(
-            "product.product", [*_CHANGE_FIELDS], [changed_filter, include_archived]
-        )
+        products = yield from self._fetch_all("product.product", [*_CHANGE_FIELDS], [changed_filter, _WITH_ARCHIVED])
         product_ids = {int(record["id"]) for record in products}
         for model in _TRACKED_MODELS[1:] if has_stock else ():
             for record in (yield from self._fetch_all(model, ["product_id"], [changed_filter])):
@@ -189,20 +167,11 @@ class OdooConnector:
             raise FullSyncRequiredError
         return sorted(product_ids)
 
-    def _fetch_products(
-        self, field_names: list[str], default_currency: str, domain: list[tuple[str, str, Any]]
-    ) -> Generator[ConnectorStep, FeedResponse | None, None]:
+    def _fetch_products(self, field_names: list[str], default_currency: str, domain: _Domain) -> Steps[None]:
         """Yield the matching products page by page."""
         last_id = 0
         while True:
-            products: list[Json] = yield from self._call(
-                "product.product",
-                "search_read",
-                domain=[*domain, ("id", ">", last_id)],
-                fields=field_names,
-                limit=PAGE_SIZE,
-                order="id",
-            )
+            products = yield from self._fetch_page("product.product", field_names, domain, last_id)
             option_ids = sorted({option_id for record in products for option_id in _get_option_ids(record)})
             if option_ids:
                 options = yield from self._fetch_all(
@@ -216,28 +185,26 @@ class OdooConnector:
                 return
             last_id = products[-1]["id"]
 
-    def _fetch_all(
-        self, model: str, names: list[str], domain: list[tuple[str, str, Any]]
-    ) -> Generator[ConnectorStep, FeedResponse | None, list[Json]]:
+    def _fetch_all(self, model: str, names: list[str], domain: _Domain) -> Steps[list[Json]]:
         """Return all matching records."""
         results: list[Json] = []
-        last_id = 0
         while True:
-            page: list[Json] = yield from self._call(
-                model, "search_read", domain=[*domain, ("id", ">", last_id)], fields=names, limit=PAGE_SIZE, order="id"
-            )
+            page = yield from self._fetch_page(model, names, domain, results[-1]["id"] if results else 0)
             results += page
             if len(page) < PAGE_SIZE:
                 return results
-            last_id = page[-1]["id"]
 
-    def _call(self, model: str, method: str, **arguments: Any) -> Generator[ConnectorStep, FeedResponse | None, Any]:
+    def _fetch_page(self, model: str, names: list[str], domain: _Domain, last_id: int) -> Steps[list[Json]]:
+        domain = [*domain, ("id", ">", last_id)]
+        return self._call(model, "search_read", domain=domain, fields=names, limit=PAGE_SIZE, order="id")
+
+    def _call(self, model: str, method: str, **arguments: Any) -> Steps[Any]:
         """Call a model method and return its decoded result."""
         return (yield from self._request(model, method, **arguments)).json()
 
     def _request(
         self, model: str, method: str, *, may_fail: bool = False, no_retry: bool = False, **arguments: Any
-    ) -> Generator[ConnectorStep, FeedResponse | None, FeedResponse]:
+    ) -> Steps[FeedResponse]:
         response = yield FeedRequest(
             f"{self._base_url}/json/2/{model}/{method}",
             "POST",
@@ -251,21 +218,17 @@ class OdooConnector:
         return response
 
     def _parse_product(self, record: Json, default_currency: str) -> RowResult:
-        product_id = record["id"]
+        product_id, code = record["id"], _get_text(record, "default_code")
         if not (record.get("sale_ok", True) and record.get("active", True)):
             return SkippedRow(product_id, Message("not for sale"))
         try:
-            title = fields.parse_title(
-                _get_text(record, "display_name").removeprefix(f"[{_get_text(record, 'default_code')}] ")
-            )
+            title = fields.parse_title(_get_text(record, "display_name").removeprefix(f"[{code}] "))
             listing = self._parse_fields(record, title, default_currency)
         except ParseError as error:
             return BadRow(product_id, error.message)
-        if not listing.get("price_minor") and not _get_text(record, "default_code"):
+        if not listing.get("price_minor") and not code:
             return SkippedRow(product_id, Message("has no price and no internal reference"))
-        return ImportedListing(
-            _get_text(record, "default_code") or f"odoo-{product_id}", listing, _parse_stock(record), product_id
-        )
+        return ImportedListing(code or f"odoo-{product_id}", listing, _parse_stock(record), product_id)
 
     def _parse_fields(self, record: Json, title: str, default_currency: str) -> ListingRecord:
         currency = self._currency or _get_related_name(record, "currency_id") or default_currency

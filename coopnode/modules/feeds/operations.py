@@ -54,11 +54,7 @@ def add_feed(tx: Transaction, context: NodeContext, request: rpc_schemas.AddFeed
     if existing is None and len(tx.table(FeedTable).list_all()) >= MAX_FEEDS:
         raise InvalidInputError("A node can have at most {limit} feeds.", limit=MAX_FEEDS)
     ciphertext = credentials.encrypt_secrets(context, config, FeedSecrets(request.secret, url_query))
-    if (
-        ciphertext is None
-        and existing is not None
-        and _has_same_source(models.parse_feed_config(existing.settings), config)
-    ):
+    if ciphertext is None and existing is not None and _has_same_source(existing, config):
         ciphertext = existing.secret  # keep the stored credentials if none were entered
     row = FeedRow(name, config.to_json(), ciphertext)
     tx.table(FeedTable).save(row)
@@ -107,8 +103,9 @@ def remove_feed(tx: Transaction, context: NodeContext, request: rpc_schemas.Remo
     return feed
 
 
-def _has_same_source(before: models.FeedConfig, after: models.FeedConfig) -> bool:
-    return (before.kind, before.source) == (after.kind, after.source)
+def _has_same_source(row: FeedRow, config: models.FeedConfig) -> bool:
+    stored = models.parse_feed_config(row.settings)
+    return (stored.kind, stored.source) == (config.kind, config.source)
 
 
 def _build_feed_view(tx: Transaction, row: FeedRow) -> rpc_schemas.FeedView:

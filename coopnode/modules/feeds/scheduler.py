@@ -200,10 +200,9 @@ class FeedScheduler:
         A dry run changes nothing, not even the log. `accept` confirms the changes that the safety checks last blocked.
         """
         async with self._feed_locks[name]:
-            row = await self._host.read(lambda tx: require_feed(tx, name))
-            accepted = (
-                FeedImpact(**json.loads(row.pending_confirmation)) if accept and row.pending_confirmation else None
-            )
+            row = await self._host.read(require_feed, name)
+            pending = row.pending_confirmation
+            accepted = FeedImpact(**json.loads(pending)) if accept and pending else None
             started_ms = self._host.context.env.now_ms()
             run = FeedRunResult(started_ms, trigger)
             try:
@@ -274,12 +273,9 @@ class FeedScheduler:
             reading, foreign_count = await self._stage(config.name, fetched, currency)
             doubts = [*await asyncio.to_thread(reading.ask), ask_about_layout(reading.layout_id)] if reading else []
             check_unchanged(config, fetched)
-            if reading and (
-                unchanged := await self._host.read(
-                    reimport_protection.find_unchanged_records, context, reading.format_name
-                )
-            ):
-                await self._host.write(lambda tx: reimport_protection.keep_published_records(tx, context, unchanged))
+            find_unchanged = reimport_protection.find_unchanged_records
+            if reading and (unchanged := await self._host.read(find_unchanged, context, reading.format_name)):
+                await self._host.write(reimport_protection.keep_published_records, context, unchanged)
             deduction = SalesDeduction(config.name, run.started_at_ms)
             await self._host.read(deduction.adjust_draft, context.import_draft)
             plan = await self._host.read(
@@ -305,15 +301,10 @@ class FeedScheduler:
         if fetched.shop_sync is None:
             from coopnode.inventory.importers.review import FileReading  # loads every format
 
-            country = await self._host.read(lambda tx: import_operations.get_seller_country(tx, context))
+            country = await self._host.read(import_operations.get_seller_country, context)
+            options, now_ms = import_pipeline.ImportOptions(currency, fetched.format_name), context.env.now_ms()
             reading = await asyncio.to_thread(
-                FileReading,
-                context.data_dir,
-                fetched.file,
-                import_pipeline.ImportOptions(currency, fetched.format_name),
-                country,
-                fetched.report,
-                context.env.now_ms(),
+                FileReading, context.data_dir, fetched.file, options, country, fetched.report, now_ms
             )
         batches = import_pipeline.batch_records(read_shop_records(fetched.file) if reading is None else reading.records)
         while batch := await asyncio.to_thread(next, batches, None):

@@ -10,7 +10,7 @@ read_inventory, read_locations, and write_inventory for sales write-back.
 from __future__ import annotations
 
 import json
-from collections.abc import Generator, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 from urllib.parse import urlencode
@@ -24,7 +24,6 @@ from coopnode.inventory.importers.tables import TableRow
 from coopnode.modules.feeds import checkpoints
 from coopnode.modules.feeds.checkpoints import SyncCursor
 from coopnode.modules.feeds.connector_protocol import (
-    ConnectorStep,
     ConnectorSteps,
     FeedDelay,
     FeedRequest,
@@ -32,6 +31,7 @@ from coopnode.modules.feeds.connector_protocol import (
     FeedSourceError,
     FullSyncRequiredError,
     ProductBatch,
+    Steps,
 )
 from coopnode.modules.feeds.models import FeedConfig
 from coopnode.modules.formats.importers.shopify import PRODUCTS, prepare_variants
@@ -96,31 +96,28 @@ class ShopifyConnector:
         self._currency = feed.currency
         self._parsers: dict[str, ApiRowParser] = {}
         self._prices_exclude_tax = False
+        self._token = self._main_location_id = ""
 
     def fetch_listings(self, default_currency: str, cursor: str = "") -> ConnectorSteps:
         """Read all variants, or those of the products changed since `cursor`.
 
         Prices are in the shop's currency. In Shopify, a stock change also updates the product.
         """
-        token = yield from self._get_access_token()
-        shop, response = yield from self._query_with_response(token, _SHOP_QUERY, {})
+        shop, response = yield from self._connect()
         currency = self._currency or shop["shop"]["currencyCode"] or default_currency
-        main_location_id = (shop.get("location") or {}).get("id", "")
         newest_s = max(
             (checkpoints.parse_timestamp_s(product["updatedAt"]) for product in shop["products"]["nodes"]), default=0
         )
-        current, previous = (
-            checkpoints.build_cursor(newest_s, shop["productsCount"]["count"], response),
-            checkpoints.parse_cursor(cursor),
-        )
+        current = checkpoints.build_cursor(newest_s, shop["productsCount"]["count"], response)
+        previous = checkpoints.parse_cursor(cursor)
         self._prices_exclude_tax = not shop["shop"]["taxesIncluded"]
         if previous is None:
-            yield from self._fetch_variants(token, None, currency, main_location_id)
+            yield from self._fetch_variants(None, currency)
         elif not previous.is_unchanged(current):
-            changed = yield from self._fetch_changed_ids(token, previous, current)
+            changed = yield from self._fetch_changed_ids(previous, current)
             for start in range(0, len(changed), CHANGED_PAGE_SIZE):
                 product_ids = ",".join(changed[start : start + CHANGED_PAGE_SIZE])
-                yield from self._fetch_variants(token, f"product_ids:{product_ids}", currency, main_location_id)
+                yield from self._fetch_variants(f"product_ids:{product_ids}", currency)
         return current.to_text()
 
     def adjust_stock(self, remote_id: str, location: str, change: int, idempotency_key: str) -> ConnectorSteps:
@@ -129,10 +126,8 @@ class ShopifyConnector:
         Shopify applies each `idempotency_key` only once.
         """
         item_id = f"gid:{remote_id.partition('gid:')[2]}"
-        token = yield from self._get_access_token()
-        shop = yield from self._query(token, _SHOP_QUERY, {})
-        main_location_id = (shop.get("location") or {}).get("id", "")
-        level = yield from self._fetch_inventory_level(token, item_id, main_location_id, location)
+        yield from self._connect()
+        level = yield from self._fetch_inventory_level(item_id, location)
         if level is None:
             return ""
         delta = {
@@ -143,44 +138,45 @@ class ShopifyConnector:
             "changeFromQuantity": None,
         }
         variables = {"input": {"reason": "other", "name": "available", "changes": [delta]}, "key": idempotency_key}
-        response = yield from self._query(token, _ADJUST_MUTATION, variables)
+        response = yield from self._query(_ADJUST_MUTATION, variables)
         errors = response["inventoryAdjustQuantities"]["userErrors"]
         if errors:
             raise FeedSourceError(
                 "The shop rejected the stock change. Check that the credentials have the write_inventory scope."
             )
-        level = yield from self._fetch_inventory_level(token, item_id, main_location_id, location)
+        level = yield from self._fetch_inventory_level(item_id, location)
         return "" if level is None else str(_available_quantity(level))
 
-    def _fetch_changed_ids(
-        self, token: str, previous: SyncCursor, current: SyncCursor
-    ) -> Generator[ConnectorStep, FeedResponse | None, list[str]]:
+    def _connect(self) -> Steps[tuple[Json, FeedResponse]]:
+        """Authenticate, find the main location, and return the result of `_SHOP_QUERY` with its response."""
+        self._token = yield from self._get_access_token()
+        shop, response = yield from self._query_with_response(_SHOP_QUERY, {})
+        self._main_location_id = (shop.get("location") or {}).get("id", "")
+        return shop, response
+
+    def _fetch_changed_ids(self, previous: SyncCursor, current: SyncCursor) -> Steps[list[str]]:
         """Return the IDs of the products changed since `previous`."""
         products: list[Json] = []
         after = None
         while True:
             query = f"updated_at:>'{checkpoints.format_timestamp(previous.from_s)}Z'"
             variables = {"first": CHANGED_PAGE_SIZE, "after": after, "query": query}
-            page = (yield from self._query(token, _CHANGED_QUERY, variables))["products"]
+            page = (yield from self._query(_CHANGED_QUERY, variables))["products"]
             products += page["nodes"]
             if not page["pageInfo"]["hasNextPage"]:
                 break
             after = page["pageInfo"]["endCursor"]
-        if previous.has_deletions(
-            current,
-            sum(checkpoints.parse_timestamp_s(product["createdAt"]) > previous.newest_s for product in products),
-        ):
+        added = sum(checkpoints.parse_timestamp_s(product["createdAt"]) > previous.newest_s for product in products)
+        if previous.has_deletions(current, added):
             raise FullSyncRequiredError
         return [str(_parse_gid(product["id"])) for product in products]
 
-    def _fetch_variants(
-        self, token: str, query: str | None, currency: str, main_location_id: str
-    ) -> Generator[ConnectorStep, FeedResponse | None, None]:
+    def _fetch_variants(self, query: str | None, currency: str) -> Steps[None]:
         """Yield the variants that match `query`, or all of them if it is None."""
         page_size, after = PAGE_SIZE, None
         while True:
             variables = {"first": page_size, "after": after, "query": query}
-            response = yield from self._query(token, _VARIANTS_QUERY, variables, allow_cost_exceeded=page_size > 1)
+            response = yield from self._query(_VARIANTS_QUERY, variables, allow_cost_exceeded=page_size > 1)
             if not response:
                 page_size = max(1, page_size // 2)
                 continue
@@ -188,32 +184,28 @@ class ShopifyConnector:
             for variant in page["nodes"]:
                 item = variant["inventoryItem"]
                 if item["inventoryLevels"]["pageInfo"]["hasNextPage"]:  # rare: more than ten locations
-                    all_levels = yield from self._query(token, _LEVELS_QUERY, {"id": item["id"]})
+                    all_levels = yield from self._query(_LEVELS_QUERY, {"id": item["id"]})
                     item["inventoryLevels"] = all_levels["inventoryItem"]["inventoryLevels"]
-                results[f"{_parse_gid(variant['product']['id'])}/{item['id']}"] = self._parse_variant(
-                    variant, currency, main_location_id
-                )
+                results[f"{_parse_gid(variant['product']['id'])}/{item['id']}"] = self._parse_variant(variant, currency)
             yield ProductBatch(results)
             if not page["pageInfo"]["hasNextPage"]:
                 return
             after = page["pageInfo"]["endCursor"]
 
-    def _fetch_inventory_level(
-        self, token: str, item_id: str, main_location_id: str, location: str
-    ) -> Generator[ConnectorStep, FeedResponse | None, Json | None]:
+    def _fetch_inventory_level(self, item_id: str, location: str) -> Steps[Json | None]:
         """Return a variant's inventory level at a location, or None if it is not tracked."""
-        item = (yield from self._query(token, _LEVELS_QUERY, {"id": item_id}))["inventoryItem"]
+        item = (yield from self._query(_LEVELS_QUERY, {"id": item_id}))["inventoryItem"]
         if item is None or not item["tracked"]:
             return None
         for candidate in item["inventoryLevels"]["nodes"]:
-            if _location_name(candidate, main_location_id) == location:
+            if _location_name(candidate, self._main_location_id) == location:
                 level: Json = candidate
                 return level
         raise FeedSourceError(
             "The shop does not stock this product at location '{location}'.", location=location or Message("main")
         )
 
-    def _get_access_token(self) -> Generator[ConnectorStep, FeedResponse | None, str]:
+    def _get_access_token(self) -> Steps[str]:
         """Return the access token. An app's token is valid for a day (client credentials grant)."""
         client_id, separator, secret = self._secret.partition(":")
         if not separator:
@@ -228,20 +220,16 @@ class ShopifyConnector:
         assert response is not None
         return str(response.json().get("access_token", ""))
 
-    def _query(
-        self, token: str, query: str, variables: Json, *, allow_cost_exceeded: bool = False
-    ) -> Generator[ConnectorStep, FeedResponse | None, Json]:
+    def _query(self, query: str, variables: Json, *, allow_cost_exceeded: bool = False) -> Steps[Json]:
         """Run a GraphQL query, waiting when throttled.
 
         With `allow_cost_exceeded`, return {} instead of raising if the query exceeds Shopify's cost limit.
         """
-        return (yield from self._query_with_response(token, query, variables, allow_cost_exceeded=allow_cost_exceeded))[
-            0
-        ]
+        return (yield from self._query_with_response(query, variables, allow_cost_exceeded=allow_cost_exceeded))[0]
 
     def _query_with_response(
-        self, token: str, query: str, variables: Json, *, allow_cost_exceeded: bool = False
-    ) -> Generator[ConnectorStep, FeedResponse | None, tuple[Json, FeedResponse]]:
+        self, query: str, variables: Json, *, allow_cost_exceeded: bool = False
+    ) -> Steps[tuple[Json, FeedResponse]]:
         """Like `_query`, but also return the HTTP response."""
         body = json.dumps({"query": query, "variables": variables}).encode()
         for _ in range(MAX_ATTEMPTS):
@@ -249,16 +237,13 @@ class ShopifyConnector:
                 f"{self._base_url}/admin/api/{API_VERSION}/graphql.json",
                 "POST",
                 {"Content-Type": "application/json"},
-                secrets={"X-Shopify-Access-Token": token},
+                secrets={"X-Shopify-Access-Token": self._token},
                 body=body,
             )
             assert response is not None
             payload = response.json()
-            codes = {
-                (error.get("extensions") or {}).get("code")
-                for error in payload.get("errors") or ()
-                if isinstance(error, dict)
-            }
+            errors = (error for error in payload.get("errors") or () if isinstance(error, dict))
+            codes = {(error.get("extensions") or {}).get("code") for error in errors}
             wait_s = _throttle_delay_s(payload.get("extensions") or {})
             if "THROTTLED" in codes:
                 yield FeedDelay(max(wait_s, 1.0))
@@ -274,7 +259,7 @@ class ShopifyConnector:
             return payload["data"], response
         raise FeedSourceError("The source is rate limiting requests. Increase the feed's interval.")
 
-    def _parse_variant(self, variant: Json, currency: str, main_location_id: str) -> RowResult:
+    def _parse_variant(self, variant: Json, currency: str) -> RowResult:
         if currency not in self._parsers:
             self._parsers[currency] = ApiRowParser(PRODUCTS, _COLUMNS, currency)
         parser = self._parsers[currency]
@@ -285,7 +270,7 @@ class ShopifyConnector:
             return listing
         if self._prices_exclude_tax and variant["taxable"]:
             listing.listing["tax_included"] = False
-        stock = tuple(_parse_stock(variant, main_location_id))
+        stock = tuple(_parse_stock(variant, self._main_location_id))
         return replace(listing, stock=stock) if stock else listing
 
 
@@ -293,6 +278,7 @@ def _to_export_row(variant: Json) -> TableRow:
     """Convert a variant from the API to a row of Shopify's CSV export, so that the CSV importer can parse it."""
     product, item = variant["product"], variant["inventoryItem"]
     weight = ((item.get("measurement") or {}).get("weight")) or {"unit": "GRAMS", "value": 0}
+    image = ((product.get("featuredMedia") or {}).get("preview") or {}).get("image") or {}
     cells = {
         "url handle": product["handle"],
         "title": product["title"],
@@ -303,7 +289,7 @@ def _to_export_row(variant: Json) -> TableRow:
         "tags": ", ".join(product.get("tags") or ()),
         "status": product.get("status"),
         "published on online store": "true" if product.get("publishedAt") else "false",
-        "product image url": next(iter(_image_urls(product)), ""),
+        "product image url": image.get("url"),
         "sku": variant.get("sku"),
         "price": variant.get("price"),
         "barcode": variant.get("barcode"),
@@ -337,11 +323,6 @@ def _location_name(level: Mapping[str, Any], main_location_id: str) -> str:
     """Return a location's name, or "" for the shop's primary location."""
     location = level["location"]
     return "" if location["id"] == main_location_id else truncate_utf8(location["name"], MAX_LOCATION_BYTES)
-
-
-def _image_urls(product: Json) -> list[str]:
-    image = ((product.get("featuredMedia") or {}).get("preview") or {}).get("image") or {}
-    return [image["url"]] if image.get("url") else []
 
 
 def _parse_gid(gid: str) -> int:

@@ -73,23 +73,16 @@ class FeedTable(ModuleTable):
 
     def delete(self, name: str) -> None:
         """Delete an import feed with its run log, its record ownership and its queue of sales to report."""
-        for table, column in (
-            ("feeds", "name"),
-            ("feed_records", "feed"),
-            ("feed_runs", "feed"),
-            ("feed_sales", "feed"),
-        ):
-            self._execute(f"DELETE FROM {table} WHERE {column} = ?", (name,))
+        self._execute("DELETE FROM feeds WHERE name = ?", (name,))
+        for table in ("feed_records", "feed_runs", "feed_sales"):
+            self._execute(f"DELETE FROM {table} WHERE feed = ?", (name,))
         self._execute("DELETE FROM jobs WHERE kind = 'stock_writeback' AND destination = ?", (name,))
 
     # Record ownership
 
     def count_owned_records(self, name: str, collection: str) -> int:
         """Return how many catalog records in *collection* belong to the import feed *name*."""
-        row = self._execute(
-            "SELECT count(*) FROM feed_records WHERE feed = ? AND collection = ?", (name, collection)
-        ).fetchone()
-        return int(row[0])
+        return self._get_int("SELECT count(*) FROM feed_records WHERE feed = ? AND collection = ?", (name, collection))
 
     def drop_foreign_records(self, name: str, rows: Sequence[PendingEditRow]) -> Sequence[PendingEditRow]:
         """Return those of the catalog records that no other feed owns."""

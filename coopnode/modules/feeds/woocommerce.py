@@ -9,7 +9,8 @@ Reference: WooCommerce REST API v3 (products, variations, categories, data, sett
 from __future__ import annotations
 
 import json
-from collections.abc import Generator, Iterator
+from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, field
 from decimal import Decimal, InvalidOperation
 from html import unescape
@@ -26,13 +27,13 @@ from coopnode.inventory.importers.tables import TableRow
 from coopnode.modules.feeds import checkpoints
 from coopnode.modules.feeds.checkpoints import SyncCursor
 from coopnode.modules.feeds.connector_protocol import (
-    ConnectorStep,
     ConnectorSteps,
     FeedRequest,
     FeedResponse,
     FeedSourceError,
     FullSyncRequiredError,
     ProductBatch,
+    Steps,
     raise_for_status,
 )
 from coopnode.modules.feeds.credentials import build_auth_headers
@@ -48,7 +49,6 @@ SALE_META_KEY = "_coopnode_sale"
 """The product metadata key that stores the last sale applied to its stock."""
 _BACKORDERS = {"no": "0", "notify": "notify", "yes": "1"}
 _COLUMNS = tuple(f"attribute {number} name" for number in range(1, MAX_ATTRIBUTES + 1))
-_Steps = Generator[ConnectorStep, FeedResponse | None, Any]
 
 
 class WooCommerceConnector:
@@ -64,9 +64,8 @@ class WooCommerceConnector:
             )
             if feed.source.startswith("http://"):  # over plain HTTP, WooCommerce accepts only OAuth signatures
                 self._auth_methods.insert(0, {"signs_with": secret})
-                if (
-                    classify_url(feed.source) is AddressKind.PUBLIC
-                ):  # otherwise an attacker could force a fallback that reveals the secret
+                # Otherwise an attacker could force a fallback that reveals the secret.
+                if classify_url(feed.source) is AddressKind.PUBLIC:
                     del self._auth_methods[1:]
         self._currency = feed.currency
 
@@ -116,9 +115,7 @@ class WooCommerceConnector:
 
     # Reading
 
-    def _fetch_cursor(
-        self, settings: _PriceSettings
-    ) -> Generator[ConnectorStep, FeedResponse | None, SyncCursor | None]:
+    def _fetch_cursor(self, settings: _PriceSettings) -> Steps[SyncCursor | None]:
         """Return a sync cursor with the time of the shop's latest change, or None if it cannot be determined.
 
         Orders are checked too, because they reduce stock without updating the product's date (WooCommerce issue 40060).
@@ -135,21 +132,14 @@ class WooCommerceConnector:
             elif response.status != HTTPStatus.OK:
                 return None
             else:
-                newest_s = max(
-                    [
-                        newest_s,
-                        *(
-                            checkpoints.parse_timestamp_s(item.get("date_modified_gmt"))
-                            for item in _parse_list(response)
-                        ),
-                    ]
-                )
+                for item in _parse_list(response):
+                    newest_s = max(newest_s, checkpoints.parse_timestamp_s(item.get("date_modified_gmt")))
             if first_response is None:
                 first_response, count = response, _get_total(response)
         assert first_response is not None
         return checkpoints.build_cursor(newest_s, count, first_response, settings)
 
-    def _fetch_all_products(self, settings: _PriceSettings) -> _Steps:
+    def _fetch_all_products(self, settings: _PriceSettings) -> Steps[None]:
         """Read all published products."""
         parser = yield from self._build_parser(settings)
         previous_total = -1
@@ -165,13 +155,11 @@ class WooCommerceConnector:
             # With offset pagination, a deletion between two pages makes us miss a product.
             yield ProductBatch(results, is_complete=total >= previous_total)
             previous_total = total
-            if 'rel="next"' not in response.headers.get("link", "") and len(products) < PAGE_SIZE:
-                return
-            if not products:
+            if not products or ('rel="next"' not in response.headers.get("link", "") and len(products) < PAGE_SIZE):
                 return
             page += 1
 
-    def _fetch_changes(self, settings: _PriceSettings, previous: SyncCursor, current: SyncCursor) -> _Steps:
+    def _fetch_changes(self, settings: _PriceSettings, previous: SyncCursor, current: SyncCursor) -> Steps[None]:
         """Read the products changed since `previous`, published or not."""
         changed_query: Json = {
             "modified_after": checkpoints.format_timestamp(previous.from_s),
@@ -194,14 +182,14 @@ class WooCommerceConnector:
             parser = yield from self._build_parser(settings)
             yield ProductBatch((yield from self._parse_products(parser, changed)))
 
-    def _build_parser(self, settings: _PriceSettings) -> Generator[ConnectorStep, FeedResponse | None, _ProductParser]:
+    def _build_parser(self, settings: _PriceSettings) -> Steps[_ProductParser]:
         """Build a product parser with the shop's weight unit and categories."""
         weight_unit = (yield from self._fetch_setting("settings/products/woocommerce_weight_unit")) or "kg"
         paths = _build_category_paths((yield from self._fetch_all("products/categories", orderby="id")))
         row_parser = WooCommerceRowParser((*_COLUMNS, f"weight ({weight_unit})"), settings.currency)
         return _ProductParser(row_parser, weight_unit, paths, settings)
 
-    def _fetch_settings(self) -> Generator[ConnectorStep, FeedResponse | None, _PriceSettings]:
+    def _fetch_settings(self) -> Steps[_PriceSettings]:
         """Fetch the currency, the tax rates at the shop's location and whether prices include tax."""
         currency = self._currency or (yield from self._fetch_setting("data/currencies/current", "code"))
         if (yield from self._fetch_setting("settings/general/woocommerce_calc_taxes")) != "yes":
@@ -211,9 +199,7 @@ class WooCommerceConnector:
         rates = _select_rates((yield from self._fetch_all("taxes")), region)
         return _PriceSettings(currency, has_taxes=True, prices_exclude_tax=included == "no", rates=rates)
 
-    def _parse_products(
-        self, parser: _ProductParser, products: list[Json]
-    ) -> Generator[ConnectorStep, FeedResponse | None, dict[str, RowResult]]:
+    def _parse_products(self, parser: _ProductParser, products: list[Json]) -> Steps[dict[str, RowResult]]:
         """Parse products, fetching the variations of variable ones."""
         results: dict[str, RowResult] = {}
         for item in products:
@@ -226,9 +212,7 @@ class WooCommerceConnector:
 
     # Requests
 
-    def _request(
-        self, path: str, *, may_fail: bool = False, change: Json | None = None
-    ) -> Generator[ConnectorStep, FeedResponse | None, FeedResponse]:
+    def _request(self, path: str, *, may_fail: bool = False, change: Json | None = None) -> Steps[FeedResponse]:
         """Send a request, trying each authentication method: some servers strip the Authorization header."""
         for auth_method in tuple(self._auth_methods):
             response = yield FeedRequest(
@@ -250,7 +234,7 @@ class WooCommerceConnector:
             raise_for_status(response)
         return response
 
-    def _fetch_setting(self, path: str, name: str = "value") -> Generator[ConnectorStep, FeedResponse | None, str]:
+    def _fetch_setting(self, path: str, name: str = "value") -> Steps[str]:
         """Return a shop setting. Raises FeedSourceError if it may not be read, since prices depend on it."""
         response = yield from self._request(path, may_fail=True)
         if response.status == HTTPStatus.FORBIDDEN:
@@ -261,14 +245,12 @@ class WooCommerceConnector:
         raise_for_status(response)
         return str(response.json().get(name) or "")
 
-    def _update_product(self, path: str, data: Json) -> Generator[ConnectorStep, FeedResponse | None, Decimal]:
+    def _update_product(self, path: str, data: Json) -> Steps[Decimal]:
         """Update a product and return its new stock quantity."""
         response = yield from self._request(path, change=data)
         return Decimal(str(response.json().get("stock_quantity") or 0))
 
-    def _fetch_all(
-        self, path: str, *, may_fail: bool = False, **query: Any
-    ) -> Generator[ConnectorStep, FeedResponse | None, list[Json]]:
+    def _fetch_all(self, path: str, *, may_fail: bool = False, **query: Any) -> Steps[list[Json]]:
         """Return all pages of a list. With `may_fail`, an error ends the list instead of raising."""
         items: list[Json] = []
         page = 1
@@ -344,10 +326,8 @@ def _select_rates(rates: list[Json], region: str) -> dict[str, int]:
     for item in rates:
         applies = item.get("country") in ("", country) and item.get("state") in ("", state)
         if applies and not (item.get("postcodes") or item.get("cities")):
-            try:
+            with suppress(InvalidOperation):
                 rates_by_class.setdefault(str(item.get("class")), set()).add(int(Decimal(str(item.get("rate"))) * 100))
-            except InvalidOperation:
-                continue
     return {
         name: min(class_rates)
         for name, class_rates in rates_by_class.items()

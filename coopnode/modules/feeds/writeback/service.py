@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
+from contextlib import suppress
 from dataclasses import replace
 from decimal import Decimal
 
@@ -45,13 +46,11 @@ class SalesWriteback:
     async def wait_for_attempt(self, reference: str, timeout_s: float) -> FeedSaleRow | None:
         """Wait for the first attempt to send a sale to a feed's source, or a timeout; return the sale's state."""
         sale = await self._host.read(lambda tx: tx.table(FeedSaleTable).get(reference))
-        try:
+        with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s), self._updated:
                 while sale is not None and sale.status is FeedSaleStatus.PENDING and not sale.last_error:
                     await self._updated.wait()
                     sale = await self._host.read(lambda tx: tx.table(FeedSaleTable).get(reference))
-        except TimeoutError:
-            pass
         return sale
 
     # Delivery
@@ -90,10 +89,8 @@ class SalesWriteback:
         async def collect_note(batch: ProductBatch) -> None:
             notes.append(batch.note)
 
-        steps = with_retries(
-            connector.adjust_stock(remote_id, sale.location, sale.quantity_change, get_idempotency_key(sale.reference)),
-            now_ms,
-        )
+        key = get_idempotency_key(sale.reference)
+        steps = with_retries(connector.adjust_stock(remote_id, sale.location, sale.quantity_change, key), now_ms)
         remaining = await self._client.run_connector(steps, collect_note, allow_private=config.allow_private)
         return replace(
             sale,

@@ -69,8 +69,7 @@ class FeedSaleTable(ModuleTable):
 
     def get(self, reference: str) -> FeedSaleRow | None:
         """Return the sale with this reference (idempotency key), or None."""
-        row = self._execute("SELECT * FROM feed_sales WHERE reference = ?", (reference,)).fetchone()
-        return None if row is None else _parse_row(row)
+        return next(iter(self._select("reference = ?", reference)), None)
 
     def update(self, sale: FeedSaleRow) -> None:
         """Record the result of an attempt to report a sale to the external system."""
@@ -96,20 +95,15 @@ class FeedSaleTable(ModuleTable):
 
         Stock figures read from that system at that time may not include them.
         """
-        rows = self._execute(
-            "SELECT * FROM feed_sales WHERE feed = ? AND (status = 'pending' OR (status = 'reported' AND "
-            "settled_ms > ?))",
-            (feed_name, since_ms),
-        )
-        return [_parse_row(row) for row in rows]
+        is_unreported = "status = 'pending' OR (status = 'reported' AND settled_ms > ?)"
+        return self._select(f"feed = ? AND ({is_unreported})", feed_name, since_ms)
 
     def list_recent(self, feed_name: str, limit: int) -> list[FeedSaleRow]:
         """Return the latest sales of an import feed's listings, newest first."""
-        rows = self._execute(
-            "SELECT * FROM feed_sales WHERE feed = ? ORDER BY sold_at_ms DESC, rowid DESC LIMIT ?",
-            (feed_name, limit),
-        )
-        return [_parse_row(row) for row in rows]
+        return self._select("feed = ? ORDER BY sold_at_ms DESC, rowid DESC LIMIT ?", feed_name, limit)
+
+    def _select(self, condition: str, *values: object) -> list[FeedSaleRow]:
+        return [_parse_row(row) for row in self._execute(f"SELECT * FROM feed_sales WHERE {condition}", values)]
 
 
 def _parse_row(row: tuple[str, str, str, str, str, int, int, str, int, str, str | None]) -> FeedSaleRow:
