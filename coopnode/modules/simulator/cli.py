@@ -55,10 +55,8 @@ def simulate(scenario: str, chart: Path | None, *, as_list: bool, no_lazy: bool,
     from coopnode.modules.simulator.parameters import InvalidSimulationError, apply_overrides
 
     if as_list:
-        output.print_table(
-            ("scenario", "description"),
-            [(name, definition.description) for name, definition in runner.SCENARIOS.items()],
-        )
+        rows = [(name, definition.description) for name, definition in runner.SCENARIOS.items()]
+        output.print_table(("scenario", "description"), rows)
         return
     try:
         parameters = apply_overrides(

@@ -113,24 +113,18 @@ class SimulatedDialer:
 
     def run_anti_entropy(self) -> None:
         """Catch up with a random member, and replace a connection that relays no gossip."""
-        connections = self._node.get_connections()
-        members = self._node.env.coop.members
-        number = self._node.env.random.randrange(len(members))
-        visited = (
-            number != self._node.number
-            and members[number].member_id not in connections
-            and self._dial(number, visit=True)
-        )
-        if not visited and connections:
-            self._sync.catch_up(connections[self._node.env.random.choice(sorted(connections))])
+        node = self._node
+        connections, members = node.get_connections(), node.env.coop.members
+        number = node.env.random.randrange(len(members))
+        can_visit = number != node.number and members[number].member_id not in connections
+        if not (can_visit and self._dial(number, visit=True)) and connections:
+            self._sync.catch_up(connections[node.env.random.choice(sorted(connections))])
         if not is_full_mesh(len(members)):
-            stats_by_peer = {
-                peer: self._node.broadcast.get_stats(connection) for peer, connection in connections.items()
-            }
+            stats_by_peer = {peer: node.broadcast.get_stats(connection) for peer, connection in connections.items()}
             tracked = {peer: stats for peer, stats in stats_by_peer.items() if stats is not None}
-            peer = select_peer_to_rotate(tracked, self._node.get_neighbors(), self._node.monotonic_ms())
+            peer = select_peer_to_rotate(tracked, node.get_neighbors(), node.monotonic_ms())
             for candidate, stats in tracked.items():
-                if candidate != peer and is_evaluation_complete(stats, self._node.monotonic_ms()):
-                    self._node.broadcast.reset_stats(connections[candidate], self._node.monotonic_ms())
+                if candidate != peer and is_evaluation_complete(stats, node.monotonic_ms()):
+                    node.broadcast.reset_stats(connections[candidate], node.monotonic_ms())
             if peer is not None:
-                self._node.close(connections[peer], None, "no gossip was relayed; trying another peer")
+                node.close(connections[peer], None, "no gossip was relayed; trying another peer")

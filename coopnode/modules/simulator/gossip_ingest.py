@@ -6,7 +6,7 @@ before it completes loses the transaction.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from coopnode.core.ingest.pipeline import IngestResult, IngestStatus, get_object_id
@@ -18,6 +18,7 @@ from coopnode.protocol.catalog.head import HEAD_DOMAIN, StreamId, StreamVersion
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.limits import MAX_SEEN_ITEMS
 from coopnode.protocol.p2p import misbehavior
+from coopnode.protocol.p2p.catchup import ReceivedItems
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from coopnode.protocol.p2p.messages import BlocksRequest, PushMessage
 from coopnode.protocol.p2p.misbehavior import PeerVerdict
@@ -55,9 +56,7 @@ class SimulatedWriter:
     def receive_items(
         self,
         connection: SimulatedConnection,
-        identity_statements: Sequence[bytes],
-        new_statements: Sequence[bytes],
-        new_heads: Sequence[bytes],
+        received: ReceivedItems | PushMessage,
         *,
         pushed: bool,
         on_done: Callable[[], None] | None = None,
@@ -65,9 +64,9 @@ class SimulatedWriter:
         """Queue unseen gossip items in dependency order: member identities, other signed statements, catalog heads."""
         incoming: list[IncomingItem] = []
         for kind, batch in (
-            (ItemKind.IDENTITY, identity_statements),
-            (ItemKind.STATEMENT, new_statements),
-            (ItemKind.HEAD, new_heads),
+            (ItemKind.IDENTITY, received.identities),
+            (ItemKind.STATEMENT, received.statements),
+            (ItemKind.HEAD, received.heads),
         ):
             for data in batch:
                 item_id = get_object_id(data)
@@ -158,10 +157,8 @@ class SimulatedWriter:
                 newer = self._node.env.coop.cache.decode_head(result.newer_head)
                 if newer.stream.member_id == connection.peer:
                     self._node.send(connection, PushMessage([result.newer_head], [], []))
-            if result.status is IngestStatus.DEFERRED and result.reason in (
-                RejectionReason.UNKNOWN_AUTHOR,
-                RejectionReason.NOT_MEMBER,
-            ):
+            is_unknown_author = result.reason in (RejectionReason.UNKNOWN_AUTHOR, RejectionReason.NOT_MEMBER)
+            if result.status is IngestStatus.DEFERRED and is_unknown_author:
                 self._request_blocks(connection)
 
     def _record_result(
@@ -215,11 +212,8 @@ class SimulatedWriter:
         if not node.env.broadcast:
             return
         node.wake(node.broadcast.broadcast(item, source, node.monotonic_ms(), pushed=pushed))
-        if is_own and not all(
-            node.broadcast.get_queue_length(connection)
-            for connection in node.connections
-            if connection in node.broadcast
-        ):
+        admitted = (connection for connection in node.connections if connection in node.broadcast)
+        if is_own and not all(map(node.broadcast.get_queue_length, admitted)):
             node.recorder.own_items_not_pushed += 1
 
     def tick(self, now_us: int) -> None:

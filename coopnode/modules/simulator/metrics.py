@@ -24,11 +24,7 @@ def get_percentile(values: Sequence[int], fraction: float) -> int:
 def summarize_distribution(values: Sequence[int]) -> SimulationMetrics:
     """Return the median, 99th percentile and maximum of *values*."""
     ordered = sorted(values)
-    return {
-        "p50": get_percentile(ordered, 0.5),
-        "p99": get_percentile(ordered, 0.99),
-        "max": ordered[-1] if ordered else 0,
-    }
+    return {name: get_percentile(ordered, fraction) for name, fraction in (("p50", 0.5), ("p99", 0.99), ("max", 1))}
 
 
 def collect_broadcast_metrics(cluster: SimulatedCluster, traces: Sequence[BroadcastTrace]) -> SimulationMetrics:
@@ -101,18 +97,11 @@ class TrafficMeter:
 
 def collect_connection_metrics(cluster: SimulatedCluster) -> SimulationMetrics:
     """Return the mean, minimum and maximum number of peer connections per node, and the fewest outbound ones."""
-    live_nodes = cluster.get_live_nodes()
-    counts = [
-        sum(not connection.is_visit and connection.is_admitted for connection in node.connections)
-        for node in live_nodes
-    ]
-    outbound_counts = [
-        sum(
-            not connection.is_visit and connection.is_admitted and connection.is_outbound
-            for connection in node.connections
-        )
-        for node in live_nodes
-    ]
+    counts, outbound_counts = [], []
+    for node in cluster.get_live_nodes():
+        lasting = [connection for connection in node.connections if connection.is_admitted and not connection.is_visit]
+        counts.append(len(lasting))
+        outbound_counts.append(sum(connection.is_outbound for connection in lasting))
     return {
         "mean": round(sum(counts) / max(1, len(counts)), 2),
         "min": min(counts, default=0),

@@ -89,6 +89,11 @@ class ConnectionEndpoint:
     def __post_init__(self) -> None:
         self.incarnation, self.remote = self.host.incarnation, self
 
+    @property
+    def is_live(self) -> bool:
+        """Whether this side is open, and its node has not stopped since."""
+        return not self.closed and self.host.is_up and self.host.incarnation == self.incarnation
+
 
 class _DialAttempt(Struct, frozen=True):
     dialer: NetworkHost
@@ -222,7 +227,7 @@ class SimulatedNetwork:
         local, attempt = dialed
         if local.closed:
             self._fail_dial(attempt)
-        elif local.host.is_up and local.host.incarnation == local.incarnation:
+        elif local.is_live:
             local.host.on_connected(local)
 
     def _fail_dial(self, attempt: _DialAttempt) -> None:
@@ -244,10 +249,8 @@ class SimulatedNetwork:
         wire_bytes, packets = self._count_traffic(
             number, size, channels.get_channel_overhead(len(batch), frames), frames=frames
         )
-        if (
-            self._last_partition_sides is not None
-            and self._last_partition_sides[number] != self._last_partition_sides[endpoint.remote.host.number]
-        ):
+        sides = self._last_partition_sides
+        if sides is not None and sides[number] != sides[endpoint.remote.host.number]:
             self.cross_partition_bytes += size
         if endpoint.relay is not None and not endpoint.is_cut:
             self.traffic.relayed_bytes += wire_bytes
@@ -325,12 +328,9 @@ class SimulatedNetwork:
         endpoint, batch = sent
         remote = endpoint.remote
         host = remote.host
-        if self._is_blocked(endpoint.host.number, host.number):
-            if endpoint.blocked_batches is None:
-                endpoint.blocked_batches = []
-                self._blocked_endpoints.append(endpoint)
-            endpoint.blocked_batches.append(batch)
-            return
+        if endpoint.blocked_batches is None and self._is_blocked(endpoint.host.number, host.number):
+            endpoint.blocked_batches = []
+            self._blocked_endpoints.append(endpoint)
         if endpoint.blocked_batches is not None:
             endpoint.blocked_batches.append(batch)  # queue behind the messages still held after the partition
             return
@@ -346,9 +346,7 @@ class SimulatedNetwork:
                 self.scheduler.call_later(endpoint.delay_us, self._reset, endpoint)
             return
         if batch is None:
-            remote.closed = True
-            self._endpoints[host.number].remove(remote)
-            host.on_disconnected(remote)
+            self._reset(remote)
             return
         batch = endpoint.pipe.carry(batch)
         self._trace.update(pack("<QII", self.scheduler.now_us, endpoint.host.number, host.number))
@@ -367,22 +365,17 @@ class SimulatedNetwork:
     def _deliver_duplicate(self, sent: tuple[ConnectionEndpoint, list[bytes]]) -> None:
         """Deliver a duplicate copy of earlier messages if the connection is still open."""
         remote, duplicates = sent
-        if not remote.closed and remote.host.is_up and remote.host.incarnation == remote.incarnation:
+        if remote.is_live:
             self.duplicate_count += len(duplicates)
             remote.host.receive(remote, duplicates)
 
     def _notify_writable(self, endpoint: ConnectionEndpoint) -> None:
-        if (
-            endpoint.wants_writable
-            and not endpoint.closed
-            and endpoint.host.is_up
-            and endpoint.host.incarnation == endpoint.incarnation
-        ):
+        if endpoint.wants_writable and endpoint.is_live:
             endpoint.wants_writable = False
             endpoint.host.on_writable(endpoint)
 
     def _reset(self, endpoint: ConnectionEndpoint) -> None:
-        if not endpoint.closed and endpoint.host.is_up and endpoint.host.incarnation == endpoint.incarnation:
+        if endpoint.is_live:
             endpoint.closed = True
             self._endpoints[endpoint.host.number].remove(endpoint)
             endpoint.host.on_disconnected(endpoint)

@@ -35,6 +35,7 @@ from coopnode.protocol.p2p.session import (
     SessionState,
 )
 
+ControlMessage = messages.HaveMessage | messages.GraftMessage | messages.PruneMessage
 ADMISSION_TIMEOUT_US = 60 * SECOND
 
 
@@ -157,9 +158,7 @@ class SimulatedNode(SimulatedHost):
     def _on_message(self, connection: SimulatedConnection, message: messages.WireMessage) -> None:
         match message:
             case messages.PushMessage():
-                self.writer.receive_items(
-                    connection, message.identities, message.statements, message.heads, pushed=True
-                )
+                self.writer.receive_items(connection, message, pushed=True)
             case messages.HaveMessage() | messages.GraftMessage() | messages.PruneMessage():
                 self.handle_control_message(connection, message)
             case messages.StatusMessage():
@@ -172,11 +171,7 @@ class SimulatedNode(SimulatedHost):
             case _ if isinstance(message, messages.DataRequest):
                 self.sync.on_request(connection, message)
 
-    def handle_control_message(
-        self,
-        connection: SimulatedConnection,
-        message: messages.HaveMessage | messages.GraftMessage | messages.PruneMessage,
-    ) -> None:
+    def handle_control_message(self, connection: SimulatedConnection, message: ControlMessage) -> None:
         """Handle a Plumtree IHAVE, GRAFT or PRUNE message."""
         if self.env.lazy_push:
             self.wake(self.broadcast.receive(connection, message, self.monotonic_ms()))
@@ -266,12 +261,8 @@ class SimulatedNode(SimulatedHost):
         self.writer.tick(now_us)
         self.tick(now_us)
         self.flush()
-        self.arm_timer(
-            min(
-                (min(connection.deadline_us, connection.visit_end_us) for connection in self.connections),
-                default=NEVER_US,
-            )
-        )
+        deadlines_us = (min(connection.deadline_us, connection.visit_end_us) for connection in self.connections)
+        self.arm_timer(min(deadlines_us, default=NEVER_US))
 
     def tick(self, now_us: int) -> None:
         """Run periodic work. A hook for subclasses."""

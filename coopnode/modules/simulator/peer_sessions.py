@@ -6,6 +6,7 @@ The steps mirror those of a real node, and both use the same protocol package fo
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
 from coopnode.modules.simulator.connection import NEVER_US, SimulatedCatchUp, SimulatedConnection
 from coopnode.modules.simulator.gossip_ingest import SimulatedWriter
@@ -63,12 +64,8 @@ class SimulatedSync:
             self._node.close(connection, RejectionReason.NOT_MEMBER, "this member is not on the local roster")
             return
         for other in list(self._node.connections):
-            if (
-                other is connection
-                or other.peer != connection.peer
-                or not other.is_open
-                or other not in self._node.broadcast
-            ):
+            is_duplicate = other is not connection and other.peer == connection.peer
+            if not (is_duplicate and other.is_open and other in self._node.broadcast):
                 continue
             if other.instance == connection.instance:
                 has_lower_id = self._node.member.member_id < connection.peer
@@ -98,11 +95,8 @@ class SimulatedSync:
                 self._node.send(connection, DuplicateNodeMessage(other.instance or bytes(8)))
                 self._node.send(other, DuplicateNodeMessage(connection.instance or bytes(8)))
             else:
-                self._node.close(
-                    other,
-                    RejectionReason.TIMED_OUT if other.is_open else None,
-                    "replaced by a newer instance of this node",
-                )
+                reason = RejectionReason.TIMED_OUT if other.is_open else None
+                self._node.close(other, reason, "replaced by a newer instance of this node")
             if connection.is_open and not connection.is_admitted:
                 self._admit(connection, status)
 
@@ -130,9 +124,8 @@ class SimulatedSync:
         for request in connection.queued_requests:
             self._respond(connection, request)
         connection.queued_requests.clear()
-        self._writer.receive_items(
-            connection, [], [], status.your_heads, pushed=False, on_done=lambda: self.catch_up(connection)
-        )
+        own_heads = ReceivedItems(heads=status.your_heads)
+        self._writer.receive_items(connection, own_heads, pushed=False, on_done=lambda: self.catch_up(connection))
 
     def _has_capacity(self) -> bool:
         member_count = len(self._node.env.coop.members)
@@ -197,14 +190,8 @@ class SimulatedSync:
         except ProtocolError as error:
             self._node.close(connection, error.reason, error.detail)
             return
-        self._writer.receive_items(
-            connection,
-            received.identities,
-            received.statements,
-            received.heads,
-            pushed=False,
-            on_done=lambda: self._continue_exchange(connection, exchange),
-        )
+        on_done = partial(self._continue_exchange, connection, exchange)
+        self._writer.receive_items(connection, received, pushed=False, on_done=on_done)
 
     def _on_caught_up(self, connection: SimulatedConnection) -> None:
         if connection.is_visit and connection.is_open:

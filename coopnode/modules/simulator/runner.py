@@ -32,20 +32,18 @@ from coopnode.modules.simulator.scheduler import EventScheduler
 SimulationResult = dict[str, Any]
 
 
+ScenarioFunction = Callable[[SimulationParameters], tuple[SimulatedCluster, SimulationMetrics]]
+
+
 class SimulationScenario(Struct, frozen=True):
     """A scenario and its default parameters."""
 
     description: str
-    run: Callable[[SimulationParameters], tuple[SimulatedCluster, SimulationMetrics]]
+    run: ScenarioFunction
     defaults: SimulationParameters
 
 
-def _define_scenario(
-    name: str,
-    description: str,
-    run: Callable[[SimulationParameters], tuple[SimulatedCluster, SimulationMetrics]],
-    **defaults: Any,
-) -> SimulationScenario:
+def _define_scenario(name: str, description: str, run: ScenarioFunction, **defaults: Any) -> SimulationScenario:
     return SimulationScenario(description, run, SimulationParameters(name, **defaults))
 
 

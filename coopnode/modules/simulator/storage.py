@@ -118,19 +118,14 @@ class MemoryItemTable:
 
     def list_by_kind(self, kind: ItemKind, member_id: bytes | None = None) -> list[StoredItem]:
         """Return all gossip items of a kind, optionally for one member."""
-        if member_id is not None:
-            shared_items = (
-                [self._shared.by_member[member_id]]
-                if kind is ItemKind.IDENTITY and member_id in self._shared.by_member
-                else []
-            )
-            if kind is ItemKind.HEAD:  # a member has few streams, so look them up directly
-                return sorted(self._iter_heads(member_id), key=lambda item: item.seq)
-            return shared_items + [
-                row[0] for row in self._by_id.values() if row[0].kind is kind and row[2] == member_id
-            ]
-        shared_items = list(self._shared.items) if kind is ItemKind.IDENTITY else []
-        return shared_items + [row[0] for row in self._by_id.values() if row[0].kind is kind]
+        if member_id is None:
+            shared_items = list(self._shared.items) if kind is ItemKind.IDENTITY else []
+            return shared_items + [row[0] for row in self._by_id.values() if row[0].kind is kind]
+        if kind is ItemKind.HEAD:  # a member has few streams, so look them up directly
+            return sorted(self._iter_heads(member_id), key=lambda item: item.seq)
+        items = [row[0] for row in self._by_id.values() if row[0].kind is kind and row[2] == member_id]
+        shared = self._shared.by_member.get(member_id) if kind is ItemKind.IDENTITY else None
+        return items if shared is None else [shared, *items]
 
     def list_by_topic(self, topic: bytes, after: int = 0) -> list[StoredItem]:
         """Return the signed statements under *topic* with a sequence number above *after*, in order."""

@@ -7,13 +7,13 @@ target gossip items, mainly catalog heads (a catalog's signed version and root h
 from __future__ import annotations
 
 from coopnode.modules.simulator import metrics as simulator_metrics
-from coopnode.modules.simulator.cluster import NodeFactory, SimulatedCluster
+from coopnode.modules.simulator.cluster import SimulatedCluster
 from coopnode.modules.simulator.connection import NEVER_US, SimulatedConnection
 from coopnode.modules.simulator.coop import SimulatedMember
 from coopnode.modules.simulator.gossip_ingest import SimulatedWriter
 from coopnode.modules.simulator.host import SimulationEnvironment
 from coopnode.modules.simulator.metrics import SimulationMetrics, TrafficMeter
-from coopnode.modules.simulator.node import SimulatedNode
+from coopnode.modules.simulator.node import ControlMessage, SimulatedNode
 from coopnode.modules.simulator.parameters import InvalidSimulationError, SimulationParameters
 from coopnode.modules.simulator.peer_sessions import SimulatedSync
 from coopnode.modules.simulator.scenarios.broadcast import CONVERGENCE_TIMEOUT_S, finish_run
@@ -32,12 +32,7 @@ class ByzantineNode(SimulatedNode):
     """Base class of nodes that attack periodically."""
 
     is_honest = False
-
-    def __init__(
-        self, env: SimulationEnvironment, member: SimulatedMember, tx: MemoryTransaction, skew_ms: int
-    ) -> None:
-        self._next_attack_us = NEVER_US
-        super().__init__(env, member, tx, skew_ms)
+    _next_attack_us = NEVER_US
 
     def start(self) -> None:
         """Start the node; the first attack follows after a delay."""
@@ -58,6 +53,11 @@ class ByzantineNode(SimulatedNode):
     def get_open_connections(self) -> list[SimulatedConnection]:
         """Return the open connections whose peer this node has accepted."""
         return [connection for connection in self.connections if connection.is_open and connection.is_admitted]
+
+    def push_to_all(self, heads: list[bytes]) -> None:
+        """Push catalog heads on every open connection."""
+        for connection in self.get_open_connections():
+            self.send(connection, messages.PushMessage(heads, [], []))
 
     def get_current_rev(self) -> int:
         """Return a catalog revision number based on the current time: the node's wall clock in microseconds."""
@@ -99,11 +99,7 @@ class WithholdingNode(ByzantineNode):
     writer_type = _WithholdingIngest
     sync_type = _WithholdingSync
 
-    def handle_control_message(
-        self,
-        connection: SimulatedConnection,
-        message: messages.HaveMessage | messages.GraftMessage | messages.PruneMessage,
-    ) -> None:
+    def handle_control_message(self, connection: SimulatedConnection, message: ControlMessage) -> None:
         """Ignore Plumtree GRAFT messages, with which peers request announced gossip."""
         if not isinstance(message, messages.GraftMessage):
             super().handle_control_message(connection, message)
@@ -171,8 +167,7 @@ class ForgingNode(ByzantineNode):
         self.recorder.forged.update(
             data for data in forged if data is not ahead or self.recorder.future_heads_are_forged
         )
-        for connection in self.get_open_connections():
-            self.send(connection, messages.PushMessage(forged, [], []))
+        self.push_to_all(forged)
 
 
 class EquivocatingNode(ByzantineNode):
@@ -203,12 +198,8 @@ class FloodingNode(ByzantineNode):
         """Publish twenty catalog updates and resend stored gossip on every connection."""
         for _ in range(20):
             rev = self.get_current_rev() + self.env.random.randrange(1_000_000)
-            data = self.env.coop.sign_head(self.member, rev, self.env.random.randbytes(8))
-            for connection in self.get_open_connections():
-                self.send(connection, messages.PushMessage([data], [], []))
-        stored = [item.data for item in self.tx.gossip_items.list_after(len(self.env.coop.members), 200)]
-        for connection in self.get_open_connections():
-            self.send(connection, messages.PushMessage(stored, [], []))
+            self.push_to_all([self.env.coop.sign_head(self.member, rev, self.env.random.randbytes(8))])
+        self.push_to_all([item.data for item in self.tx.gossip_items.list_after(len(self.env.coop.members), 200)])
 
 
 class _RecordingIngest(SimulatedWriter):
@@ -235,9 +226,8 @@ class ReplayingNode(ByzantineNode):
 
     def attack(self) -> None:
         """Send the oldest recorded gossip on every connection."""
-        oldest = self.recorded[:50]
-        for connection in self.get_open_connections() if oldest else ():
-            self.send(connection, messages.PushMessage(oldest, [], []))
+        if self.recorded:
+            self.push_to_all(self.recorded[:50])
 
 
 BYZANTINE_KINDS: dict[str, type[ByzantineNode]] = {
@@ -263,11 +253,7 @@ def run_byzantine(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
     count = int(params.nodes * params.share)
     # The first members are Byzantine; the topology is random, so they need not be drawn.
     kinds = {number: BYZANTINE_KINDS[names[number % len(names)]] for number in range(count)}
-
-    def get_node_factory(number: int) -> NodeFactory:
-        return kinds.get(number, SimulatedNode)
-
-    cluster = SimulatedCluster(params, get_node_factory)
+    cluster = SimulatedCluster(params, lambda number: kinds.get(number, SimulatedNode))
     cluster.start()
     cluster.publish_randomly(params.warmup_items, params.interval_ms)
     meter = TrafficMeter(cluster)

@@ -10,11 +10,13 @@ When the faults end, the clocks are corrected, because nodes do not relay catalo
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Callable
 from dataclasses import asdict, dataclass, replace
+from functools import partial
 from random import Random
 
 from coopnode.modules.simulator import metrics
-from coopnode.modules.simulator.cluster import NodeFactory, SimulatedCluster
+from coopnode.modules.simulator.cluster import SimulatedCluster
 from coopnode.modules.simulator.metrics import SimulationMetrics, TrafficMeter
 from coopnode.modules.simulator.node import SimulatedNode
 from coopnode.modules.simulator.parameters import SimulationParameters
@@ -84,10 +86,8 @@ class ChaosInjector:
 
     def start(self) -> None:
         """Start injecting faults."""
-        self.cluster.network.loss, self.cluster.network.duplicate_rate = (
-            self._profile.loss,
-            self._profile.duplicate_rate,
-        )
+        self.cluster.network.loss = self._profile.loss
+        self.cluster.network.duplicate_rate = self._profile.duplicate_rate
         for node in self.cluster.nodes:
             node.skew_ms = self._draw_skew_ms()
         self._schedule(self._profile.partition_interval_s, self._partition)
@@ -106,12 +106,12 @@ class ChaosInjector:
     def _draw_skew_ms(self) -> int:
         return self.cluster.random.randint(-self._skew_ms, self._skew_ms)
 
-    def _schedule(self, mean_s: float, action: object) -> None:
+    def _schedule(self, mean_s: float, action: Callable[[], None]) -> None:
         delay_s = self.cluster.random.expovariate(1 / mean_s)
         self.cluster.scheduler.call_later(int(delay_s * SECOND), self._run_unless_stopped, action)
 
-    def _run_unless_stopped(self, action: object) -> None:
-        if not self._is_stopped and callable(action):
+    def _run_unless_stopped(self, action: Callable[[], None]) -> None:
+        if not self._is_stopped:
             action()
 
     def _partition(self) -> None:
@@ -123,9 +123,7 @@ class ChaosInjector:
         self.cluster.network.partition([int(number in isolated) for number in range(node_count)], one_way=one_way)
         self.counts["one-way partitions" if one_way else "partitions"] += 1
         self._partition_count += 1
-        self._schedule(
-            self._profile.partition_duration_s, lambda number=self._partition_count: self._heal_partition(number)
-        )
+        self._schedule(self._profile.partition_duration_s, partial(self._heal_partition, self._partition_count))
         self._schedule(self._profile.partition_interval_s, self._partition)
 
     def _heal_partition(self, number: int) -> None:
@@ -161,11 +159,8 @@ def run_chaos(params: SimulationParameters) -> tuple[SimulatedCluster, Simulatio
         number: BYZANTINE_KINDS[names[(first + number * (params.seed % 2)) % len(names)]]
         for number in range(profile.byzantine_nodes)
     }
-
-    def get_node_factory(number: int) -> NodeFactory:
-        return kinds.get(number, SimulatedNode)
-
-    cluster = SimulatedCluster(replace(params, skew_ms=NORMAL_SKEW_MS, loss=min(params.loss, 0.001)), get_node_factory)
+    calm = replace(params, skew_ms=NORMAL_SKEW_MS, loss=min(params.loss, 0.001))
+    cluster = SimulatedCluster(calm, lambda number: kinds.get(number, SimulatedNode))
     cluster.recorder.future_heads_are_forged = False
     cluster.start()
     cluster.publish_randomly(params.warmup_items, params.interval_ms)
@@ -210,12 +205,8 @@ def run_chaos(params: SimulationParameters) -> tuple[SimulatedCluster, Simulatio
 def count_distinct_views(cluster: SimulatedCluster) -> int:
     """Count the distinct sets of honest members' catalog versions held by honest nodes; 1 means that all agree."""
     slots = [node.member.member_id + bytes([STREAM_PUBLIC]) for node in cluster.nodes if node.is_honest]
-    return len(
-        {
-            tuple(node.tx.gossip_items.get_by_slot(ItemKind.HEAD, slot) for slot in slots)
-            for node in cluster.get_live_nodes()
-        }
-    )
+    stores = (node.tx.gossip_items for node in cluster.get_live_nodes())
+    return len({tuple(store.get_by_slot(ItemKind.HEAD, slot) for slot in slots) for store in stores})
 
 
 def count_lost_heads(cluster: SimulatedCluster, nodes_with_data_loss: set[int]) -> int:

@@ -90,10 +90,7 @@ def run_partition(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
     interval_ms = max(params.interval_ms, params.minutes * 60_000 / params.items)
     traces = cluster.publish_randomly(params.items, interval_ms)
     cluster.run_for(max(0.0, params.minutes * 60 - (cluster.scheduler.now_us - traces[0].published_us) / SECOND))
-    missing_counts = [
-        cluster.count_missing([trace], [node for node in cluster.nodes if cluster.is_missing(node, trace)])
-        for trace in traces
-    ]
+    missing_counts = [cluster.count_missing([trace], cluster.nodes) for trace in traces]
     authors = [cluster.nodes[trace.author] for trace in traces]
     one_side = sum(
         count == sum(side != halves[author.number] for side in halves)

@@ -234,11 +234,7 @@ def measure_node_memory(node: SimulatedNode) -> int:
     pending, seen, size = [vars(node)], {id(node)}, 0
     while pending:
         obj = pending.pop()
-        if (
-            id(obj) in seen
-            or isinstance(obj, _SHARED_TYPES + _CODE_TYPES)
-            or (isinstance(obj, SimulatedNode) and obj is not node)
-        ):
+        if id(obj) in seen or isinstance(obj, (*_SHARED_TYPES, *_CODE_TYPES, SimulatedNode)):
             continue
         seen.add(id(obj))
         size += sys.getsizeof(obj)
