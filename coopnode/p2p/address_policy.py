@@ -84,22 +84,18 @@ def parse_address_source(label: str) -> AddressSource:
 
 # IP address classification
 
-METADATA_ADDRESSES = frozenset(
-    map(
-        ipaddress.ip_address,
-        (
-            "169.254.169.254",  # most clouds
-            "169.254.170.2",  # AWS container services
-            "169.254.170.23",
-            "100.100.100.200",  # Alibaba
-            "168.63.129.16",  # Azure: in a public range, but internal
-            "192.0.0.192",  # Oracle
-            "fd00:ec2::254",  # AWS
-            "fd00:ec2::23",
-            "fd20:ce::254",  # Google
-        ),
-    )
+_METADATA_HOSTS = (
+    "169.254.169.254",  # most clouds
+    "169.254.170.2",  # AWS container services
+    "169.254.170.23",
+    "100.100.100.200",  # Alibaba
+    "168.63.129.16",  # Azure: in a public range, but internal
+    "192.0.0.192",  # Oracle
+    "fd00:ec2::254",  # AWS
+    "fd00:ec2::23",
+    "fd20:ce::254",  # Google
 )
+METADATA_ADDRESSES = frozenset(map(ipaddress.ip_address, _METADATA_HOSTS))
 # IANA special-purpose address registries, listed explicitly because the `ipaddress` properties differ between Python
 # versions. The first match wins.
 _RANGES: tuple[tuple[str, AddressKind], ...] = (
@@ -252,18 +248,17 @@ def get_address_policy(source: AddressSource, own_url: str, invitation_urls: Ite
     if source is AddressSource.OPERATOR:
         return AddressPolicy(frozenset(AddressKind), strict=False)
     own_kind = classify_url(own_url)
-    if own_kind is AddressKind.LOOPBACK and any(
-        classify_url(url) is not AddressKind.LOOPBACK for url in invitation_urls
-    ):
+    if own_kind is AddressKind.LOOPBACK and _has_remote_url(invitation_urls):
         own_kind = AddressKind.PUBLIC
     if source is AddressSource.MDNS:
         lan_kinds = {AddressKind.PRIVATE, AddressKind.UNIQUE_LOCAL, AddressKind.LINK_LOCAL}
         return AddressPolicy(frozenset(lan_kinds | ({own_kind} & {AddressKind.LOOPBACK})))
-    return AddressPolicy(
-        frozenset(
-            {AddressKind.PUBLIC} | ({own_kind} & {AddressKind.LOOPBACK, AddressKind.PRIVATE, AddressKind.UNIQUE_LOCAL})
-        )
-    )
+    local_kinds = {AddressKind.LOOPBACK, AddressKind.PRIVATE, AddressKind.UNIQUE_LOCAL}
+    return AddressPolicy(frozenset({AddressKind.PUBLIC} | ({own_kind} & local_kinds)))
+
+
+def _has_remote_url(urls: Iterable[str]) -> bool:
+    return any(classify_url(url) is not AddressKind.LOOPBACK for url in urls)
 
 
 def filter_advertised_urls(urls: Iterable[str], invitation_urls: Iterable[str]) -> list[str]:
@@ -271,7 +266,7 @@ def filter_advertised_urls(urls: Iterable[str], invitation_urls: Iterable[str]) 
 
     Loopback URLs are omitted if our invitation came from another machine, whose node could not reach them.
     """
-    has_remote_peers = any(classify_url(url) is not AddressKind.LOOPBACK for url in invitation_urls)
+    has_remote_peers = _has_remote_url(invitation_urls)
     return [url for url in urls if not (has_remote_peers and classify_url(url) is AddressKind.LOOPBACK)]
 
 
@@ -304,18 +299,10 @@ class PolicyResolver(AbstractResolver):
             except AddressNotAllowedError as error:
                 last_error = error
                 continue
-            address_family = socket.AF_INET6 if ":" in address else socket.AF_INET
-            if family in (socket.AF_UNSPEC, address_family):
-                results.append(
-                    ResolveResult(
-                        hostname=host,
-                        host=address,
-                        port=port,
-                        family=address_family,
-                        proto=0,
-                        flags=socket.AI_NUMERICHOST | socket.AI_NUMERICSERV,
-                    )
-                )
+            kind = socket.AF_INET6 if ":" in address else socket.AF_INET
+            if family in (socket.AF_UNSPEC, kind):
+                flags = socket.AI_NUMERICHOST | socket.AI_NUMERICSERV
+                results.append(ResolveResult(hostname=host, host=address, port=port, family=kind, proto=0, flags=flags))
         if not results:
             raise last_error or OSError(f"{host} has no address")
         return results
@@ -327,10 +314,8 @@ class PolicyResolver(AbstractResolver):
 def _check_tenant_destination(ip: str, port: int) -> None:
     """Keep a public host's tenant out of the host's network, even for addresses that its database marks as trusted."""
     host = urlsplit(os.environ.get(LOCAL_HOST_VARIABLE, ""))
-    if host.netloc and (parse_ip(ip), port) != (
-        parse_ip((host.hostname or "").replace("localhost", "127.0.0.1")),
-        host.port,
-    ):
+    host_ip = (host.hostname or "").replace("localhost", "127.0.0.1")
+    if host.netloc and (parse_ip(ip), port) != (parse_ip(host_ip), host.port):
         AddressPolicy(frozenset({AddressKind.PUBLIC})).check_ip(ip)
 
 

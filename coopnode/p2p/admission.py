@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from typing import Any
 
 from coopnode.core.local_coop_state import CoopMembership, get_recorded_identity_id
 from coopnode.core.supervision import wait_for_event
@@ -11,6 +13,7 @@ from coopnode.protocol.crypto.identity import MemberIdentity, resolve_identity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_ITEMS
 from coopnode.protocol.p2p.messages import PushMessage
+from coopnode.storage import Transaction
 
 ADMISSION_TIMEOUT_S = 60.0
 """How long a connection may stay open before the peer is confirmed as a member."""
@@ -22,10 +25,8 @@ def require_latest_key(membership: CoopMembership, peer: MemberIdentity) -> None
     if known is None:
         return
     recorded_id = get_recorded_identity_id(membership.roster, peer.member_id)
-    if (
-        resolve_identity({*known.log, *known.branches, *peer.log}, peer.member_id, recorded_id).current.key
-        != peer.current.key
-    ):
+    latest = resolve_identity({*known.log, *known.branches, *peer.log}, peer.member_id, recorded_id)
+    if latest.current.key != peer.current.key:
         raise ProtocolError(RejectionReason.KEY_REPLACED, "the session key is not the member's latest key")
 
 
@@ -54,3 +55,38 @@ async def close_unless_admitted(connection: PeerConnection) -> None:
     """Wait until the peer is admitted, and close the connection if that takes too long."""
     if not await wait_for_event(connection.admitted, ADMISSION_TIMEOUT_S):
         connection.close(RejectionReason.TIMED_OUT, "the peer did not send its status")
+
+
+# Count rejected connections by reason, without recording who was rejected.
+# Counts are written at most once per second, so that a flood of connections cannot overload the disk.
+
+BATCH_INTERVAL_S = 1.0
+RejectionEntry = tuple[RejectionReason, str, int]
+
+
+class RejectionLog:
+    """Writes counts of rejected connections to the database in batches. *write* runs a write transaction."""
+
+    def __init__(self, write: Callable[..., Awaitable[Any]]) -> None:
+        self._write = write
+        self._pending: list[RejectionEntry] = []
+        self._is_writing = False
+
+    async def record(self, reason: RejectionReason, detail: str, now_ms: int) -> None:
+        """Count a rejected connection in the database, batching writes. Raises DiskError."""
+        self._pending.append((reason, detail, now_ms))
+        if self._is_writing:
+            return
+        self._is_writing = True
+        try:
+            while self._pending:
+                batch, self._pending = self._pending, []
+                await self._write(_record_rejections, batch)
+                await asyncio.sleep(BATCH_INTERVAL_S)
+        finally:
+            self._is_writing = False
+
+
+def _record_rejections(tx: Transaction, rejections: Sequence[RejectionEntry]) -> None:
+    for reason, detail, now_ms in rejections:
+        tx.meta.record_rejection(reason.value, detail, now_ms)

@@ -48,9 +48,7 @@ class AntiEntropy:
         """Catch up with a random member, over an existing connection or a short-lived one."""
         connections = self._gossip.get_connections()
         # Choose among all members: after a partition, each side has neighbors only on its own side.
-        for peer in self._shuffle(set(self._context.require_membership().roster.current) - {self._context.member_id})[
-            :1
-        ]:
+        for peer in self._shuffle(set(self._context.require_roster().current) - {self._context.member_id})[:1]:
             if peer not in connections and self._visit(peer):
                 return
         for peer in self._shuffle(connections)[:1]:
@@ -58,13 +56,11 @@ class AntiEntropy:
 
     def rotate_unproductive_peer(self) -> None:
         """Close an outbound connection that relays none of the gossip seen elsewhere; the dialer replaces it."""
-        if is_full_mesh(len(self._context.require_membership().roster.current)):
+        if is_full_mesh(len(self._context.require_roster().current)):
             return
         connections, now_ms = self._gossip.get_connections(), self._context.env.monotonic_ms()
-        stats_by_peer = {
-            peer: self._gossip.broadcaster.get_stats(connection) for peer, connection in connections.items()
-        }
-        tracked = {peer: stats for peer, stats in stats_by_peer.items() if stats is not None}
+        get_stats = self._gossip.broadcaster.get_stats
+        tracked = {peer: stats for peer, link in connections.items() if (stats := get_stats(link)) is not None}
         peer = select_peer_to_rotate(tracked, self._gossip.get_neighbors(), now_ms)
         for candidate, stats in tracked.items():
             if candidate != peer and is_evaluation_complete(stats, now_ms):

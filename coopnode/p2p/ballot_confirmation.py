@@ -74,7 +74,7 @@ async def run_confirmations(host: PeerHost, gossiper: GossipService, visit: Visi
         previous = current
         if not unconfirmed or context.env.monotonic_ms() < due_ms:
             continue
-        if not is_full_mesh(len(context.require_membership().roster.current)):  # otherwise they are being dialed
+        if not is_full_mesh(len(context.require_roster().current)):  # otherwise they are being dialed
             for teller_id in unconfirmed.keys() - host.get_connections().keys():
                 visit(teller_id)
         await confirm_ballots(host)
@@ -83,7 +83,7 @@ async def run_confirmations(host: PeerHost, gossiper: GossipService, visit: Visi
 
 def _find_unconfirmed(tx: Transaction, context: NodeContext) -> dict[bytes, list[bytes]]:
     """Return, by teller, the IDs of the ballots that still lack a quorum and that this teller has not confirmed."""
-    state = context.require_membership().roster
+    state = context.require_roster()
     unconfirmed: dict[bytes, list[bytes]] = {}
     for ballot in own_ballots.get_pending_ballots(tx, context.member_id).values():
         if not ballot.is_delivered(state):

@@ -38,6 +38,7 @@ from coopnode.protocol.p2p.session import (
 
 log = logging.getLogger(__name__)
 ResponseT = TypeVar("ResponseT", bound=PeerResponse)
+PeerEvent = SessionOpened | MessageReceived | PeerUnresponsive | SessionClosed
 SEND_TIMEOUT_S = 30.0
 """Disconnect a peer that accepts no data for this long."""
 SEND_HIGH_WATER_BYTES = 1 * MIB
@@ -73,9 +74,7 @@ class PeerConnection:
         *,
         url: str | None,
         visit: bool = False,
-        on_event: Callable[
-            [PeerConnection, SessionOpened | MessageReceived | PeerUnresponsive | SessionClosed], Awaitable[None]
-        ],
+        on_event: Callable[[PeerConnection, PeerEvent], Awaitable[None]],
         next_message: Callable[[PeerConnection], WireMessage | None],
         pace: Callable[[PeerConnection], Awaitable[None]],
         origin: ConnectionOrigin | None = None,

@@ -31,7 +31,7 @@ def get_cut_off_since_ms(tx: Transaction) -> int | None:
 
 def count_other_members(context: NodeContext) -> int:
     """Return the number of members that this node could be connected to: 0 unless it is a member itself."""
-    return len(context.require_membership().roster.current) - 1 if context.is_member else 0
+    return len(context.require_roster().current) - 1 if context.is_member else 0
 
 
 class CutOffMonitor:
@@ -47,13 +47,8 @@ class CutOffMonitor:
 
     def list_connected_members(self) -> list[bytes]:
         """Return the connected peers that are confirmed as members. Anyone with a key can complete a handshake."""
-        return sorted(
-            {
-                connection.peer
-                for connection in self._gossip.connections
-                if connection.peer is not None and connection.is_open and connection.admitted.is_set()
-            }
-        )
+        admitted = (connection for connection in self._gossip.connections if connection.admitted.is_set())
+        return sorted({connection.peer for connection in admitted if connection.peer and connection.is_open})
 
     def check(self) -> int | None:
         """Update the state, and return since when the node has been cut off (wall clock), or None if it is not."""
@@ -66,11 +61,8 @@ class CutOffMonitor:
         elif self.list_connected_members():
             if self._since_ms is not None:
                 log.info("Connected to the co-op again")
-            self._since_ms, self._last_contact_ms, self._was_connected = (
-                None,
-                self._context.get_confirmed_time_ms(),
-                True,
-            )
+            self._since_ms, self._was_connected = None, True
+            self._last_contact_ms = self._context.get_confirmed_time_ms()
         elif self._since_ms is None:
             if self._waiting_since_ms is None:
                 self._waiting_since_ms = env.monotonic_ms()

@@ -19,6 +19,7 @@ from contextlib import closing
 
 import aiohttp
 from msgspec import Struct
+from msgspec.structs import replace
 
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import cancel_tasks, idle
@@ -132,8 +133,7 @@ class PeerDialer:
     async def stop(self) -> None:
         """Cancel all connection attempts and start no new ones."""
         self._has_stopped = True
-        tasks = [attempt.task for attempt in self._dialing.values()]
-        await cancel_tasks(*tasks)
+        await cancel_tasks(*(attempt.task for attempt in self._dialing.values()))
 
     def dial_missing_peers(self) -> None:
         """Start the dial attempts that are due."""
@@ -144,20 +144,13 @@ class PeerDialer:
         self._dial_circuits(addresses, now_ms)
 
     def _dial_direct(self, addresses: Sequence[PeerAddressRow], now_ms: int) -> None:
-        membership = self._context.require_membership()
+        own_id, members = self._context.member_id, self._context.require_roster().current
         banned = set(self.get_banned_peers())
         # A circuit does not count here, so that it is replaced as soon as a direct connection is possible.
         relayed = {connection.peer for connection in self._gossip.connections if connection.is_circuit}
         neighbors = {peer: entry for peer, entry in self._gossip.get_neighbors().items() if peer not in relayed}
-        target_peers = set(
-            select_peers_to_dial(
-                self._context.member_id,
-                membership.roster.current,
-                neighbors,
-                self._context.env.shuffle,
-                {entry.member_id for entry in addresses if entry.member_id is not None}.difference(banned),
-            )
-        )
+        dialable = {entry.member_id for entry in addresses if entry.member_id is not None} - banned
+        target_peers = set(select_peers_to_dial(own_id, members, neighbors, self._context.env.shuffle, dialable))
         target_peers.update(self._pinned_peers.difference(neighbors))
         target_peers.difference_update(banned)
         open_urls = {connection.url for connection in self._gossip.connections if connection.is_open}
@@ -167,19 +160,12 @@ class PeerDialer:
         max_wait_ms = MAX_BACKOFF_MS if neighbors or relayed else MAX_ISOLATED_BACKOFF_MS
         for address in sorted(addresses, key=self._get_dial_priority):
             member_id, source = address.member_id, parse_address_source(address.source)
-            if address.url in busy_urls or member_id == self._context.member_id:
+            if address.url in busy_urls or member_id == own_id or self._is_skipped(address):
                 continue
             if member_id is not None and (member_id not in target_peers or _get_claim(address) in active_claims):
                 continue
-            if (address.url, source) in self._blocked or self._has_too_many_failures(address):
-                continue
             backoff = self._backoffs.setdefault(address.url, DialBackoff())
-            if not backoff.is_due(now_ms, max_wait_ms):
-                continue
-            try:
-                policies[source].check_url(address.url)
-            except AddressNotAllowedError as error:
-                self._block_address(address, error)
+            if not backoff.is_due(now_ms, max_wait_ms) or not self._check_address(address, policies[source]):
                 continue
             # An address that answered with another identity is retried too, with growing backoff.
             backoff.postpone(now_ms)
@@ -209,7 +195,7 @@ class PeerDialer:
             if is_circuit_url(url) or self._backoffs.get(url, DialBackoff()).wait_ms <= 2 * INITIAL_BACKOFF_MS
         }
         count = count_missing_connections(neighbors.values()) - len(awaited)
-        candidates = set(self._context.require_membership().roster.current).difference(
+        candidates = set(self._context.require_roster().current).difference(
             {self._context.member_id}, neighbors, awaited, self.get_banned_peers()
         )
         due: dict[bytes, PeerAddressRow] = {}
@@ -234,28 +220,15 @@ class PeerDialer:
         now_ms = self._context.env.monotonic_ms()
         busy_urls = {connection.url for connection in self._gossip.connections} | set(self._dialing) | self.own_urls
         addresses = self._context.database.read(load_peer_addresses)
-        for address in sorted(
-            (entry for entry in addresses if entry.member_id == member_id and not is_circuit_url(entry.url)),
-            key=self._get_dial_priority,
-        ):
-            source = parse_address_source(address.source)
+        direct = (entry for entry in addresses if entry.member_id == member_id and not is_circuit_url(entry.url))
+        for address in sorted(direct, key=self._get_dial_priority):
             backoff = self._backoffs.get(address.url)
-            if (
-                address.url in busy_urls
-                or (address.url, source) in self._blocked
-                or self._has_too_many_failures(address)
-            ):
+            if address.url in busy_urls or self._is_skipped(address) or (backoff and now_ms < backoff.next_ms):
                 continue
-            if backoff is not None and now_ms < backoff.next_ms:
-                continue
-            policy = self._get_policies(addresses)[source]
-            try:
-                policy.check_url(address.url)
-            except AddressNotAllowedError as error:
-                self._block_address(address, error)
-                continue
-            self._start_attempt(address, policy, visit=True)
-            return True
+            policy = self._get_policies(addresses)[parse_address_source(address.source)]
+            if self._check_address(address, policy):
+                self._start_attempt(address, policy, visit=True)
+                return True
         return False
 
     def _get_policies(self, addresses: Sequence[PeerAddressRow]) -> dict[AddressSource, AddressPolicy]:
@@ -303,6 +276,15 @@ class PeerDialer:
 
     # Failure tracking
 
+    def _check_address(self, address: PeerAddressRow, policy: AddressPolicy) -> bool:
+        """Return whether the policy allows an address, and block it if not."""
+        try:
+            policy.check_url(address.url)
+        except AddressNotAllowedError as error:
+            self._block_address(address, error)
+            return False
+        return True
+
     def _block_address(self, address: PeerAddressRow, error: AddressNotAllowedError) -> None:
         log.debug("Not dialing %s (source: %s): %s", address.url, address.source, error)
         self.rejections[f"{address.source}: {error}"] += 1
@@ -319,8 +301,9 @@ class PeerDialer:
             failures = self._failures.setdefault(_get_claim(address), deque(maxlen=MAX_FAILURES))
             failures.append(self._context.env.monotonic_ms())
 
-    def _has_too_many_failures(self, address: PeerAddressRow) -> bool:
-        return len(self._failures.get(_get_claim(address), ())) >= MAX_FAILURES
+    def _is_skipped(self, address: PeerAddressRow) -> bool:
+        is_blocked = (address.url, parse_address_source(address.source)) in self._blocked
+        return is_blocked or len(self._failures.get(_get_claim(address), ())) >= MAX_FAILURES
 
     def _prune_expired(self, addresses: Sequence[PeerAddressRow], now_ms: int) -> None:
         """Drop expired per-address dial state, so that frequently changing addresses cannot exhaust memory."""
@@ -374,9 +357,7 @@ def load_peer_addresses(tx: Transaction) -> list[PeerAddressRow]:
             if stored_address is None or parse_address_source(stored_address.source) is AddressSource.MDNS:
                 addresses.append(PeerAddressRow(url, contact.member_id, "contact", 0))
             elif stored_address.member_id != contact.member_id:
-                addresses.append(
-                    PeerAddressRow(url, contact.member_id, stored_address.source, stored_address.last_seen_ms)
-                )
+                addresses.append(replace(stored_address, member_id=contact.member_id))
     addresses.sort(key=lambda entry: (-entry.last_seen_ms, _rank_by_trust(entry), entry.url))
     by_member: defaultdict[bytes | None, list[PeerAddressRow]] = defaultdict(list)
     for address in addresses:

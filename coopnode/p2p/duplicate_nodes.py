@@ -53,11 +53,8 @@ class DuplicateNodeDetector:
             if await self.is_alive(other, PROBE_TIMEOUT_S):
                 log.warning("Member %s has two live nodes", (connection.peer or b"").hex())
                 for recipient, duplicate in ((connection, other), (other, connection)):
-                    recipient.send(
-                        DuplicateNodeMessage(
-                            duplicate.instance or bytes(instance_ids.ID_BYTES), duplicate.session.handshake_proof
-                        )
-                    )
+                    instance = duplicate.instance or bytes(instance_ids.ID_BYTES)
+                    recipient.send(DuplicateNodeMessage(instance, duplicate.session.handshake_proof))
                 return True
             other.close(RejectionReason.TIMED_OUT, "replaced by a newer instance of this node")
         return True
@@ -66,9 +63,8 @@ class DuplicateNodeDetector:
         """Ping a peer and return whether it answers this ping in time."""
         nonce = int.from_bytes(self._host.context.env.random_bytes(6), "big")
         pong_received = self._pongs[nonce] = asyncio.Event()
-        connection.send(
-            PingMessage(nonce)
-        )  # a fresh nonce, since a pong to an older ping may still arrive from a dead instance
+        # A fresh nonce, since a pong to an older ping may still arrive from a dead instance.
+        connection.send(PingMessage(nonce))
         try:
             return await wait_for_event(pong_received, timeout_s)
         finally:
@@ -81,11 +77,9 @@ class DuplicateNodeDetector:
 
     async def handle_report(self, connection: PeerConnection, report: DuplicateNodeMessage) -> None:
         """Stop publishing if a peer proves that another live node has signed with our key."""
-        context, identity = self._host.context, self._host.context.keys.identity
+        coop_id, identity = self._host.context.require_membership().coop_id, self._host.context.keys.identity
         try:
-            instance = duplicate_nodes.verify_duplicate_proof(
-                report.proof, context.require_membership().coop_id, identity
-            )
+            instance = duplicate_nodes.verify_duplicate_proof(report.proof, coop_id, identity)
         except ProtocolError as error:
             log.info("%r reported a duplicate of this node without valid proof: %s", connection, error)
             return
@@ -98,6 +92,5 @@ class DuplicateNodeDetector:
 
 
 def _load_known_instances(tx: Transaction) -> set[bytes]:
-    return instance_ids.get_recorded_ids(tx.meta, instance_ids.RUN_IDS_KEY) | instance_ids.get_recorded_ids(
-        tx.meta, instance_ids.DUPLICATE_RUN_IDS_KEY
-    )
+    keys = instance_ids.RUN_IDS_KEY, instance_ids.DUPLICATE_RUN_IDS_KEY
+    return {instance for key in keys for instance in instance_ids.get_recorded_ids(tx.meta, key)}

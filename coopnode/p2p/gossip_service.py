@@ -20,15 +20,14 @@ from coopnode.core.ingest.pipeline import IngestStatus, get_object_id
 from coopnode.core.local_coop_state import get_recorded_identity_id
 from coopnode.core.publisher import PublisherPhase
 from coopnode.core.supervision import cancel_tasks
-from coopnode.p2p.admission import close_unless_admitted, require_latest_key, send_identity_log
+from coopnode.p2p.admission import RejectionLog, close_unless_admitted, require_latest_key, send_identity_log
 from coopnode.p2p.broadcast import GossipBroadcaster
-from coopnode.p2p.connection import NoResponseError, PeerConnection
+from coopnode.p2p.connection import NoResponseError, PeerConnection, PeerEvent
 from coopnode.p2p.duplicate_nodes import DuplicateNodeDetector
 from coopnode.p2p.host import IncomingItem, PeerHost
 from coopnode.p2p.peer_bans import PeerBanList
 from coopnode.p2p.quota_throttle import QuotaThrottle
 from coopnode.p2p.reachability.dial_back import DialBackService
-from coopnode.p2p.rejection_counts import RejectionLog
 from coopnode.p2p.request_handlers import build_status, handle_blocks_request, handle_request, indicates_rollback
 from coopnode.p2p.request_limiter import PeerRequestLimiter, QueueFullError
 from coopnode.p2p.secure_socket import ConnectionOrigin, SecureSocket
@@ -44,18 +43,6 @@ from coopnode.protocol.p2p import messages, session
 from coopnode.protocol.p2p.catchup import ReceivedItems
 from coopnode.protocol.p2p.dial_back import DialBackRequest
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.protocol.p2p.messages import (
-    BlocksRequest,
-    BlocksResponse,
-    BusyMessage,
-    DuplicateNodeMessage,
-    GraftMessage,
-    HaveMessage,
-    PongMessage,
-    PruneMessage,
-    PushMessage,
-    StatusMessage,
-)
 from coopnode.protocol.p2p.overlay import OverlayConnection, can_accept_connection
 from coopnode.storage import StorageUnavailableError
 
@@ -106,7 +93,7 @@ class GossipService:
         membership = self._context.require_membership()
         keys, get_recorded_id = (
             self._context.keys,
-            lambda member_id: get_recorded_identity_id(self._context.require_membership().roster, member_id),
+            lambda member_id: get_recorded_identity_id(self._context.require_roster(), member_id),
         )
         local_peer = session.LocalPeer(
             membership.coop_id, keys.identity, keys.signing_seed, self._context.publisher.instance, get_recorded_id
@@ -144,7 +131,7 @@ class GossipService:
         }
 
     def _is_member(self, connection: PeerConnection) -> bool:
-        return connection.peer is not None and self._context.require_membership().roster.is_member(connection.peer)
+        return connection.peer is not None and self._context.require_roster().is_member(connection.peer)
 
     async def sync_with_peer(self, connection: PeerConnection) -> bool:
         """Catch up with a peer; return whether the exchange completed."""
@@ -159,7 +146,7 @@ class GossipService:
 
     async def broadcast_status(self) -> None:
         """Tell all peers our latest governance block, and revoke the admission of those that it removed."""
-        admitted = [connection for connection in self.connections if connection in self.broadcaster]
+        admitted = self._list_admitted()
         for connection in admitted:
             if not self._is_member(connection):  # stays connected just long enough to fetch that block
                 self.broadcaster.remove(connection)
@@ -187,7 +174,7 @@ class GossipService:
     def fetch_missing_blocks(self) -> None:
         """Ask again for the blocks that peers have announced, in the background."""
         for connection in self.get_connections().values():
-            if connection.chain_slot > self._context.require_membership().roster.slot:
+            if connection.chain_slot > self._context.require_roster().slot:
                 self._spawn(self._try_fetch_blocks(connection), "blocks")
 
     def schedule_catch_up(self, connection: PeerConnection) -> None:
@@ -196,11 +183,7 @@ class GossipService:
 
     # Connection events
 
-    async def _on_event(
-        self,
-        connection: PeerConnection,
-        event: session.SessionOpened | session.MessageReceived | session.PeerUnresponsive | session.SessionClosed,
-    ) -> None:
+    async def _on_event(self, connection: PeerConnection, event: PeerEvent) -> None:
         match event:
             case session.SessionOpened():
                 self._on_opened(connection, event)
@@ -219,9 +202,7 @@ class GossipService:
 
     def _is_believed(self, connection: PeerConnection) -> bool:
         """Return whether to believe that our key was replaced: a member says so, and no other accepts it."""
-        return self._is_member(connection) and not any(
-            other in self.broadcaster for other in self.connections - {connection}
-        )
+        return self._is_member(connection) and all(other is connection for other in self._list_admitted())
 
     def _on_peer_silent(self, connection: PeerConnection) -> None:
         """Mark a silent peer as suspect and probe all others, since failures are often correlated."""
@@ -249,64 +230,61 @@ class GossipService:
         """Send our status to an authenticated peer and wait until it is confirmed as a member."""
         if peer == self._context.member_id:
             assert connection.identity is not None
-            await self._host.halt_publishing(
-                "another node of this member answered a connection from this one",
-                connection.instance,
-                connection.identity.current.key,
-            )
+            reason = "another node of this member answered a connection from this one"
+            await self._host.halt_publishing(reason, connection.instance, connection.identity.current.key)
             return
         connection.send(await self._host.read(build_status, self._context, peer))
         await close_unless_admitted(connection)
 
     async def _on_message(self, connection: PeerConnection, message: messages.WireMessage) -> None:
         match message:
-            case StatusMessage():
+            case messages.StatusMessage():
                 self._spawn(self._on_status(connection, message), "status")
-            case PushMessage() if self._is_member(connection):  # catch-up covers what a new member pushes too early
+            case messages.PushMessage() if self._is_member(
+                connection
+            ):  # catch-up covers what a new member pushes too early
                 await self._ingest_received(
                     connection, ReceivedItems(message.identities, message.statements, message.heads), pushed=True
                 )
-            case HaveMessage() | GraftMessage() | PruneMessage():
+            case messages.HaveMessage() | messages.GraftMessage() | messages.PruneMessage():
                 self.broadcaster.handle_control_message(connection, message)
             case _ if isinstance(message, messages.PeerRequest):
                 self._start_request(connection, message)
-            case PongMessage():
+            case messages.PongMessage():
                 self.duplicate_detector.handle_pong(message)
-            case DuplicateNodeMessage():
+            case messages.DuplicateNodeMessage():
                 await self.duplicate_detector.handle_report(connection, message)
             case _ if type(message) in self.message_handlers:
                 self.message_handlers[type(message)](connection, message)
             case _:
                 log.debug("%r: ignoring %s", connection, type(message).__name__)
 
-    async def _on_status(self, connection: PeerConnection, status: StatusMessage) -> None:
+    async def _on_status(self, connection: PeerConnection, status: messages.StatusMessage) -> None:
         """Handle a peer's status: fetch the blocks that we lack, check its membership, then sync gossip."""
         try:
             assert connection.peer is not None
             connection.store_nonce, connection.replica = status.store_nonce, parse_replica_mode(status.replica)
             connection.chain_slot = status.slot
             connection.clock_base_ms = status.time_ms - self._context.env.monotonic_ms() if status.time_ms else None
-            if status.slot > self._context.require_membership().roster.slot:
+            if status.slot > self._context.require_roster().slot:
                 await self._fetch_blocks(connection)
             if connection.admitted.is_set():
                 return  # not the initial status, only the announcement of a block
             if not self._is_member(connection):
-                if self._context.require_membership().roster.slot < status.slot:
+                if self._context.require_roster().slot < status.slot:
                     connection.close(None, "could not catch up with the chain")
                 else:
                     connection.close(RejectionReason.NOT_MEMBER, "this member is not on the local roster")
                 return
             if connection.url is not None and not connection.is_circuit:  # a circuit URL ends with its reservation
                 self.verified_addresses.append((connection.url, connection.peer))
-            if not await self.duplicate_detector.resolve_duplicates(
-                connection, [other for other in self.connections if other in self.broadcaster]
-            ):
+            if not await self.duplicate_detector.resolve_duplicates(connection, self._list_admitted()):
                 return
             if connection.url is None and not self._has_capacity():
                 connection.close(None, "connection limit reached; try another member")
                 return
             if connection.is_visit:
-                connection.send(PruneMessage())
+                connection.send(messages.PruneMessage())
             else:
                 self.broadcaster.add(connection)
             connection.admitted.set()
@@ -326,10 +304,10 @@ class GossipService:
             connection.close(rejection.reason, rejection.detail)
 
     def _has_capacity(self) -> bool:
-        member_count = len(self._context.require_membership().roster.current)
-        return can_accept_connection(
-            member_count, sum(connection in self.broadcaster for connection in self.connections)
-        )
+        return can_accept_connection(len(self._context.require_roster().current), len(self._list_admitted()))
+
+    def _list_admitted(self) -> list[PeerConnection]:
+        return [connection for connection in self.connections if connection in self.broadcaster]
 
     async def _finish_visit(self, connection: PeerConnection) -> None:
         """Close a connection that was opened for a single exchange, once the peer has caught up too."""
@@ -340,11 +318,11 @@ class GossipService:
         connection.close(None, "visit complete")
 
     async def _fetch_blocks(self, connection: PeerConnection) -> None:
-        while not versions.is_left_behind(self._context.require_membership().roster):
-            slot = self._context.require_membership().roster.slot
-            response = await connection.request_with_retry(BlocksRequest(0, slot), BlocksResponse)
+        while not versions.is_left_behind(self._context.require_roster()):
+            slot = self._context.require_roster().slot
+            response = await connection.request_with_retry(messages.BlocksRequest(0, slot), messages.BlocksResponse)
             await self._host.import_blocks(response.certificates, response.identities)
-            if not response.has_more or self._context.require_membership().roster.slot == slot:
+            if not response.has_more or self._context.require_roster().slot == slot:
                 return
 
     async def _catch_up(self, connection: PeerConnection) -> None:
@@ -360,11 +338,15 @@ class GossipService:
 
     async def _sync_lagging_streams(self, connection: PeerConnection) -> None:
         """Schedule a sync for every catalog whose latest known version is ahead of the local copy."""
+        for signed_head in await self.find_missing_heads():
+            self._sync_scheduler.schedule(signed_head, connection)
+
+    async def find_missing_heads(self) -> list[head.SignedHead]:
+        """Return the latest known version of every catalog for which that is ahead of the local copy."""
         lagging_heads = await self._host.read(find_lagging_heads, self._context.scope)
         if self._context.publisher.phase is PublisherPhase.BEHIND:
             lagging_heads.extend(self._context.publisher.recovery_targets.values())
-        for signed_head in lagging_heads:
-            self._sync_scheduler.schedule(signed_head, connection)
+        return lagging_heads
 
     def _start_request(self, connection: PeerConnection, request: messages.PeerRequest) -> None:
         """Serve a request in its own task. Disconnects a peer that exceeds the in-flight limit."""
@@ -387,15 +369,17 @@ class GossipService:
                 self._pending_requests[connection] -= 1
 
     async def _send_response(self, connection: PeerConnection, request: messages.PeerRequest) -> None:
-        if not isinstance(request, BlocksRequest):
+        if not isinstance(request, messages.BlocksRequest):
             # Wait until the peer is admitted and receives broadcasts; otherwise it would miss items that arrive between
             # this response and the first broadcast. A peer that fails admission is disconnected.
             await connection.admitted.wait()
         await connection.drain()
         if not connection.is_open:
             return
-        if isinstance(request, BlocksRequest):  # served before admission: the peer may need blocks to recognize us
-            entry = self._context.require_membership().roster.members.get(connection.peer or b"")
+        if isinstance(
+            request, messages.BlocksRequest
+        ):  # served before admission: the peer may need blocks to recognize us
+            entry = self._context.require_roster().members.get(connection.peer or b"")
             connection.send(await self._host.read(handle_blocks_request, request, entry))
             return
         if not self._is_member(connection):  # a visit stays admitted after a block has removed the member
@@ -407,7 +391,7 @@ class GossipService:
             async with self.request_limiter.acquire(connection):
                 connection.send(await self._host.read(handle_request, request))
         except QueueFullError as error:
-            connection.send(BusyMessage(request.request, error.retry_ms))
+            connection.send(messages.BusyMessage(request.request, error.retry_ms))
             return
         if not isinstance(request, messages.ChangesRequest) or connection.peer is None:
             return
@@ -437,16 +421,14 @@ class GossipService:
                 self.broadcaster.record_result(get_object_id(data), result, connection if pushed else None)
             if result.newer_head is not None and kind is ItemKind.HEAD:
                 self._send_newer_head(connection, result.newer_head)
-        unknown_author_reasons = {RejectionReason.UNKNOWN_AUTHOR, RejectionReason.NOT_MEMBER}
-        if any(
-            result.status is IngestStatus.DEFERRED and result.reason in unknown_author_reasons for result in results
-        ):
+        reasons = {result.reason for result in results if result.status is IngestStatus.DEFERRED}
+        if reasons & {RejectionReason.UNKNOWN_AUTHOR, RejectionReason.NOT_MEMBER}:
             self._spawn(self._try_fetch_blocks(connection), "blocks")
 
     def _send_newer_head(self, connection: PeerConnection, newer: bytes) -> None:
         """Send a peer our newer version of its own catalog, so that it can recover after restoring a backup."""
         if head.decode_head(newer).stream.member_id == connection.peer:
-            connection.send(PushMessage([newer], [], []))
+            connection.send(messages.PushMessage([newer], [], []))
 
     async def _try_fetch_blocks(self, connection: PeerConnection) -> None:
         try:

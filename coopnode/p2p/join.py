@@ -72,14 +72,18 @@ class _BootstrapPeer(Struct, frozen=True):
         """Return the body of a successful response. Raises PeerRequestError."""
         return (await self.request(path, listener)).require_ok().body
 
+    async def fetch_genesis(self) -> CoopGenesis:
+        """Return the verified genesis. Raises PeerRequestError or ProtocolError."""
+        return blocks.verify_genesis(await self.get(GENESIS_PATH, AnyListener.UNVERIFIED), self.coop_id)
+
     async def request(self, path: str, listener: AnyListener) -> TunnelResponse:
         """Return the response whatever its status. Raises PeerRequestError."""
         target = TunnelTarget(self.address, self.coop_id, listener)
         return await self.client.request(target, path, max_bytes=MAX_CHAIN_RESPONSE_BYTES, timeout_s=TIMEOUT_S)
 
-    async def submit_application(self, parsed_invitation: InvitationCode, application: bytes) -> None:
+    async def submit_application(self, code: InvitationCode, application: bytes) -> None:
         """Send the application if the node is a member. Raises PeerRequestError, or NodeError if it is rejected."""
-        body = encode([parsed_invitation.statement.signed.to_bytes(), application])
+        body = encode([code.statement.signed.to_bytes(), application])
         target = TunnelTarget(self.address, self.coop_id, AnyListener.ON_ROSTER)
         response = await self.client.request(
             target, APPLICATIONS_PATH, body, max_bytes=MAX_PROBLEM_BYTES, timeout_s=TIMEOUT_S
@@ -93,10 +97,8 @@ async def join_coop(context: NodeContext, text: str, *, associate: bool = False)
 
     Works without a running node; `poll_for_admission` then waits for the block that admits us. Raises NodeError.
     """
-    parsed_invitation = _parse_invitation(context, text)
-    await _try_endpoints(
-        context, parsed_invitation, lambda peer: _join_via(context, peer, parsed_invitation, associate=associate)
-    )
+    code = _parse_invitation(context, text)
+    await _try_endpoints(context, code, lambda peer: _join_via(context, peer, code, associate=associate))
 
 
 async def fetch_chain(context: NodeContext, text: str) -> dict[bytes, str]:
@@ -104,9 +106,9 @@ async def fetch_chain(context: NodeContext, text: str) -> dict[bytes, str]:
 
     The names are as a member reports them; everything else is verified. Raises NodeError.
     """
-    parsed_invitation = _parse_invitation(context, text)
-    names = await _try_endpoints(context, parsed_invitation, lambda peer: _fetch_chain_from(context, peer))
-    context.write(_save_invitation, parsed_invitation)
+    code = _parse_invitation(context, text)
+    names = await _try_endpoints(context, code, lambda peer: _fetch_chain_from(context, peer))
+    context.write(_save_invitation, code)
     return names
 
 
@@ -121,11 +123,7 @@ async def fetch_roster(context: NodeContext, source: str) -> list[PeerAddressRow
         for url in urls if code is None else code.endpoints:
             address = PeerAddressRow(url.rstrip("/"), None, "invitation", 0)
             try:
-                coop_id = (
-                    blocks.compute_coop_id(await _fetch_public_genesis(client, address))
-                    if code is None
-                    else code.coop_id
-                )
+                coop_id = code.coop_id if code else blocks.compute_coop_id(await _fetch_public_genesis(client, address))
                 await _import_chain(context, _BootstrapPeer(client, address, coop_id))
             except (PeerRequestError, ProtocolError) as error:
                 log.debug("Cannot fetch the roster from %s: %s", url, error)
@@ -138,12 +136,8 @@ async def fetch_roster(context: NodeContext, source: str) -> list[PeerAddressRow
 
 async def fetch_genesis(context: NodeContext, text: str) -> tuple[CoopGenesis, InvitationCode]:
     """Download and verify the genesis of the co-op in an invitation, without storing anything. Raises NodeError."""
-    parsed_invitation = decode_invitation(text)
-
-    async def fetch(peer: _BootstrapPeer) -> CoopGenesis:
-        return blocks.verify_genesis(await peer.get(GENESIS_PATH, AnyListener.UNVERIFIED), peer.coop_id)
-
-    return await _try_endpoints(context, parsed_invitation, fetch), parsed_invitation
+    code = decode_invitation(text)
+    return await _try_endpoints(context, code, _BootstrapPeer.fetch_genesis), code
 
 
 async def check_invitation(context: NodeContext, text: str) -> None:
@@ -152,20 +146,18 @@ async def check_invitation(context: NodeContext, text: str) -> None:
     Raises NodeError if it cannot admit this node. A revocation is not on the roster and shows only when applying.
     """
     try:
-        parsed_invitation = decode_invitation(text)
+        code = decode_invitation(text)
     except NodeError as error:
         raise NodeError(Message("This is not a complete invitation. Copy the whole link again.")) from error
 
     async def fetch(peer: _BootstrapPeer) -> CoopState:
-        genesis = blocks.verify_genesis(await peer.get(GENESIS_PATH, AnyListener.UNVERIFIED), peer.coop_id)
+        genesis = await peer.fetch_genesis()
         if proof := await peer.get(f"{ROSTER_PATH}?after=0", AnyListener.UNVERIFIED):
             return local_coop_state.membership_from_roster_proof(genesis, proof).roster
         return local_coop_state.membership_from_genesis(genesis).roster
 
-    roster = await _try_endpoints(context, parsed_invitation, fetch)
-    if context.member_id not in roster.members and (
-        problem := find_invitation_problem(context, parsed_invitation, roster)
-    ):
+    roster = await _try_endpoints(context, code, fetch)
+    if context.member_id not in roster.members and (problem := find_invitation_problem(context, code, roster)):
         raise NodeError(problem)
 
 
@@ -263,31 +255,31 @@ def decode_invitation(text: str) -> InvitationCode:
 
 
 def _parse_invitation(context: NodeContext, text: str) -> InvitationCode:
-    parsed_invitation, membership = decode_invitation(text), context.membership
-    if membership is not None and (context.is_member or membership.coop_id != parsed_invitation.coop_id):
+    code, membership = decode_invitation(text), context.membership
+    if membership is not None and (context.is_member or membership.coop_id != code.coop_id):
         raise NodeError(
             "This node already belongs to the co-op '{name}'. To move to its successor, use `coopnode coop successor "
             "join`.",
             name=membership.roster.name,
         )
-    return parsed_invitation
+    return code
 
 
-def _list_peers(client: PeerClient, parsed_invitation: InvitationCode) -> list[_BootstrapPeer]:
+def _list_peers(client: PeerClient, code: InvitationCode) -> list[_BootstrapPeer]:
     return [
-        _BootstrapPeer(client, PeerAddressRow(url, None, get_invitation_source(url), 0), parsed_invitation.coop_id)
-        for url in parsed_invitation.endpoints
+        _BootstrapPeer(client, PeerAddressRow(url, None, get_invitation_source(url), 0), code.coop_id)
+        for url in code.endpoints
     ]
 
 
 async def _try_endpoints(
-    context: NodeContext, parsed_invitation: InvitationCode, action: Callable[[_BootstrapPeer], Awaitable[T]]
+    context: NodeContext, code: InvitationCode, action: Callable[[_BootstrapPeer], Awaitable[T]]
 ) -> T:
     """Call *action* for each endpoint of the invitation and return the first successful result."""
     async with _create_client(context) as client:
-        client.invitation_urls = parsed_invitation.endpoints
+        client.invitation_urls = code.endpoints
         errors = []
-        for peer in _list_peers(client, parsed_invitation):
+        for peer in _list_peers(client, code):
             try:
                 return await action(peer)
             except (PeerRequestError, ProtocolError) as error:
@@ -302,19 +294,17 @@ async def _try_endpoints(
 async def _import_chain(context: NodeContext, peer: _BootstrapPeer) -> None:
     if context.membership is None:
         context.write(context.import_genesis, await peer.get(GENESIS_PATH, AnyListener.UNVERIFIED), peer.coop_id)
-    await _fetch_blocks(context, peer, _make_block_importer(context))
+    await _fetch_blocks(context, peer)
 
 
 async def _fetch_chain_from(context: NodeContext, peer: _BootstrapPeer) -> dict[bytes, str]:
     await _import_chain(context, peer)
-    members = context.require_membership().roster.members
+    members = context.require_roster().members
     names: dict[bytes, str] = {}
-    for offset in range(
-        0, len(members), NAMES_PER_REQUEST
-    ):  # the count comes from the verified chain, not from the responder
-        batch = parse_member_names(
-            await peer.get(f"/api/v1/members?limit={NAMES_PER_REQUEST}&offset={offset}", AnyListener.ON_ROSTER)
-        )
+    # The count comes from the verified chain, not from the responder.
+    for offset in range(0, len(members), NAMES_PER_REQUEST):
+        path = f"/api/v1/members?limit={NAMES_PER_REQUEST}&offset={offset}"
+        batch = parse_member_names(await peer.get(path, AnyListener.ON_ROSTER))
         names |= {member_id: name[:MAX_NAME_BYTES] for member_id, name in batch.items() if member_id in members}
     return names
 
@@ -327,73 +317,61 @@ def parse_member_names(body: bytes) -> dict[bytes, str]:
         raise ProtocolError(RejectionReason.MALFORMED, "the node returned an invalid member list") from error
 
 
-def _save_invitation(tx: Transaction, parsed_invitation: InvitationCode) -> None:
+def _save_invitation(tx: Transaction, code: InvitationCode) -> None:
     """Save the invitation and its node URLs, and clear any pending membership application."""
-    tx.meta.set("invitation", invitation.format_invitation(parsed_invitation).encode())
+    tx.meta.set("invitation", invitation.format_invitation(code).encode())
     tx.meta.set("application", None)
-    for endpoint in parsed_invitation.endpoints:
+    for endpoint in code.endpoints:
         tx.peers.add_invitation_url(endpoint)
 
 
-async def _join_via(
-    context: NodeContext, peer: _BootstrapPeer, parsed_invitation: InvitationCode, *, associate: bool
-) -> None:
+async def _join_via(context: NodeContext, peer: _BootstrapPeer, code: InvitationCode, *, associate: bool) -> None:
     bundle = await peer.get(GENESIS_PATH, AnyListener.UNVERIFIED)
-    application = context.write(_prepare_application, context, parsed_invitation, bundle, associate=associate)
-    await _fetch_blocks(context, peer, _make_block_importer(context))
+    application = context.write(_prepare_application, context, code, bundle, associate=associate)
+    await _fetch_blocks(context, peer)
     if not context.is_member:  # otherwise this is an existing member that lost its database
         try:
             context.database.read(context.check_name, context.config.name)
         except InvalidInputError:
-            context.write(_save_invitation, parsed_invitation)  # so that the node does not apply later either
+            context.write(_save_invitation, code)  # so that the node does not apply later either
             raise
-        await peer.submit_application(parsed_invitation, application)
+        await peer.submit_application(code, application)
 
 
 def _prepare_application(
-    tx: Transaction, context: NodeContext, parsed_invitation: InvitationCode, bundle: bytes, *, associate: bool
+    tx: Transaction, context: NodeContext, code: InvitationCode, bundle: bytes, *, associate: bool
 ) -> bytes:
     if context.membership is None:  # otherwise an earlier attempt already imported it
-        context.import_genesis(tx, bundle, parsed_invitation.coop_id)
-    application = context.create_application(tx, parsed_invitation, associate=associate)
+        context.import_genesis(tx, bundle, code.coop_id)
+    application = context.create_application(tx, code, associate=associate)
     tx.meta.set("application", application)
     return application
 
 
-def _make_block_importer(context: NodeContext) -> Callable[[Sequence[bytes], Sequence[bytes]], Awaitable[None]]:
-    async def import_blocks(blocks: Sequence[bytes], identity_statements: Sequence[bytes]) -> None:
-        rejection = context.write(context.import_blocks, blocks, identity_statements)
-        if rejection is not None:
-            raise rejection
-
-    return import_blocks
-
-
-async def _fetch_blocks(
-    context: NodeContext,
-    peer: _BootstrapPeer,
-    import_blocks: Callable[[Sequence[bytes], Sequence[bytes]], Awaitable[None]],
-) -> None:
+async def _fetch_blocks(context: NodeContext, peer: _BootstrapPeer, host: PeerHost | None = None) -> None:
     """Import the missing finalized blocks, or only the public roster if the co-op does not accept our key.
 
-    Raises ProtocolError for invalid data.
+    *host* is the running node, if any. Raises ProtocolError for invalid data.
     """
     membership = context.require_membership()
     if not membership.roster.slot:
         if proof := await peer.get(f"{ROSTER_PATH}?after={membership.preview_slot}", AnyListener.UNVERIFIED):
             context.write(context.import_roster_proof, proof)
-        if context.member_id not in context.require_membership().roster.members:
+        if context.member_id not in context.require_roster().members:
             return
     while True:
-        slot = context.require_membership().roster.slot
+        slot = context.require_roster().slot
         response = await peer.request(f"{BLOCKS_PATH}?after={slot}", AnyListener.UNVERIFIED)
         if response.status == 403:  # our key still needs the members' vote
             return
         data = response.require_ok().body
         check_value_count(data)
         has_more, blocks, identity_statements = validation.check_row(unpack(data), _BLOCKS_RESPONSE_SHAPE)
-        await import_blocks(blocks, identity_statements)
-        if not has_more or context.require_membership().roster.slot == slot:
+        if host is not None:
+            await host.import_blocks(blocks, identity_statements)
+        elif (rejection := context.write(context.import_blocks, blocks, identity_statements)) is not None:
+            raise rejection
+        if not has_more or context.require_roster().slot == slot:
             return
 
 
@@ -411,13 +389,13 @@ async def poll_for_admission(host: PeerHost, client: PeerClient) -> None:
         text, application = context.database.read(load_application)
         if text is None:
             continue
-        parsed_invitation = invitation.parse_invitation(text)
-        for peer in _list_peers(client, parsed_invitation):
+        code = invitation.parse_invitation(text)
+        for peer in _list_peers(client, code):
             with contain_errors():
                 try:
-                    await _fetch_blocks(context, peer, host.import_blocks)
+                    await _fetch_blocks(context, peer, host)
                     if application is not None and not context.is_member:
-                        await peer.submit_application(parsed_invitation, application)
+                        await peer.submit_application(code, application)
                 except (PeerRequestError, NodeError, ProtocolError) as error:
                     log.info("Waiting for admission: %s", error)
         delay_s = min(1.5 * delay_s, 10.0)

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
+from functools import partial
 
 from msgspec import Struct
 
@@ -20,7 +21,6 @@ from coopnode.p2p.connection import NoResponseError, PeerConnection
 from coopnode.p2p.host import IncomingItem, PeerHost
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.crypto import identity
-from coopnode.protocol.crypto.identity import IdentityStatement
 from coopnode.protocol.crypto.signing import SignedObject
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements
@@ -112,16 +112,13 @@ class PeerBanList:
     # Signatures that do not match any known key
 
     async def _investigate_signature(self, connection: PeerConnection, kind: ItemKind, data: bytes) -> None:
+        classify = partial(_classify_bad_signature, context=self._host.context, kind=kind, data=data)
         try:
-            verdict = await self._host.read(
-                _classify_bad_signature, self._host.context, kind, data, identities_fetched=False
-            )
+            verdict = await self._host.read(classify, identities_fetched=False)
             if verdict is PeerVerdict.SUSPECT and await self._fetch_identities(connection):
                 [result] = await self._host.ingest_items([(kind, data)], None)
                 if result.status is IngestStatus.REJECTED:
-                    verdict = await self._host.read(
-                        _classify_bad_signature, self._host.context, kind, data, identities_fetched=True
-                    )
+                    verdict = await self._host.read(classify, identities_fetched=True)
             if verdict is PeerVerdict.PROVED:
                 self.ban_peer(connection, f"it sent {_KIND_LABELS[kind]} with a forged signature")
         except NoResponseError:
@@ -133,7 +130,7 @@ class PeerBanList:
 
     async def _fetch_identities(self, connection: PeerConnection) -> bool:
         """Fetch and import the signed key changes that a peer knows; return whether the list was complete."""
-        slot = self._host.context.require_membership().roster.slot
+        slot = self._host.context.require_roster().slot
         response = await connection.request(BlocksRequest(0, slot), BlocksResponse)
         await self._host.import_blocks(response.certificates, response.identities)
         return len(response.identities) < MAX_ITEMS
@@ -153,18 +150,11 @@ def _classify_bad_signature(
     else:
         statement = statements.decode_statement(data)
         if statement.kind == statements.APPLICATION:
-            return (
-                PeerVerdict.EXCUSED
-            )  # an application carries its own invitation and identity, so the fault is ambiguous
+            # An application carries its own invitation and identity, so the fault is ambiguous.
+            return PeerVerdict.EXCUSED
         signed, domain, author, epoch = statement.signed, statement.kind, statement.member_id, statement.epoch
+    items = tx.gossip_items.list_by_kind(ItemKind.IDENTITY, author)
+    key_changes = [identity.decode_identity_statement(item.data) for item in items]
     return misbehavior.classify_bad_signature(
-        signed, domain, coop_id, epoch, _load_identity_log(tx, author), has_peer_log=identities_fetched
+        signed, domain, coop_id, epoch, key_changes, has_peer_log=identities_fetched
     )
-
-
-def _load_identity_log(tx: Transaction, member_id: bytes) -> Iterable[IdentityStatement]:
-    """Return all stored signed key changes of a member."""
-    return [
-        identity.decode_identity_statement(item.data)
-        for item in tx.gossip_items.list_by_kind(ItemKind.IDENTITY, member_id)
-    ]

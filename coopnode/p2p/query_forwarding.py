@@ -22,7 +22,7 @@ from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import get_head_slot
 from coopnode.p2p.dialer import load_peer_addresses
 from coopnode.p2p.host import PeerHost
-from coopnode.p2p.messaging.addresses_and_relays import get_contact
+from coopnode.p2p.messaging.addresses_and_relays import get_contact, list_relays
 from coopnode.p2p.peer_client import LISTINGS_PATH, SEARCH_PATH, PeerClient, PeerRequestError, TunnelResponse
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import proved_records, records
@@ -205,32 +205,23 @@ class QueryForwarder:
                 by_member.setdefault(address.member_id, []).append(address)
         for peer, connection in connections.items():
             replicas[peer] = connection.replica
-        members = [
+        candidates = [
             member_id
             for member_id in by_member
             if context.membership.roster.is_member(member_id) and member_id != context.member_id
-        ]
-        candidates = [
-            member_id
-            for member_id in members
             if member_id == author or replicas.get(member_id, ReplicaMode.FULL) is ReplicaMode.FULL
         ]
-        last_seen_ms = {
-            member_id: max(address.last_seen_ms for address in by_member[member_id]) for member_id in candidates
-        }
         # Shuffle to spread the load over connected peers.
         candidates = context.env.shuffle(sorted(candidates))
         cutoff_ms = context.env.monotonic_ms() - FAILURE_PENALTY_MS
-        self._failed_ms = {
-            member_id: failed_ms for member_id, failed_ms in self._failed_ms.items() if failed_ms > cutoff_ms
-        }
+        self._failed_ms = {peer: failed_ms for peer, failed_ms in self._failed_ms.items() if failed_ms > cutoff_ms}
         candidates.sort(
             key=lambda member_id: (
                 member_id in self._failed_ms,
                 member_id != author,
                 is_circuit_url(by_member[member_id][-1].url),  # spare the relays' traffic
                 member_id not in connections,
-                0 if member_id in connections else -last_seen_ms[member_id],
+                0 if member_id in connections else -max(address.last_seen_ms for address in by_member[member_id]),
             )
         )
         return [ForwardingTarget(member_id, tuple(by_member[member_id])) for member_id in candidates]
@@ -317,17 +308,14 @@ def _get_file_source(tx: Transaction, member_id: bytes) -> bytes:
     """Return a member, or their first message relay if they cannot be reached: a hosted member names its host there."""
     if any(address.member_id == member_id for address in load_peer_addresses(tx)):
         return member_id
-    contact = get_contact(tx, member_id)
-    relays: list[bytes] = [] if contact is None else contact.fields["relays"]
-    return relays[0] if relays else member_id
+    return next(iter(list_relays(get_contact(tx, member_id))), member_id)
 
 
 def _load_addresses_and_replicas(tx: Transaction) -> tuple[list[PeerAddressRow], dict[bytes, ReplicaMode]]:
     """Return all peer addresses, and each member's advertised replica mode (how much catalog data it stores)."""
     contacts = tx.gossip_items.list_statements(statements.CONTACT.encode())
-    return load_peer_addresses(tx), {
-        contact.member_id: parse_replica_mode(contact.fields.get("replica")) for contact in contacts
-    }
+    replicas = {contact.member_id: parse_replica_mode(contact.fields.get("replica")) for contact in contacts}
+    return load_peer_addresses(tx), replicas
 
 
 def load_invitation_urls(tx: Transaction) -> list[str]:

@@ -147,7 +147,7 @@ class QuotaThrottle:
         bucket = self._connection_buckets.get(connection)
         if bucket is None:
             context = self._host.context
-            member_count = len(context.require_membership().roster.current)
+            member_count = len(context.require_roster().current)
             self._connection_buckets = {
                 other: other_bucket for other, other_bucket in self._connection_buckets.items() if other.is_open
             }
@@ -219,9 +219,7 @@ class QuotaThrottle:
             return False
         self.oversized_streams.pop(head.stream, None)
         state = self._authors.get(author)
-        return state is None or not any(
-            delayed.head is not None and delayed.head == head for delayed in state.delayed_heads.values()
-        )
+        return state is None or all(delayed.head != head for delayed in state.delayed_heads.values())
 
     # Delayed items
 
@@ -257,14 +255,12 @@ class QuotaThrottle:
 
     def _get_author_state(self, author: bytes, now_ms: int) -> AuthorThrottleState:
         context = self._host.context
-        if not context.require_membership().roster.is_member(author):
+        if not context.require_roster().is_member(author):
             author = b""  # applicants share one account, because their number is unbounded
-        state = self._authors.get(author)
+        state, quota = self._authors.get(author), context.get_quota(author)
         if state is None:
-            state = self._authors[author] = AuthorThrottleState(
-                AuthorRateLimiter(context.get_quota(author), now_ms), now_ms
-            )
-        state.account.set_quota(context.get_quota(author), now_ms)
+            state = self._authors[author] = AuthorThrottleState(AuthorRateLimiter(quota, now_ms), now_ms)
+        state.account.set_quota(quota, now_ms)
         state.last_used_ms = now_ms
         return state
 
@@ -275,21 +271,18 @@ class QuotaThrottle:
             return True  # identity statements are rare and needed to validate everything else
         state = self._get_author_state(item.author, now_ms)
         if item.kind is ItemKind.STATEMENT:
-            if not state.delayed_statements and state.account.try_consume(now_ms, get_statement_cost(item.data)) == 0:
-                return True
             if not state.delayed_statements:
+                if state.account.try_consume(now_ms, get_statement_cost(item.data)) == 0:
+                    return True
                 self._wake.set()
-            state.delayed_statements[item.slot] = (
-                delayed  # a newer statement keeps the queue position of the one it replaces
-            )
+            # A newer statement keeps the queue position of the one it replaces.
+            state.delayed_statements[item.slot] = delayed
             if len(state.delayed_statements) > MAX_DELAYED_STATEMENTS:
                 state.delayed_statements.popitem(last=False)
             return False
         if state.cooldown_until_ms is None:
-            wait_ms = state.account.try_consume(
-                now_ms, self._get_head_cost(delayed.head or catalog_head.decode_head(item.data))
-            )
-            if wait_ms == 0:
+            cost = self._get_head_cost(delayed.head or catalog_head.decode_head(item.data))
+            if (wait_ms := state.account.try_consume(now_ms, cost)) == 0:
                 return True
             state.start_cooldown(now_ms, wait_ms)
             self._wake.set()
@@ -333,22 +326,16 @@ class QuotaThrottle:
             await self._ingest_newest_head(heads_by_connection)
         wait_ms = 0
         for slot, delayed in list(state.delayed_heads.items()):
-            wait_ms = (
-                state.account.try_consume(now_ms, self._get_head_cost(delayed.head, skipped_heads=skipped_heads))
-                if delayed.head
-                else 0
-            )
-            if wait_ms:
-                break
+            if delayed.head:
+                cost = self._get_head_cost(delayed.head, skipped_heads=skipped_heads)
+                if wait_ms := state.account.try_consume(now_ms, cost):
+                    break
             del state.delayed_heads[slot]
             post_commit = PostCommit([delayed.item], heads=[delayed.head] if delayed.head else [])
             self._host.relay_items(post_commit, delayed.source, pushed=delayed.pushed)
+        is_too_fast = arrivals * MINUTE_MS > elapsed_ms * state.account.quota.heads_per_minute
         # Heads that arrived during validation also extend the cooldown.
-        if (
-            wait_ms
-            or state.unvalidated_heads
-            or arrivals * MINUTE_MS > elapsed_ms * state.account.quota.heads_per_minute
-        ):
+        if wait_ms or state.unvalidated_heads or is_too_fast:
             state.start_cooldown(now_ms, wait_ms)
         else:
             state.cooldown_until_ms = None

@@ -136,7 +136,7 @@ class ControlOperations:
         """Start syncing with all connected peers, replacing any earlier manually started sync."""
         membership = self._node.context.require_membership()
         self.stop()
-        self._manual_sync = OnDemandSync(self._node, self._node.gossiper, self._node.sync_scheduler)
+        self._manual_sync = OnDemandSync(self._node.gossiper, self._node.sync_scheduler)
         others = sum(member_id != self._node.context.member_id for member_id in membership.roster.active)
         return StartSyncResult(peers_contacted=self._manual_sync.start(), other_members=others)
 

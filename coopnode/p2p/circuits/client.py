@@ -203,7 +203,7 @@ class CircuitRelayClient:
 
         Ties are broken by rendezvous hashing, which spreads members over the relays.
         """
-        own_id, roster = self._context.member_id, self._context.require_membership().roster
+        own_id, roster = self._context.member_id, self._context.require_roster()
         connections = self._get_direct_connections()
         backoffs = {
             member_id: self._backoffs.get(member_id) or DialBackoff()

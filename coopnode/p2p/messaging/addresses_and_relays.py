@@ -36,6 +36,11 @@ def get_contact(tx: Transaction, member_id: bytes) -> SignedStatement | None:
 _decode_contact = lru_cache(maxsize=16)(statements.decode_statement)  # needed several times for each delivery
 
 
+def list_relays(contact: SignedStatement | None) -> list[bytes]:
+    """Return the message relays that a member has named, if their contact details are known."""
+    return [] if contact is None else contact.fields["relays"]
+
+
 def get_member_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddressRow]:
     """Return the addresses of a member's node: the direct ones, most recently seen first, and then its circuits."""
     contact = get_contact(tx, member_id)
@@ -69,16 +74,12 @@ def build_messaging_fields(tx: Transaction, context: NodeContext) -> dict[str, A
 
 def select_relays(tx: Transaction, context: NodeContext) -> list[bytes]:
     """Choose the members that store our messages while we are offline, keeping eligible current ones."""
-    previous = get_contact(tx, context.member_id)
-    selected = [
-        member_id
-        for member_id in ([] if previous is None else previous.fields["relays"])
-        if _can_relay(tx, context, member_id)
-    ]
+    previous = list_relays(get_contact(tx, context.member_id))
+    selected = [member_id for member_id in previous if _can_relay(tx, context, member_id)]
     if host_id := find_host(tx, context):  # first, so that other nodes know where to fetch our images
         selected = list(dict.fromkeys([host_id, *selected]))[:MAX_RELAYS]
     if len(selected) < MAX_RELAYS:
-        members = context.require_membership().roster.active
+        members = context.require_roster().active
         for member_id in sorted(members, key=lambda member_id: hashlib.sha256(context.member_id + member_id).digest()):
             if len(selected) == MAX_RELAYS:
                 break
@@ -90,7 +91,7 @@ def select_relays(tx: Transaction, context: NodeContext) -> list[bytes]:
 def find_host(tx: Transaction, context: NodeContext) -> bytes | None:
     """Return the member whose node hosts this one, or None."""
     url = context.config.hosting_url.rstrip("/")
-    for member_id in context.require_membership().roster.current if url else ():
+    for member_id in context.require_roster().current if url else ():
         contact = get_contact(tx, member_id)
         if contact and url in contact.fields["endpoints"] and _can_relay(tx, context, member_id):
             return member_id
@@ -99,7 +100,7 @@ def find_host(tx: Transaction, context: NodeContext) -> bytes | None:
 
 def _can_relay(tx: Transaction, context: NodeContext, member_id: bytes) -> bool:
     """Return whether a member's node can store messages for others: it is publicly reachable and supports messaging."""
-    if member_id == context.member_id or not context.require_membership().roster.is_member(member_id):
+    if member_id == context.member_id or not context.require_roster().is_member(member_id):
         return False
     contact = get_contact(tx, member_id)
     return contact is not None and bool(contact.fields["endpoints"]) and "encryption_key" in contact.fields

@@ -23,15 +23,15 @@ from coopnode.p2p.hooks import run_module_maintenance
 from coopnode.p2p.host import PeerHost
 from coopnode.p2p.messaging import outbox, recovery, send_receive
 from coopnode.p2p.messaging.addresses_and_relays import build_messaging_fields, get_contact, get_member_addresses
-from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH, post_packets
 from coopnode.p2p.messaging.outbox import MAX_BACKOFF_MS, DeliveryBatch
-from coopnode.p2p.peer_client import PeerClient, PeerRequestError
+from coopnode.p2p.peer_client import PeerClient, PeerRequestError, PeerTimeoutError, PeerUnreachableError
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.limits import MAX_FETCH_ACKS
+from coopnode.protocol.limits import MAX_FETCH_ACKS, MAX_PACKET_BATCH_BYTES
 from coopnode.protocol.messaging import envelopes as messaging_envelopes
 from coopnode.storage import Transaction
 from coopnode.storage.database import is_storage_failure
+from coopnode.storage.tables.messages import DeliveryFailure
 from coopnode.storage.tables.peers import PeerAddressRow
 
 log = logging.getLogger(__name__)
@@ -119,9 +119,8 @@ class MessageDeliveryService:
 
     async def _maintenance_loop(self) -> None:
         """Periodically rotate the encryption key, replace unusable relay nodes and process postponed messages."""
-        startup_runs = (
-            STARTUP_MAINTENANCE_RUNS  # relays are chosen from contact statements, which arrive soon after startup
-        )
+        # Relays are chosen from contact statements, which arrive soon after startup.
+        startup_runs = STARTUP_MAINTENANCE_RUNS
         check_recovery_requests = True  # a crash may have interrupted the handling of a recovery request
         while True:
             await idle(RETRY_DELAY_S if startup_runs else MAINTENANCE_INTERVAL_S, self._run_maintenance)
@@ -129,11 +128,8 @@ class MessageDeliveryService:
             startup_runs = max(0, startup_runs - 1)
             with contain_errors():
                 await self._publish_contact()
-                await self._host.run_action(
-                    partial(
-                        _maintenance_action, context=self._host.context, check_recovery_requests=check_recovery_requests
-                    )
-                )
+                maintain = partial(run_message_maintenance, context=self._host.context)
+                await self._host.run_action(partial(maintain, check_recovery_requests=check_recovery_requests))
                 check_recovery_requests = False
 
     # Outgoing
@@ -163,10 +159,8 @@ class MessageDeliveryService:
 
     async def _deliver_batch(self, batch: DeliveryBatch) -> None:
         """Deliver a batch of messages to the recipient or, failing that, to the recipient's relay nodes."""
-        context, body = (
-            self._host.context,
-            messaging_envelopes.encode_packet_batch([envelope.data for envelope in batch.envelopes]),
-        )
+        context = self._host.context
+        body = messaging_envelopes.encode_packet_batch([envelope.data for envelope in batch.envelopes])
         has_more = True
 
         def record_results(tx: Transaction) -> bool:
@@ -176,9 +170,8 @@ class MessageDeliveryService:
         try:
             async with self._semaphore:
                 try:
-                    results = messaging_envelopes.decode_delivery_results(
-                        await post_packets(self._client, batch.member_id, batch.addresses, MESSAGES_PATH, body)
-                    )
+                    response = await post_packets(self._client, batch.member_id, batch.addresses, MESSAGES_PATH, body)
+                    results = messaging_envelopes.decode_delivery_results(response)
                     wake_count = self._wake_count
                     has_more = await self._host.write_without_sync(record_results) or wake_count != self._wake_count
                 except (PeerRequestError, ProtocolError) as error:
@@ -207,9 +200,8 @@ class MessageDeliveryService:
                 relay_counts[index] += outbox.is_stored_by_relay(result)
         for relay_id, addresses in batch.relays:
             try:
-                results = messaging_envelopes.decode_delivery_results(
-                    await post_packets(self._client, relay_id, addresses, MESSAGES_PATH, body)
-                )
+                response = await post_packets(self._client, relay_id, addresses, MESSAGES_PATH, body)
+                results = messaging_envelopes.decode_delivery_results(response)
             except (PeerRequestError, ProtocolError) as error:
                 log.debug("Cannot send messages to a relay: %s", error)
                 continue
@@ -258,14 +250,11 @@ class MessageDeliveryService:
         try:
             while True:
                 request = await self._host.read(_sign_fetch_request, self._host.context, relay, acknowledged_ids)
-                envelopes = messaging_envelopes.decode_packet_batch(
-                    await post_packets(self._client, relay, addresses, path, request, wait_s=wait_s)
-                )
-                if not envelopes:
+                response = await post_packets(self._client, relay, addresses, path, request, wait_s=wait_s)
+                if not (envelopes := messaging_envelopes.decode_packet_batch(response)):
                     return True
-                received_ids = b"".join(
-                    messaging_envelopes.decode_packet(envelope).packet_id for envelope in envelopes
-                )[: 32 * MAX_FETCH_ACKS]
+                packets = map(messaging_envelopes.decode_packet, envelopes)
+                received_ids = b"".join(packet.packet_id for packet in packets)[: 32 * MAX_FETCH_ACKS]
                 if received_ids == acknowledged_ids:  # otherwise the relay could keep us looping forever
                     raise PeerRequestError("the relay resent messages that were already acknowledged")
                 await self.receive(envelopes, from_relay=True)
@@ -286,13 +275,9 @@ class MessageDeliveryService:
         return [await self._receive_single(envelope, from_relay=from_relay) for envelope in envelopes]
 
     async def _receive_batch(self, envelopes: list[bytes], *, from_relay: bool) -> list[send_receive.DeliveryResult]:
-        context = self._host.context
-
-        def receive_in_transaction(tx: Transaction) -> list[send_receive.DeliveryResult]:
-            mailbox = send_receive.MessageBox(tx, context)
-            return mailbox.receive(envelopes, from_relay=from_relay)
-
-        results = await self._host.run_action(receive_in_transaction)
+        results = await self._host.run_action(
+            lambda tx: send_receive.MessageBox(tx, self._host.context).receive(envelopes, from_relay=from_relay)
+        )
         for data, (status, _) in zip(envelopes, results, strict=True):
             if status == messaging_envelopes.STORED:
                 for arrived in self.pollers.get(messaging_envelopes.decode_packet(data).recipient_id, ()):
@@ -359,10 +344,6 @@ def _enable_recovered_modules(tx: Transaction, context: NodeContext) -> None:
             tx.modules.enable(module)
 
 
-def _maintenance_action(tx: Transaction, context: NodeContext, *, check_recovery_requests: bool) -> None:
-    run_message_maintenance(tx, context, check_recovery_requests=check_recovery_requests)
-
-
 def _load_own_relays(tx: Transaction, context: NodeContext) -> tuple[dict[bytes, tuple[PeerAddressRow, ...]], bool]:
     """Return the addresses of the nodes that store messages for us (relays), and whether we lack a public address."""
     contact = None if context.membership is None else get_contact(tx, context.member_id)
@@ -382,3 +363,33 @@ def _sign_fetch_request(tx: Transaction, context: NodeContext, relay: bytes, ack
         seed=context.keys.signing_seed,
         acknowledged=acknowledged_ids,
     ).to_bytes()
+
+
+# The HTTP requests that carry direct messages. See protocol/spec/messaging.md section 6.
+
+MESSAGES_PATH, RELAY_FETCH_PATH = "/coop/v1/messages", "/coop/v1/messages/fetch"
+RESPONSE_TIMEOUT_S = 30.0
+
+
+async def post_packets(
+    client: PeerClient,
+    member_id: bytes,
+    addresses: Sequence[PeerAddressRow],
+    path: str,
+    body: bytes,
+    *,
+    wait_s: float = 0,
+) -> bytes:
+    """Post to a member's node and return the response body. *wait_s* is how long the node may hold a long poll.
+
+    Raises PeerRequestError with the reason that the outbox shows.
+    """
+    try:
+        response = await client.request_member(
+            member_id, addresses, path, body, max_bytes=MAX_PACKET_BATCH_BYTES, timeout_s=RESPONSE_TIMEOUT_S + wait_s
+        )
+    except PeerTimeoutError as error:
+        raise PeerRequestError(DeliveryFailure.TIMED_OUT) from error
+    except PeerUnreachableError as error:
+        raise PeerRequestError(DeliveryFailure.UNREACHABLE if addresses else DeliveryFailure.NO_ADDRESS) from error
+    return response.body

@@ -24,11 +24,8 @@ def ensure_current_key(tx: Transaction, context: NodeContext) -> bytes:
     for later, earlier in pairwise(stored_keys):
         if later.created_at_ms + RELAY_RETENTION_MS + DAY_MS < now_ms:
             tx.relay.delete_key(earlier.key_id)
-    if (
-        stored_keys
-        and now_ms < stored_keys[0].created_at_ms + ENCRYPTION_KEY_ROTATION_MS
-        and _decrypt_private_key(context, stored_keys[0]) is not None
-    ):
+    is_current = stored_keys and now_ms < stored_keys[0].created_at_ms + ENCRYPTION_KEY_ROTATION_MS
+    if is_current and _decrypt_private_key(context, stored_keys[0]) is not None:
         return stored_keys[0].public
     secret = context.env.random_bytes(encryption.KEY_BYTES)
     public = encryption.derive_encryption_public_key(secret)

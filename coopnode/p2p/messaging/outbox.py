@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from coopnode.core.context import NodeContext
 from coopnode.core.isolation import set_aside
 from coopnode.p2p.messaging import receipts
-from coopnode.p2p.messaging.addresses_and_relays import get_contact, get_member_addresses
+from coopnode.p2p.messaging.addresses_and_relays import get_contact, get_member_addresses, list_relays
 from coopnode.p2p.messaging.send_receive import OUTBOX_JOB, decode_stored_message
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance.statements import SignedStatement
@@ -94,11 +94,7 @@ def _build_batch(
         if remaining_bytes < 0 and envelopes:
             break
         envelopes.append(OutgoingEnvelope(entry, data))
-    relays = (
-        []
-        if contact is None
-        else [relay_id for relay_id in contact.fields["relays"] if relay_id not in (context.member_id, member_id)]
-    )
+    relays = [relay_id for relay_id in list_relays(contact) if relay_id not in (context.member_id, member_id)]
     return DeliveryBatch(
         member_id,
         tuple(get_member_addresses(tx, member_id)),
@@ -154,17 +150,14 @@ def record_delivery_results(
     """Record the recipient's answer to each message of a batch. Raises ProtocolError if the counts differ."""
     if len(results) != len(batch.envelopes):
         raise ProtocolError(RejectionReason.WRONG_SHAPE, "the response must have exactly one result per envelope")
-    now_ms, retries = context.env.now_ms(), []
+    membership, now_ms, retries = context.require_membership(), context.env.now_ms(), []
     for envelope, (status, data) in zip(batch.envelopes, results, strict=True):
         entry = envelope.entry
         try:
             if status != RECEIVED:
-                raise ProtocolError(
-                    RejectionReason.WRONG_RELAY,
-                    f"rejected by the recipient: {data.decode(errors='replace')} ({status})",
-                )
+                detail = f"rejected by the recipient: {data.decode(errors='replace')} ({status})"
+                raise ProtocolError(RejectionReason.WRONG_RELAY, detail)
             if entry.receipt is None:
-                membership = context.require_membership()
                 receipts.verify_receipt(
                     membership, data, entry.message_id, sender=entry.member_id, to=context.member_id
                 )

@@ -7,13 +7,12 @@ their relay, with storage limits per sender, per recipient and in total.
 from __future__ import annotations
 
 from coopnode.core.context import NodeContext
-from coopnode.p2p.messaging.addresses_and_relays import get_contact
+from coopnode.p2p.messaging.addresses_and_relays import get_contact, list_relays
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.limits import MAX_BATCH_PACKETS, MAX_PACKET_BATCH_BYTES, RELAY_RETENTION_MS
+from coopnode.protocol.limits import MAX_BATCH_PACKETS, MAX_PACKET_BATCH_BYTES, MIB, RELAY_RETENTION_MS
 from coopnode.protocol.messaging.envelopes import MessagePacket
 from coopnode.storage import Transaction
 
-MIB = 1024 * 1024
 MAX_BYTES_PER_SENDER = 32 * MIB
 MAX_BYTES_PER_RECIPIENT = 128 * MIB
 MAX_TOTAL_BYTES = 1024 * MIB
@@ -25,45 +24,35 @@ class MessageRelay:
     def __init__(self, tx: Transaction, context: NodeContext) -> None:
         self._tx = tx
         self._context = context
-        self._usage_bytes: dict[tuple[str, bytes], int] = {}
+        self._usage_bytes: dict[tuple[bytes | None, bytes | None], int] = {}
+        """By sender and recipient, where None stands for all."""
 
     def store(self, envelope: MessagePacket) -> None:
         """Store an encrypted message for an offline member. Raises ProtocolError (wrong_relay, not_member, quota)."""
         tx = self._tx
-        contact = get_contact(tx, envelope.recipient_id)
-        if contact is None or self._context.member_id not in contact.fields["relays"]:
+        if self._context.member_id not in list_relays(get_contact(tx, envelope.recipient_id)):
             raise ProtocolError(RejectionReason.WRONG_RELAY, "this node is not a relay for that member")
-        if not self._context.require_membership().roster.is_member(envelope.member_id):
+        if not self._context.require_roster().is_member(envelope.member_id):
             raise ProtocolError(RejectionReason.NOT_MEMBER, "only messages from members are relayed")
         if tx.relay.has_envelope(envelope.packet_id):
             return
         size = len(envelope.signed.body)
         limits = {
-            ("sender", envelope.member_id): MAX_BYTES_PER_SENDER,
-            ("member_id", envelope.recipient_id): MAX_BYTES_PER_RECIPIENT,
+            (envelope.member_id, None): MAX_BYTES_PER_SENDER,
+            (None, envelope.recipient_id): MAX_BYTES_PER_RECIPIENT,
+            (None, None): MAX_TOTAL_BYTES,
         }
-        for (column, member_id), limit in {**limits, ("", b""): MAX_TOTAL_BYTES}.items():
-            if self._get_usage_bytes(column, member_id) + size > limit:
+        for (sender, recipient), limit in limits.items():
+            if (sender, recipient) not in self._usage_bytes:
+                self._usage_bytes[sender, recipient] = tx.relay.get_size_bytes(sender=sender, member_id=recipient)
+            if self._usage_bytes[sender, recipient] + size > limit:
                 raise ProtocolError(
                     RejectionReason.QUOTA, "the relay's storage limit for this sender or recipient has been reached"
                 )
-        for key in self._usage_bytes:
-            if key in limits or not key[0]:
-                self._usage_bytes[key] += size
-        tx.relay.add_envelope(
-            envelope.packet_id,
-            envelope.recipient_id,
-            envelope.member_id,
-            envelope.to_bytes(),
-            self._context.env.now_ms(),
-        )
-
-    def _get_usage_bytes(self, column: str, member_id: bytes) -> int:
-        if (column, member_id) not in self._usage_bytes:
-            self._usage_bytes[column, member_id] = self._tx.relay.get_size_bytes(
-                **({column: member_id} if column else {})
-            )
-        return self._usage_bytes[column, member_id]
+        for key in limits:
+            self._usage_bytes[key] += size
+        data, now_ms = envelope.to_bytes(), self._context.env.now_ms()
+        tx.relay.add_envelope(envelope.packet_id, envelope.recipient_id, envelope.member_id, data, now_ms)
 
 
 def handle_fetch_request(tx: Transaction, context: NodeContext, request: MessagePacket) -> list[bytes]:

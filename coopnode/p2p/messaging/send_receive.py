@@ -167,11 +167,9 @@ class MessageBox:
         membership = context.require_membership()
         require_can_send(context)
         author, thread = messages.make_party_id(context.member_id, seat), self.load_thread(thread_id)
-        private_data = (
-            None
-            if private is None
-            else messages.encode_private_part(private, context.env.random_bytes(messages.SALT_BYTES))
-        )
+        private_data = None
+        if private is not None:
+            private_data = messages.encode_private_part(private, context.env.random_bytes(messages.SALT_BYTES))
         message = messages.sign_direct_message(
             kind,
             body,
@@ -222,11 +220,10 @@ class MessageBox:
             self.tx.jobs.delete(kind=THREAD_JOB, key=key)
             return
         authors = set(map(get_party_member_id, self.load_thread(thread_id).by_author)) - {self.context.member_id}
-        set_aside(
-            self.tx, THREAD_JOB, key, outcome.error, self.context.env.now_ms(), member_id=min(authors, default=b"")
-        )
+        now_ms = self.context.env.now_ms()
+        set_aside(self.tx, THREAD_JOB, key, outcome.error, now_ms, member_id=min(authors, default=b""))
         if thread_id:  # The job can be discarded, but an order must not stay unhandled.
-            self.tx.messages.set_timer(thread_id, kind, self.context.env.now_ms() + THREAD_RETRY_MS)
+            self.tx.messages.set_timer(thread_id, kind, now_ms + THREAD_RETRY_MS)
 
     def _run_handlers(self) -> None:
         if self._is_processing:
@@ -266,7 +263,9 @@ class MessageBox:
         return results
 
     def _receive_one(self, data: bytes, *, from_relay: bool) -> DeliveryResult:
-        envelope, membership = envelopes.decode_packet(data), self._require_membership()
+        envelope, membership = envelopes.decode_packet(data), self.context.membership
+        if membership is None:
+            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "this node does not belong to a co-op yet")
         identity = membership.get_identity(envelope.member_id)
         if identity is None:
             raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the sender is unknown")
@@ -280,14 +279,11 @@ class MessageBox:
         if envelope.kind != ENVELOPE:
             raise ProtocolError(RejectionReason.UNKNOWN_KIND, "relay fetch requests use a different endpoint")
         self._receive_message(envelope, membership)
-        self.tx.jobs.delete(kind=INBOX_JOB, key=envelope.fields["message_id"].hex())
-        receipt = receipts.sign_receipt(
-            self.tx, self.context, envelope.fields["message_id"], envelope.member_id, self.context.env.now_ms()
-        )
+        message_id, now_ms = envelope.fields["message_id"], self.context.env.now_ms()
+        self.tx.jobs.delete(kind=INBOX_JOB, key=message_id.hex())
+        receipt = receipts.sign_receipt(self.tx, self.context, message_id, envelope.member_id, now_ms)
         if from_relay:
-            self.tx.messages.enqueue(
-                envelope.fields["message_id"], envelope.member_id, self.context.env.now_ms(), receipt
-            )
+            self.tx.messages.enqueue(message_id, envelope.member_id, now_ms, receipt)
             self.tx.post_commit.has_outgoing_messages = True
         return RECEIVED, receipt
 
@@ -327,9 +323,8 @@ class MessageBox:
                 RejectionReason.NOT_MEMBER, "a former member can continue existing threads but cannot start new ones"
             )
         if first is not None and message.starts_thread and message.author != first.author:
-            raise ProtocolError(
-                RejectionReason.NOT_A_PARTY, "this thread was started by a different message"
-            )  # the thread's starter is the buyer
+            # The thread's starter is the buyer.
+            raise ProtocolError(RejectionReason.NOT_A_PARTY, "this thread was started by a different message")
         handler.validate(message, first)
         messages.check_thread_id(message)
         handler.admit(self, message)
@@ -346,9 +341,8 @@ class MessageBox:
         )
         if first_received_ms is not None:
             self.recovered_threads.setdefault(message.thread_id, arrival_number)
-            context.publisher.report_data_loss(
-                tx, context.member_id
-            )  # proved by our signature on the message or on its receipt
+            # Proved by our signature on the message or on its receipt.
+            context.publisher.report_data_loss(tx, context.member_id)
         if not is_own and self._predates_restore(message):
             self.resend_thread(message.thread_id, message.member_id)
         self.dispatch(message.kind, message.thread_id)
@@ -426,20 +420,12 @@ class MessageBox:
 
     # Internals
 
-    def _require_membership(self) -> CoopMembership:
-        membership = self.context.membership
-        if membership is None:
-            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "this node does not belong to a co-op yet")
-        return membership
-
     def _store_message(self, message: DirectMessage, private: bytes | None, at_ms: int) -> int:
         position = message.thread_id, message.author, message.number
         return self.tx.messages.add(*position, message.message_id, message.signed.to_bytes(), private, at_ms)
 
     def _enqueue(self, message: DirectMessage) -> None:
-        for member_id in sorted(
-            {messages.get_party_member_id(party) for party in message.recipients} - {self.context.member_id}
-        ):
+        for member_id in sorted(set(map(get_party_member_id, message.recipients)) - {self.context.member_id}):
             self.tx.messages.enqueue(message.message_id, member_id, self.context.env.now_ms())
             self.tx.post_commit.has_outgoing_messages = True
 

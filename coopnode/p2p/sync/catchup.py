@@ -67,9 +67,7 @@ def build_put_messages(tx: Transaction, ids: Sequence[bytes]) -> list[PushMessag
     """Batch the gossip items with these IDs into messages, skipping those no longer stored."""
     puts: list[PushMessage] = []
     count = size = 0
-    for item in map(tx.gossip_items.get_by_id, ids):
-        if item is None:
-            continue
+    for item in filter(None, map(tx.gossip_items.get_by_id, ids)):
         if not puts or count == MAX_ITEMS or size > MAX_RESPONSE_BYTES:
             puts.append(PushMessage([], [], []))
             count = size = 0

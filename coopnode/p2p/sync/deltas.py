@@ -66,9 +66,8 @@ def apply_deltas(tx: Transaction, head: SignedHead, current: SignedHead, segment
         if inflated_bytes > MAX_INFLATED_DELTA_BYTES:
             raise DeltasTooLargeError
         ops = chunks.decode_delta(bodies)
-        if (since_rev, rev) == (head.since_rev, head.version.rev) and chunks.summarize_delta(
-            bodies
-        ) != _get_signed_summary(head):
+        is_signed_step = (since_rev, rev) == (head.since_rev, head.version.rev)
+        if is_signed_step and chunks.summarize_delta(bodies) != _get_signed_summary(head):
             raise ProtocolError(RejectionReason.DELTA_MISMATCH, "the deltas differ from those the author signed")
         stream_state, segment_changes = tx.catalogs.apply_deltas(stream_state, ops)
         for name, change in segment_changes.items():
@@ -130,10 +129,8 @@ def apply_partial_deltas(tx: Transaction, walk: TrieSync, current: SignedHead, s
     other reason means that the peer sent invalid deltas.
     """
     stream_state = tx.catalogs.get_or_create_stream(walk.head.stream)
-    if (
-        stream_state.head != current.signed.to_bytes()
-        or walk.skipped_collections.keys() != stream_state.remote_summaries.keys()
-    ):
+    is_same_scope = walk.skipped_collections.keys() == stream_state.remote_summaries.keys()
+    if stream_state.head != current.signed.to_bytes() or not is_same_scope:
         raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the local state changed during the sync")
     changed: dict[str, CollectionChanges] = {}
     inflated_bytes = 0

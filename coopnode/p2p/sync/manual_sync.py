@@ -10,12 +10,9 @@ from dataclasses import dataclass, field
 
 from msgspec import Struct
 
-from coopnode.core.publisher import PublisherPhase
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.gossip_service import GossipService
-from coopnode.p2p.host import PeerHost
 from coopnode.p2p.sync.progress import StreamSyncProgress
-from coopnode.p2p.sync.retention import find_lagging_heads
 from coopnode.p2p.sync.scheduler import SyncScheduler
 from coopnode.protocol.catalog.head import SignedHead
 
@@ -46,7 +43,6 @@ class SyncStatus(Struct, frozen=True):
 class OnDemandSync:
     """One round of catch-up with all peers. Create a new instance for each round."""
 
-    host: PeerHost
     gossip: GossipService
     scheduler: SyncScheduler
     _tasks: dict[PeerConnection, asyncio.Task[bool]] = field(default_factory=dict)
@@ -55,13 +51,12 @@ class OnDemandSync:
     def start(self) -> int:
         """Start catching up with every connected peer; return the number of peers."""
         self._initial_totals = self.scheduler.transfer_totals
-        connections = [
-            connection for connection in self.gossip.get_connections().values() if connection in self.gossip.broadcaster
-        ]
         self._tasks = {
-            connection: asyncio.create_task(self.gossip.sync_with_peer(connection)) for connection in connections
+            connection: asyncio.create_task(self.gossip.sync_with_peer(connection))
+            for connection in self.gossip.get_connections().values()
+            if connection in self.gossip.broadcaster
         }
-        return len(connections)
+        return len(self._tasks)
 
     async def get_status(self) -> SyncStatus:
         """Return the current progress."""
@@ -77,17 +72,10 @@ class OnDemandSync:
             bytes_in=bytes_in - self._initial_totals[1],
             streams=streams,
             # Computed only at the end, because it is expensive with thousands of members.
-            missing_heads=[] if streams or len(finished) < len(self._tasks) else await self._find_missing_heads(),
+            missing_heads=[] if streams or len(finished) < len(self._tasks) else await self.gossip.find_missing_heads(),
         )
 
     def stop(self) -> None:
         """Cancel the catch-ups with peers that are still running."""
         for task in self._tasks.values():
             task.cancel()
-
-    async def _find_missing_heads(self) -> list[SignedHead]:
-        context = self.host.context
-        lagging_heads = await self.host.read(find_lagging_heads, context.scope)
-        if context.publisher.phase is PublisherPhase.BEHIND:
-            lagging_heads.extend(context.publisher.recovery_targets.values())
-        return lagging_heads

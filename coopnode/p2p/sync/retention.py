@@ -41,10 +41,8 @@ def is_in_sync(tx: Transaction, scope: ReplicaScope, head: SignedHead) -> bool:
         return True  # recovered from peers and republished since; syncing to the older head would undo that
     if stream_state.head != head.signed.to_bytes():
         return False
-    return (
-        get_skipped_collections(stream_state.all_summaries, get_wanted_collections(tx, scope, head)).keys()
-        == stream_state.remote_summaries.keys()
-    )
+    skipped = get_skipped_collections(stream_state.all_summaries, get_wanted_collections(tx, scope, head))
+    return skipped.keys() == stream_state.remote_summaries.keys()
 
 
 def find_lagging_heads(tx: Transaction, scope: ReplicaScope) -> list[SignedHead]:
@@ -77,11 +75,8 @@ def trim_replicas(tx: Transaction, scope: ReplicaScope) -> list[StreamSyncResult
 def _trim_stream(
     tx: Transaction, stream_state: StreamState, wants: CollectionFilter
 ) -> Mapping[str, CollectionChanges]:
-    unwanted = {
-        name: signed
-        for name, signed in get_skipped_collections(stream_state.all_summaries, wants).items()
-        if name not in stream_state.remote_summaries
-    }
+    skipped = get_skipped_collections(stream_state.all_summaries, wants)
+    unwanted = {name: signed for name, signed in skipped.items() if name not in stream_state.remote_summaries}
     if unwanted:
         # Staged data belongs to a trie sync with the earlier, wider scope.
         tx.catalogs.discard_staged(stream_state)
@@ -92,9 +87,7 @@ def _trim_stream(
 def _load_profile(tx: Transaction, stream: StreamId) -> Mapping[str, Any]:
     """Return a member's profile, or an empty mapping if it is missing or invalid."""
     value = tx.catalogs.get(StreamId(stream.member_id, STREAM_PUBLIC), PROFILE, PROFILE_KEY)
-    if value is None:
-        return {}
     try:
-        return records.decode_record(PROFILE, PROFILE_KEY, value)
+        return {} if value is None else records.decode_record(PROFILE, PROFILE_KEY, value)
     except ProtocolError:
         return {}

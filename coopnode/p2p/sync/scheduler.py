@@ -113,19 +113,9 @@ class SyncScheduler:
 
     async def get_progress(self) -> list[StreamSyncProgress]:
         """Return the sync progress of each catalog: running downloads first, then estimates for the queued ones."""
-        active = {
-            stream: progress
-            for stream, trie_sync in self.trie_syncs.items()
-            if (progress := trie_sync.progress) is not None
-        }
+        active = {stream: progress for stream, driver in self.trie_syncs.items() if (progress := driver.progress)}
         queued_heads = [job.head for stream, job in self._jobs.items() if stream not in active]
-        counts = await self._host.read(_count_records, [head.stream for head in queued_heads])
-        queued = []
-        for signed_head, (stored, out_of_scope) in zip(queued_heads, counts, strict=True):
-            records = max(0, signed_head.record_count - out_of_scope)
-            queued.append(
-                StreamSyncProgress(signed_head.stream, records, max(0, records - stored), 0, 0, 0, 0.0, is_active=False)
-            )
+        queued = await self._host.read(lambda tx: [_estimate_progress(tx, head) for head in queued_heads])
         return [*active.values(), *queued]
 
     @property
@@ -203,17 +193,14 @@ class SyncScheduler:
         finally:
             self._queued -= 1
         try:
-            stream_state, up_to_date, is_full_replica = await self._host.write(
-                _load_sync_state, target, self._host.scope
-            )
-            if stream_state.head is not None and stream_state.desync is None:
-                current = head.decode_head(stream_state.head)
+            state, up_to_date, is_full_replica = await self._host.write(_load_sync_state, target, self._host.scope)
+            if state.head is not None and state.desync is None:
+                current = head.decode_head(state.head)
                 if current.version > target.version or up_to_date:
                     return True, 0, False
                 if _can_use_deltas(current, target):
-                    outcome, connections = await (self._sync_by_deltas if is_full_replica else self._sync_partial)(
-                        target, current, connections
-                    )
+                    sync = self._sync_by_deltas if is_full_replica else self._sync_partial
+                    outcome, connections = await sync(target, current, connections)
                     if outcome is DeltaSyncOutcome.SYNCED and (
                         is_full_replica or await self._host.write(is_in_sync, self._host.scope, target)
                     ):
@@ -240,10 +227,8 @@ class SyncScheduler:
         Returns the outcome and the peers that may still be able to serve the requested catalog version.
         """
         now_ms = self._host.context.env.monotonic_ms()
-        untried = deque(
-            candidate for candidate in connections if candidate.is_open and candidate.busy_until_ms <= now_ms
-        )
         candidates = [candidate for candidate in connections if candidate.is_open]
+        untried = deque(candidate for candidate in candidates if candidate.busy_until_ms <= now_ms)
         in_flight: dict[asyncio.Task[ResponseT], PeerConnection] = {}
         try:
             while untried or in_flight:
@@ -258,10 +243,8 @@ class SyncScheduler:
                     if outcome in (DeltaSyncOutcome.SYNCED, DeltaSyncOutcome.NEEDS_TRIE_SYNC):
                         return outcome, candidates
                     candidates.remove(connection)
-                    if (
-                        outcome is DeltaSyncOutcome.PEER_BEHIND
-                        or connection.busy_until_ms > self._host.context.env.monotonic_ms()
-                    ):
+                    is_busy = connection.busy_until_ms > self._host.context.env.monotonic_ms()
+                    if outcome is DeltaSyncOutcome.PEER_BEHIND or is_busy:
                         candidates.append(connection)
         finally:
             await cancel_tasks(*in_flight)
@@ -285,9 +268,8 @@ class SyncScheduler:
         async def handle_state(connection: PeerConnection, response: TrieResponse) -> DeltaSyncOutcome:
             if response.state:
                 walk.receive(request, response)
-                return await self._apply_partial_deltas(
-                    walk, current, []
-                )  # often the replicated collections are unchanged
+                # Often the replicated collections are unchanged.
+                return await self._apply_partial_deltas(walk, current, [])
             if response.head is None:
                 return DeltaSyncOutcome.UNAVAILABLE
             await self._host.ingest_head(response.head, connection)
@@ -326,11 +308,8 @@ class SyncScheduler:
         """Return the catalog version that a peer's deltas lead to, or a `DeltaSyncOutcome` if they are unusable."""
         if response.head is None:
             # A partial replica serves no deltas but may still have the wanted collections.
-            return (
-                DeltaSyncOutcome.PEER_BEHIND
-                if connection.replica is ReplicaMode.SCOPED
-                else DeltaSyncOutcome.UNAVAILABLE
-            )
+            is_partial = connection.replica is ReplicaMode.SCOPED
+            return DeltaSyncOutcome.PEER_BEHIND if is_partial else DeltaSyncOutcome.UNAVAILABLE
         peer_head = await self._host.ingest_head(response.head, connection)
         if peer_head is None or peer_head.stream != head.stream or peer_head.version < head.version:
             return DeltaSyncOutcome.PEER_BEHIND
@@ -419,16 +398,13 @@ async def _process_response(
 # Runs in a read snapshot
 
 
-def _count_records(tx: Transaction, streams: Sequence[StreamId]) -> list[tuple[int, int]]:
-    """Return, per catalog, the number of records stored here and the number that this node chooses not to replicate."""
-    counts = []
-    for stream_state in map(tx.catalogs.get_stream, streams):
-        summary_maps = (
-            ({}, {}) if stream_state is None else (stream_state.local_summaries, stream_state.remote_summaries)
-        )
-        stored, out_of_scope = (sum(summary.count for summary in summaries.values()) for summaries in summary_maps)
-        counts.append((stored, out_of_scope))
-    return counts
+def _estimate_progress(tx: Transaction, head: SignedHead) -> StreamSyncProgress:
+    """Return the progress of a queued sync, without the records that this node chooses not to replicate."""
+    state = tx.catalogs.get_stream(head.stream)
+    summary_maps = ({}, {}) if state is None else (state.local_summaries, state.remote_summaries)
+    stored, out_of_scope = (sum(summary.count for summary in summaries.values()) for summaries in summary_maps)
+    records = max(0, head.record_count - out_of_scope)
+    return StreamSyncProgress(head.stream, records, max(0, records - stored), 0, 0, 0, 0.0, is_active=False)
 
 
 # Runs in the writer's transaction

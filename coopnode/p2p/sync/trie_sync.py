@@ -74,13 +74,10 @@ class TrieSyncDriver:
         """The current progress, or None until the catalog's list of collections has arrived."""
         if self.walk.collections is None:
             return None
+        wanted = self.walk.collections.keys() - self.walk.skipped_collections.keys()
         return StreamSyncProgress(
             self.walk.head.stream,
-            records=sum(
-                summary.count
-                for name, summary in self.walk.collections.items()
-                if name not in self.walk.skipped_collections
-            ),
+            records=sum(self.walk.collections[name].count for name in wanted),
             missing=self.walk.missing_count,
             records_in=self.records_in,
             bytes_in=self.bytes_in,
@@ -129,9 +126,8 @@ class TrieSyncDriver:
 
     def _send_requests(self) -> None:
         for assignment in self._assigner.assign_requests(self.env.monotonic_ms()):
-            self._in_flight[asyncio.create_task(assignment.connection.request(assignment.request, TrieResponse))] = (
-                assignment
-            )
+            task = asyncio.create_task(assignment.connection.request(assignment.request, TrieResponse))
+            self._in_flight[task] = assignment
 
     async def _wait_for_progress(self) -> None:
         """Wait until a peer responds, a response has been stored or a deadline passes, and process the result."""

@@ -18,9 +18,9 @@ from coopnode.governance import ballot_status, rpc_schemas
 from coopnode.governance import parsing as governance_parsing
 from coopnode.governance.members.rpc_schemas import CallToReconvene, ListApplications
 from coopnode.governance.parsing import BallotChoice
-from coopnode.governance.procedure.schemas import ProposalProcedure
 from coopnode.governance.procedure.views import serialize_procedure
 from coopnode.governance.proposal_builder import list_own_expulsions
+from coopnode.governance.rpc_schemas import ProposalProcedure
 from coopnode.governance.views import GovernanceView
 from coopnode.node.secret_polls import fetch_export_records
 from coopnode.p2p.ballot_confirmation import confirm_ballots

@@ -19,7 +19,7 @@ from coopnode.common.schemas import ApiRequest
 from coopnode.core.supervision import idle
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging import relay
-from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH
+from coopnode.p2p.messaging.delivery import MESSAGES_PATH, RELAY_FETCH_PATH
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_PACKET_BATCH_BYTES
 from coopnode.protocol.messaging import envelopes as messaging_envelopes

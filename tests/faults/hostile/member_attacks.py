@@ -22,7 +22,7 @@ from coopnode.modules.goal_rooms.service import load_room
 from coopnode.modules.rfqs.postings import derive_rfq_key
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.addresses_and_relays import get_contact
-from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH
+from coopnode.p2p.messaging.delivery import MESSAGES_PATH, RELAY_FETCH_PATH
 from coopnode.p2p.peer_client import LISTINGS_PATH, SEARCH_PATH, PeerClient, TunnelTarget
 from coopnode.protocol.catalog.head import HEAD_DOMAIN, SignedHead
 from coopnode.protocol.crypto import identity, keys, signing

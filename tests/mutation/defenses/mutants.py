@@ -499,8 +499,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "unit/p2p/circuits/test_relay_server.py::test_monthly_quota_ends_circuits_and_survives_a_restart",
         ),
         (
-            "roster.can_sell(member_id)",
-            "roster.is_member(member_id)",
+            "roster().can_sell(member_id)",
+            "roster().is_member(member_id)",
             "unit/p2p/circuits/test_relay_client.py::test_suspended_member_loses_its_reservation",
         ),
     ),
@@ -616,14 +616,12 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/p2p/duplicate_nodes.py",
         (
-            " | instance_ids.get_recorded_ids(\n        tx.meta, instance_ids.DUPLICATE_RUN_IDS_KEY\n    )",
+            " instance_ids.DUPLICATE_RUN_IDS_KEY",
             "",
             "unit/p2p/test_gossip_service.py::test_replayed_duplicate_proof_does_not_undo_takeover",
         ),
         (
-            "duplicate_nodes.verify_duplicate_proof(\n"
-            "                report.proof, context.require_membership().coop_id, identity\n"
-            "            )",
+            "duplicate_nodes.verify_duplicate_proof(report.proof, coop_id, identity)",
             "report.instance",
             "unit/p2p/test_gossip_service.py::test_unproven_duplicate_claim_does_not_halt_node",
         ),
@@ -639,7 +637,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/p2p/join.py",
         (
-            "    for offset in range(\n        0, len(members), NAMES_PER_REQUEST\n    ):",
+            "    for offset in range(0, len(members), NAMES_PER_REQUEST):",
             "    for offset in range(0, 1_000_000, NAMES_PER_REQUEST):",
             "unit/p2p/test_join.py::test_member_name_requests_are_bounded_by_roster",
         ),

@@ -8,22 +8,22 @@ from typing import Any
 
 import pytest
 
-from coopnode.p2p import rejection_counts
+from coopnode.p2p import admission
 from coopnode.protocol.errors import RejectionReason
 
 
 @pytest.mark.parametrize("batched", [True, False])
 async def test_rejections_are_written_in_batches(monkeypatch: pytest.MonkeyPatch, batched: bool) -> None:
-    monkeypatch.setattr(rejection_counts, "BATCH_INTERVAL_S", 0.01)
+    monkeypatch.setattr(admission, "BATCH_INTERVAL_S", 0.01)
     written: list[int] = []
 
-    async def write(_: Any, batch: Sequence[rejection_counts.RejectionEntry]) -> None:
+    async def write(_: Any, batch: Sequence[admission.RejectionEntry]) -> None:
         written.append(len(batch))
         await asyncio.sleep(0)
 
-    shared_log = rejection_counts.RejectionLog(write)
+    shared_log = admission.RejectionLog(write)
     counts = (
-        (shared_log if batched else rejection_counts.RejectionLog(write)).record(RejectionReason.MALFORMED, "no", 1)
+        (shared_log if batched else admission.RejectionLog(write)).record(RejectionReason.MALFORMED, "no", 1)
         for _ in range(100)
     )
     await asyncio.gather(*counts)

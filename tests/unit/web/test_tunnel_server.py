@@ -14,7 +14,7 @@ import pytest
 from aiohttp import web
 
 from coopnode.p2p.join import APPLICATIONS_PATH, GENESIS_PATH
-from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH
+from coopnode.p2p.messaging.delivery import MESSAGES_PATH, RELAY_FETCH_PATH
 from coopnode.p2p.secure_socket import ConnectionOrigin, SecureSocket, accept_websocket, dial_channel
 from coopnode.p2p.tunnel_transport import CHUNK_BYTES
 from coopnode.protocol.p2p.channel import ChannelService

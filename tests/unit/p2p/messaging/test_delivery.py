@@ -8,8 +8,7 @@ from typing import Any, TypeVar, cast
 
 from coopnode.core.context import NodeContext
 from coopnode.p2p.host import PeerHost
-from coopnode.p2p.messaging.delivery import MessageDeliveryService
-from coopnode.p2p.messaging.http_transport import RELAY_FETCH_PATH
+from coopnode.p2p.messaging.delivery import RELAY_FETCH_PATH, MessageDeliveryService
 from coopnode.p2p.peer_client import PeerClient, TunnelResponse
 from coopnode.protocol.messaging import envelopes
 from coopnode.storage import Transaction

@@ -14,7 +14,7 @@ from coopnode.catalog.schemas import ListingProofRequest, ListingSearchRequest
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import get_query_schemas
 from coopnode.p2p.join import APPLICATIONS_PATH
-from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH
+from coopnode.p2p.messaging.delivery import MESSAGES_PATH, RELAY_FETCH_PATH
 from coopnode.p2p.peer_client import BALLOTS_PATH, BLOCKS_PATH, LISTINGS_PATH, SEARCH_PATH
 from coopnode.web.api import openapi, routing
 from coopnode.web.api.admin.endpoints import ADMIN_ENDPOINTS

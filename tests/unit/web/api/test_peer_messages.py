@@ -11,7 +11,7 @@ import pytest
 
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging import addresses_and_relays, keys
-from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH
+from coopnode.p2p.messaging.delivery import MESSAGES_PATH, RELAY_FETCH_PATH
 from coopnode.p2p.peer_client import MSGPACK_CONTENT_TYPE
 from coopnode.protocol.limits import MAX_PACKET_BATCH_BYTES
 from coopnode.protocol.messaging import envelopes, messages
