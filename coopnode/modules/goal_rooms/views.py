@@ -10,22 +10,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal
 from typing import Any, Literal, TypedDict
 
-from msgspec import structs
+from msgspec import convert, structs
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import translate_message
 from coopnode.core.context import NodeContext
-from coopnode.modules.goal_rooms import offers, schemas, staff, what_if_tables
-from coopnode.modules.goal_rooms.notifications import (
-    get_pending_actions,
-    get_pending_handovers,
-    get_pending_proposals,
-    is_declined,
-    is_finished,
-    is_unanswered_by,
-    iter_due_times,
-)
+from coopnode.modules.goal_rooms import notifications, offers, schemas, seats, what_if_tables
 from coopnode.modules.goal_rooms.rpc_schemas import RoomSummary
 from coopnode.modules.goal_rooms.tables import RoomSummaryRow
 from coopnode.protocol.durations import DAY_MS
@@ -66,23 +57,21 @@ def serialize_room_summary(summary: RoomSummaryRow, unread: Iterable[str] = ()) 
 
 
 def serialize_room(
-    tx: Transaction,
-    context: NodeContext,
-    room: GoalRoom,
-    viewer: bytes,
-    *,
-    max_chat: int | None = MAX_CHAT_MESSAGES,
-    user: str = "",
+    tx: Transaction, context: NodeContext, room: GoalRoom, viewer: bytes, *, is_complete: bool = False, user: str = ""
 ) -> schemas.RoomResponse:
-    """Return a room as one participant sees it. With *max_chat* None, include the whole chat."""
-    person = staff.find_party(room, viewer, user)
+    """Return a room as one participant sees it. With *is_complete*, include the whole chat."""
+    person = seats.find_party(room, viewer, user)
     serializer = _RoomSerializer(tx, context, room, viewer, person)
     participant = room.participants[viewer]
-    pending_actions = get_pending_actions(room, viewer) if participant.is_active else []
+    pending_actions = notifications.get_pending_actions(room, viewer) if participant.is_active else []
     declined = [
-        proposal for proposal in room.proposals.values() if not proposal.is_adopted and is_declined(room, proposal)
+        proposal
+        for proposal in room.proposals.values()
+        if not proposal.is_adopted and notifications.is_declined(room, proposal)
     ]
     rejected = [record for record in room.history if record.reason is not None]
+    unreachable = {pending.member_id for pending in tx.messages.list_unacknowledged() if pending.attempts}
+    unreachable &= {get_party_member_id(party) for party in room.participants if participant.is_active}
     return schemas.RoomResponse(
         room=room.room_id.hex(),
         title=room.title,
@@ -94,10 +83,12 @@ def serialize_room(
         is_buyer=viewer == room.buyer,
         status="left" if not participant.is_active else "closed" if room.outcome else "open",
         pending_actions=tuple(action.value for action in pending_actions),
-        due_ms=min(iter_due_times(room, viewer), default=None),
+        due_ms=min(notifications.iter_due_times(room, viewer), default=None),
         participants=tuple(map(serializer.serialize_participant, room.participants.values())),
         terms=None if room.adopted_proposal is None else serializer.serialize_proposal(room.adopted_proposal),
-        proposals=tuple(map(serializer.serialize_proposal, reversed(get_pending_proposals(room)[-MAX_PROPOSALS:]))),
+        proposals=tuple(
+            map(serializer.serialize_proposal, reversed(notifications.get_pending_proposals(room)[-MAX_PROPOSALS:]))
+        ),
         declined_proposals=tuple(map(serializer.serialize_proposal, declined[-MAX_PROPOSALS:])),
         scenarios=tuple(serializer.serialize_scenarios()),
         tasks=tuple(map(serializer.serialize_task, room.iter_items(TASK))),
@@ -106,9 +97,10 @@ def serialize_room(
         offers=tuple(serializer.serialize_offers()),
         files=tuple(map(serializer.serialize_file, room.iter_items(FILE))),
         handovers=tuple(serializer.serialize_handovers()),
-        messages=tuple(map(serializer.serialize_message, room.chat[-max_chat if max_chat else 0 :])),
+        messages=tuple(map(serializer.serialize_message, room.chat if is_complete else room.chat[-MAX_CHAT_MESSAGES:])),
         outcome=None if room.outcome is None else _serialize_outcome(room.outcome),
         earlier_outcomes=tuple(map(_serialize_outcome, room.earlier_outcomes[-MAX_PROPOSALS:])),
+        unreachable_members=tuple(sorted(map(CatalogReader(tx, context).get_member_name, unreachable))),
         rejected_changes=tuple(
             schemas.RejectedRoomActionSchema(
                 author=serializer.get_name(record.entry.author), at_ms=record.entry.at_ms, reason=record.detail
@@ -175,7 +167,7 @@ class _RoomSerializer:
     def serialize_proposal(self, proposal: GoalProposal) -> schemas.RoomTermsSchema:
         """Serialize a proposed goal with the participants who signed it."""
         terms = proposal.terms
-        pending_signers = [party for party in self._room.signers if is_unanswered_by(proposal, party)]
+        pending_signers = [party for party in self._room.signers if notifications.is_unanswered_by(proposal, party)]
         return schemas.RoomTermsSchema(
             proposal=proposal.proposal_id.hex(),
             author=self.get_name(proposal.author),
@@ -216,7 +208,7 @@ class _RoomSerializer:
             text=item.get("text"),
             due_ms=due_ms,
             status=item.get("status", "open"),
-            is_overdue=due_ms is not None and not is_finished(item) and due_ms + DAY_MS <= self._now_ms,
+            is_overdue=due_ms is not None and not notifications.is_finished(item) and due_ms + DAY_MS <= self._now_ms,
         )
 
     def serialize_commitment(self, item: RoomItem) -> schemas.RoomCommitmentSchema:
@@ -235,7 +227,7 @@ class _RoomSerializer:
 
     def serialize_handovers(self) -> Iterator[schemas.RoomHandoverSchema]:
         """Yield the latest hand-overs, newest first."""
-        pending = get_pending_handovers(self._room, self._person)
+        pending = notifications.get_pending_handovers(self._room, self._person)
         for entry_id, handover in list(reversed(self._room.handovers.items()))[:MAX_PROPOSALS]:
             yield schemas.RoomHandoverSchema(
                 author=self.get_name(handover.author),
@@ -251,7 +243,7 @@ class _RoomSerializer:
 
     def serialize_scenarios(self) -> Iterator[schemas.RoomScenarioSchema]:
         """Yield the scenarios with their results, compared with the agreed goal or else the latest proposal."""
-        goal = self._room.adopted_proposal or next(reversed(get_pending_proposals(self._room)), None)
+        goal = self._room.adopted_proposal or next(reversed(notifications.get_pending_proposals(self._room)), None)
         metrics = [] if goal is None else list(map(_serialize_metric, goal.terms["metrics"]))
         steps_left = what_if_tables.MAX_ROOM_STEPS
         for item in self._room.iter_items(SCENARIO):
@@ -371,11 +363,4 @@ def _convert_to_percent(row: schemas.ScenarioRowSchema) -> schemas.ScenarioRowSc
 
 
 def _serialize_metric(metric: Mapping[str, Any]) -> schemas.GoalMetricSchema:
-    return schemas.GoalMetricSchema(
-        name=metric["name"],
-        unit=metric.get("unit", ""),
-        baseline=metric.get("baseline"),
-        target=metric["target"],
-        due_ms=metric.get("due_ms"),
-        method=metric.get("method", ""),
-    )
+    return convert({"unit": "", "baseline": None, "due_ms": None, "method": "", **metric}, schemas.GoalMetricSchema)

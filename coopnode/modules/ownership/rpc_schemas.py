@@ -6,6 +6,7 @@ from typing import Annotated
 
 from msgspec import Struct
 
+from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import Message
 from coopnode.common.inputs import Argument
@@ -13,11 +14,9 @@ from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
 
-class ShareView(Struct):
+class ShareView(NamedMember):
     """A current or former member's share, in one currency."""
 
-    member: str
-    member_name: str
     is_current: bool
     since_ms: int
     subscribed: PriceSchema
@@ -35,11 +34,9 @@ class ShareRegister(Struct):
     shares: list[ShareView]
 
 
-class RebatePartView(Struct):
+class RebatePartView(NamedMember):
     """A member's purchases from a supplier, and the resulting part of the rebate."""
 
-    member: str
-    member_name: str
     purchases: PriceSchema
     amount: PriceSchema
 
@@ -58,11 +55,24 @@ class RebateView(Struct):
     """The month, as YYYYMM, whose statements have the parts."""
 
 
+class OwnPurchasesView(Struct):
+    """The member's shares of group buys with a supplier: by its own orders, and as `reported` by the organizers."""
+
+    supplier: str
+    year: int
+    is_understated: bool
+    billed: PriceSchema
+    """With tax, deposits and freight, which earn no rebate."""
+    net: PriceSchema
+    reported: PriceSchema
+
+
 class RebateList(Struct):
     """The rebates that have not been reversed, newest first."""
 
     rebates: list[RebateView]
     is_treasurer: bool
+    own_purchases: list[OwnPurchasesView]
 
 
 class DecisionView(Struct):
@@ -123,6 +133,8 @@ class DivideRebate(RpcRequest[RebateView], tag="ownership.divide"):
     """All purchases according to the supplier, which the rows must add up to."""
     year: str = ""
     """In place of a report: use this year's group buys with the supplier."""
+    others_checked: bool = False
+    """Whether the treasurer has checked that no group buy under another name or year belongs to this rebate."""
 
 
 class GetAnnualReport(RpcRequest[AnnualReport], tag="ownership.report"):

@@ -76,6 +76,6 @@ class RouteDeliveryList(Struct):
 
 
 class ListRouteDeliveries(RpcRequest[RouteDeliveryList], tag="pickup_route.deliveries"):
-    """List the open consolidated deliveries that this member carries, with their stops."""
+    """List your open deliveries with their stops, goods and readiness."""
 
     permission = Permission.ORDERS_READ

@@ -2,27 +2,15 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
-from coopnode.modules.rfqs.rpc_schemas import (
-    AcceptRfqResponses,
-    AddRfq,
-    CloseRfq,
-    ListRfqQuotes,
-    ListRfqResponses,
-    ListRfqs,
-    QuotedItemInput,
-    QuoteRfq,
-    RemoveRfq,
-    RespondToRfq,
-    RfqQuoteList,
-    RfqResponseList,
-    RfqView,
-    SendRfq,
-)
+from coopnode.modules.goal_rooms.schemas import RoomResponse
+from coopnode.modules.rfqs import rpc_schemas as schemas
 from coopnode.modules.rfqs.schemas import RfqSchema
 
 SHORT_ID_LENGTH = 12
@@ -34,11 +22,7 @@ def rfq() -> None:
     """Post and respond to requests for quotation."""
 
 
-@add_command(rfq, "list")
-def list_requests(state: CliContext) -> None:
-    """List all members' requests."""
-    response = state.execute(ListRfqs())
-    output.exit_if_json(response)
+def _print_requests(response: schemas.OpenRfqList) -> None:
     for kind, heading in (("", ""), ("help", "Help wanted:"), ("offer", "Help offered:")):
         rows = [_format_rfq_row(request) for request in response.rfqs if request.kind == kind]
         if rows:
@@ -60,40 +44,7 @@ def _format_rfq_row(request: RfqSchema) -> tuple[str, ...]:
     )
 
 
-@add_command(
-    rfq,
-    "respond",
-    "bakery 'less energy' --text 'Let us look at your ovens first.' --kind goal",
-    "mill rye --text 'From Monday on.' --sku rye-25kg",
-)
-@click.argument("member")
-@click.argument("rfq", metavar="REQUEST")
-@click.option("--text", required=True, help="Your message.")
-@click.option(
-    "--kind",
-    type=click.Choice(["offer", "goal", "help"]),
-    default="offer",
-    show_default=True,
-    help="Offer a product, propose to discuss the goal first, or offer help.",
-)
-@click.option("--sku", "skus", multiple=True, help="One of your products that fits the request. Repeatable.")
-def respond_to_request(state: CliContext, member: str, rfq: str, text: str, kind: str, skus: tuple[str, ...]) -> None:
-    """Respond privately to a request from MEMBER."""
-    response = state.execute(RespondToRfq(member, rfq, text, kind, skus))
-    output.exit_if_json(response)
-    output.print_line(f"Response sent to {response.member_name}: {response.title}")
-
-
-@add_command(rfq, "accept", "solar", "7c1f9a02 heat --title 'Less energy'")
-@click.argument("responses", nargs=-1, required=True)
-@click.option("--title", default="", help="Title of the room. Default: that of your request.")
-def accept_responses(state: CliContext, responses: tuple[str, ...], title: str) -> None:
-    """Open a goal room with the authors of RESPONSES.
-
-    Identify each response by its ID or its author.
-    """
-    room = state.execute(AcceptRfqResponses(responses, title))
-    output.exit_if_json(room)
+def _print_room(room: RoomResponse) -> None:
     names = ", ".join(participant.name for participant in room.participants if participant.is_active)
     output.print_line(f"{room.title}: {names}. coopnode room show {room.room[:SHORT_ID_LENGTH]}")
 
@@ -104,11 +55,9 @@ def accept_responses(state: CliContext, responses: tuple[str, ...], title: str) 
 @click.option("--item", "items", multiple=True, required=True, help="Quantity and description. Repeatable.")
 @click.option("--text", default="", help="Your message.")
 @click.option("--days", default=7, show_default=True, type=click.IntRange(1, 365), help="Days to answer.")
-def send_request(
-    state: CliContext, title: str, members: tuple[str, ...], items: tuple[str, ...], text: str, days: int
-) -> None:
+def send_request(state: CliContext, /, **fields: Any) -> None:
     """Ask MEMBERS for prices, without telling them who else is asked."""
-    _print_rfq(state.execute(SendRfq(members, title, items, text, days)))
+    _print_rfq(state.execute(schemas.SendRfq(**fields)))
 
 
 @add_command(rfq, "quote", "7c1f9a02 --line 1 rye-25kg 8 21.50 --shipping 0")
@@ -127,29 +76,22 @@ def send_request(
 @click.option("--currency", default="", help="Default: that of the products.")
 @click.option("--text", default="", help="Your message.")
 def quote_request(
-    state: CliContext,
-    order: str,
-    lines: tuple[tuple[int, str, str, str], ...],
-    shipping: str,
-    *,
-    days: int,
-    currency: str,
-    text: str,
+    state: CliContext, lines: tuple[tuple[int, str, str, str], ...], shipping: str, **fields: Any
 ) -> None:
     """Answer the request in ORDER with your prices.
 
     Decline it with `coopnode order reject`.
     """
     items = [
-        QuotedItemInput(item, "", price, quantity, sku[:-1])
+        schemas.QuotedItemInput(item, "", price, quantity, sku[:-1])
         if sku.endswith("%")
-        else QuotedItemInput(item, sku, price, quantity)
+        else schemas.QuotedItemInput(item, sku, price, quantity)
         for item, sku, quantity, price in lines
     ]
-    _print_rfq(state.execute(QuoteRfq(order, items, days, shipping, currency, text)))
+    _print_rfq(state.execute(schemas.QuoteRfq(lines=items, shipping_fee=shipping, **fields)))
 
 
-def _print_responses(result: RfqResponseList) -> None:
+def _print_responses(result: schemas.RfqResponseList) -> None:
     for heading, responses in (("Received:", result.received), ("Sent:", result.sent)):
         if responses:
             output.print_line(heading)
@@ -164,14 +106,14 @@ def _print_responses(result: RfqResponseList) -> None:
     output.print_line(f"{output.pluralize(len(result.received), 'response')} to your requests.")
 
 
-def _print_quotes(result: RfqQuoteList) -> None:
+def _print_quotes(result: schemas.RfqQuoteList) -> None:
     for heading, views in (("sent", result.sent), ("received", result.received)):
         output.print_line(f"{output.pluralize(len(views), 'request')} {heading}.")
         for view in views:
             _print_rfq(view)
 
 
-def _print_rfq(view: RfqView) -> None:
+def _print_rfq(view: schemas.RfqView) -> None:
     output.exit_if_json(view)
     quotes, rows = [answer.quote for answer in view.answers], []
     for index, text in enumerate(view.items):
@@ -186,13 +128,22 @@ def _print_rfq(view: RfqView) -> None:
 
 add_operation(
     rfq,
-    AddRfq,
+    schemas.AddRfq,
     "Posted request: {result.title}",
     "'200 kg rye'",
     "'less energy' --purpose 'Halve the bill of our ovens' --budget '12000 EUR' --location Basel",
     "'setting up a node' --kind offer",
 )
-add_operation(rfq, RemoveRfq, "Withdrew request: {rfq}", "rye")
-add_operation(rfq, ListRfqResponses, _print_responses)
-add_operation(rfq, ListRfqQuotes, _print_quotes)
-add_operation(rfq, CloseRfq, _print_rfq, "5d41402abc4b2a76b9719d911017c592")
+add_operation(
+    rfq,
+    schemas.RespondToRfq,
+    "Response sent to {result.member_name}: {result.title}",
+    "bakery 'less energy' --text 'Let us look at your ovens first.' --kind goal",
+    "mill rye --text 'From Monday on.' --sku rye-25kg",
+)
+add_operation(rfq, schemas.ListRfqs, _print_requests)
+add_operation(rfq, schemas.AcceptRfqResponses, _print_room, "solar", "7c1f9a02 heat --title 'Less energy'")
+add_operation(rfq, schemas.RemoveRfq, "Withdrew request: {rfq}", "rye")
+add_operation(rfq, schemas.ListRfqResponses, _print_responses)
+add_operation(rfq, schemas.ListRfqQuotes, _print_quotes)
+add_operation(rfq, schemas.CloseRfq, _print_rfq, "5d41402abc4b2a76b9719d911017c592")

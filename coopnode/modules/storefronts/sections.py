@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Mapping
+from html import escape
 from typing import Any
+from urllib.parse import urlencode
 
 from coopnode.catalog.member_names import resolve_current_member
 from coopnode.catalog.publication_status import get_publication_status
@@ -19,16 +21,9 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.core.rpc import mutation, query
-from coopnode.modules.storefronts import embeds, guides, operations, views
-from coopnode.modules.storefronts.rpc_schemas import (
-    AddSectionItem,
-    EmbedSnippet,
-    GetEmbedSnippet,
-    RemoveSection,
-    RemoveSectionItem,
-    SavedKey,
-    SetSection,
-)
+from coopnode.modules.storefronts import operations, views
+from coopnode.modules.storefronts import rpc_schemas as schemas
+from coopnode.modules.storefronts.schemas import StorefrontSchema
 from coopnode.modules.storefronts.views import StorefrontSection
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.catalog.records import SECTION
@@ -42,7 +37,7 @@ UNLICENSED = "unlicensed"
 _HASH_KEY_CHARS = 12
 
 
-def set_section(tx: Transaction, context: NodeContext, request: SetSection) -> SavedKey:
+def set_section(tx: Transaction, context: NodeContext, request: schemas.SetSection) -> schemas.SavedKey:
     """Create or update a storefront section, and add the products that its text newly links to."""
     operations.require_own_storefront(tx, context, request.storefront)
     related = request.related_listing
@@ -61,8 +56,8 @@ def set_section(tx: Transaction, context: NodeContext, request: SetSection) -> S
         "is_bundle": request.is_bundle,
     }
     record |= {field: value for field, value in updates.items() if value is not None}
-    linked_before = guides.list_inline_products("" if existing is None else existing.record.get("text", ""))
-    for member, sku in guides.list_inline_products(request.text or ""):
+    linked_before = views.list_inline_products("" if existing is None else existing.record.get("text", ""))
+    for member, sku in views.list_inline_products(request.text or ""):
         seller, items = bytes.fromhex(member), record.get("items", [])
         if (member, sku) not in linked_before and [seller, sku] not in (item[:2] for item in items):
             record["items"] = _put_item(tx, context, items, [seller, sku, 1, ""])
@@ -77,14 +72,14 @@ def set_section(tx: Transaction, context: NodeContext, request: SetSection) -> S
     return _save_section(tx, context, request.storefront, key, record)
 
 
-def remove_section(tx: Transaction, context: NodeContext, request: RemoveSection) -> PublishResult:
+def remove_section(tx: Transaction, context: NodeContext, request: schemas.RemoveSection) -> PublishResult:
     """Delete a section from a storefront."""
     key = _require_section(tx, context, request.storefront, request.section).key
     own_records.publish_records(tx, context, [(SECTION, f"{request.storefront}/{key}".encode(), None)])
     return PublishResult(get_publication_status(tx, context))
 
 
-def add_section_item(tx: Transaction, context: NodeContext, request: AddSectionItem) -> SavedKey:
+def add_section_item(tx: Transaction, context: NodeContext, request: schemas.AddSectionItem) -> schemas.SavedKey:
     """Add a listing to a storefront section, or update it there.
 
     Raises InvalidInputError if its seller has not licensed it for this storefront.
@@ -116,7 +111,7 @@ def _require_license(tx: Transaction, context: NodeContext, seller: bytes, sku: 
         )
 
 
-def get_embed_snippet(tx: Transaction, context: NodeContext, request: GetEmbedSnippet) -> EmbedSnippet:
+def get_embed_snippet(tx: Transaction, context: NodeContext, request: schemas.GetEmbedSnippet) -> schemas.EmbedSnippet:
     """Return the HTML that embeds a storefront, a section or a product. Raises NotFoundError or InvalidInputError."""
     operations.require_own_storefront(tx, context, request.storefront)
     storefront, product = views.get_storefront(tx, context, context.member_id, request.storefront), ""
@@ -130,11 +125,11 @@ def get_embed_snippet(tx: Transaction, context: NodeContext, request: GetEmbedSn
     site_url = context.config.public_url.rstrip("/") or request.site_url
     if not site_url:
         raise InvalidInputError("Your site has no public address yet. Set one in the settings first.")
-    html = embeds.build_snippet(site_url, storefront, section=section, product=product)
-    return EmbedSnippet(html, list(storefront.embed_origins))
+    html = build_snippet(site_url, storefront, section=section, product=product)
+    return schemas.EmbedSnippet(html, list(storefront.embed_origins))
 
 
-def remove_section_item(tx: Transaction, context: NodeContext, request: RemoveSectionItem) -> SavedKey:
+def remove_section_item(tx: Transaction, context: NodeContext, request: schemas.RemoveSectionItem) -> schemas.SavedKey:
     """Remove a listing from a storefront section."""
     section = _require_section(tx, context, request.storefront, request.section)
     # The seller may have left the co-op, in which case lookup by name fails.
@@ -176,10 +171,10 @@ def _find_section(tx: Transaction, context: NodeContext, storefront_key: str, se
 
 def _save_section(
     tx: Transaction, context: NodeContext, storefront_key: str, section_key: str, record: Mapping[str, Any]
-) -> SavedKey:
+) -> schemas.SavedKey:
     key = f"{storefront_key}/{section_key}".encode()
     own_records.publish_records(tx, context, [(SECTION, key, omit_empty(record))])
-    return SavedKey(get_publication_status(tx, context), section_key)
+    return schemas.SavedKey(get_publication_status(tx, context), section_key)
 
 
 def _make_key(storefront_key: str, name: str) -> str:
@@ -190,10 +185,30 @@ def _make_key(storefront_key: str, name: str) -> str:
     return hashlib.sha256(slug.encode()).hexdigest()[:_HASH_KEY_CHARS]
 
 
+# The HTML snippet that shows a product, a section or a whole storefront on another site.
+
+PRODUCT_HEIGHT_PX, COLLECTION_HEIGHT_PX = 260, 640
+"""The frame's height on sites that remove the script, which otherwise fits it to its content."""
+
+
+def build_snippet(site_url: str, storefront: StorefrontSchema, *, section: str = "", product: str = "") -> str:
+    """Return the snippet for a section's key, for a product given as "member:sku", or else for the storefront.
+
+    It points to *site_url* even if the storefront has a domain, so that it outlives a change of domain.
+    """
+    query = urlencode({name: value for name, value in (("section", section), ("product", product)) if value})
+    url = f"{site_url}{storefront.path}/embed{'?' if query else ''}{query}"
+    return (
+        f'<iframe src="{escape(url)}" title="{escape(storefront.name)}" width="100%" '
+        f'height="{PRODUCT_HEIGHT_PX if product else COLLECTION_HEIGHT_PX}" frameborder="0" loading="lazy" '
+        f'referrerpolicy="origin"></iframe><script async src="{escape(site_url)}/static/embed.js"></script>'
+    )
+
+
 OPERATIONS = (
-    query(GetEmbedSnippet, get_embed_snippet),
-    mutation(SetSection, set_section),
-    mutation(RemoveSection, remove_section),
-    mutation(AddSectionItem, add_section_item),
-    mutation(RemoveSectionItem, remove_section_item),
+    query(schemas.GetEmbedSnippet, get_embed_snippet),
+    mutation(schemas.SetSection, set_section),
+    mutation(schemas.RemoveSection, remove_section),
+    mutation(schemas.AddSectionItem, add_section_item),
+    mutation(schemas.RemoveSectionItem, remove_section_item),
 )
