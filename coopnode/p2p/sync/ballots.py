@@ -41,7 +41,7 @@ async def fetch_ballots(
         ballots = await _fetch_pages(fetch, poll_id, BALLOT)
         is_complete = hashlib.sha256(b"".join(ballot.statement_id for ballot in ballots)).digest() == root
         if is_complete and await asyncio.to_thread(_can_decrypt, host.context.require_membership(), poll_id, ballots):
-            await host.write(_store_ballots, poll_id, ballots, replaces=is_last_count)
+            await host.write(_replace_ballots if is_last_count else _store_ballots, poll_id, ballots)
             return True
     return False
 
@@ -103,7 +103,10 @@ def _parse_response(data: bytes, kind: str) -> tuple[bool, list[SignedStatement]
         return None
 
 
-def _store_ballots(tx: Transaction, poll_id: bytes, ballots: Sequence[SignedStatement], replaces: bool = False) -> None:
-    if replaces:
-        tx.poll_archive.delete_statements(poll_id, BALLOT)
+def _store_ballots(tx: Transaction, poll_id: bytes, ballots: Sequence[SignedStatement]) -> None:
+    tx.poll_archive.add_statements(poll_id, ballots)
+
+
+def _replace_ballots(tx: Transaction, poll_id: bytes, ballots: Sequence[SignedStatement]) -> None:
+    tx.poll_archive.delete_statements(poll_id, BALLOT)
     tx.poll_archive.add_statements(poll_id, ballots)
