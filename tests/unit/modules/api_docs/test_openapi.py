@@ -16,7 +16,7 @@ from coopnode.common.schemas import get_query_schemas
 from coopnode.modules.admin_api.endpoints import ADMIN_ENDPOINTS
 from coopnode.modules.api_docs import openapi
 from coopnode.p2p.join import APPLICATIONS_PATH
-from coopnode.p2p.messaging.http_transport import MESSAGES_PATH, RELAY_FETCH_PATH
+from coopnode.p2p.messaging.delivery import MESSAGES_PATH, RELAY_FETCH_PATH
 from coopnode.p2p.peer_client import BALLOTS_PATH, BLOCKS_PATH, LISTINGS_PATH, SEARCH_PATH
 from coopnode.web.api import routing
 from coopnode.web.api.endpoints import EVENT_STREAM, PATH_PARAMS, list_endpoints
