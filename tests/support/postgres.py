@@ -34,7 +34,7 @@ SETTINGS = {
 
 MAX_SCHEMAS = 40
 """Older schemas are dropped, because each takes several hundred files."""
-MISSING_DRIVER_MESSAGE = "pg8000 is not installed: pip install 'coopnode[postgresql]'"
+MISSING_DRIVER_MESSAGE = "pg8000 is not installed: pip install '.[postgresql]'"
 
 
 def find_bin_dir() -> Path | None:

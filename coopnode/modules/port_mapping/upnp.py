@@ -106,7 +106,7 @@ class UpnpClient:
             from async_upnp_client.client_factory import UpnpFactory
         except ImportError as error:
             raise PortMappingError(
-                Message("The router opens ports only by UPnP, which needs an extra: pip install 'coopnode[upnp]'.")
+                Message("The router opens ports only by UPnP, which needs an extra: pip install '.[upnp]'.")
             ) from error
         requester: Any = GatewayRequester(self._route.gateway)  # the base class is in the optional library
         async with _translate_errors():

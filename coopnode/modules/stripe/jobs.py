@@ -177,9 +177,7 @@ class StripeReconciler:
         try:
             module = await asyncio.to_thread(import_module, "coopnode.modules.stripe.gateway")
         except ImportError as error:
-            raise NodeError(
-                "Card payments need the Stripe library. Install it: pip install 'coopnode[stripe]'"
-            ) from error
+            raise NodeError("Card payments need the Stripe library. Install it: pip install '.[stripe]'") from error
         gateway: StripeGateway = module.StripeGateway(credentials.api_key)
         return gateway
 

@@ -26,7 +26,7 @@ try:
 except ImportError as error:
     raise StorageError(
         "The `database_url` setting points to PostgreSQL, but the driver is not installed. Run: pip install "
-        "'coopnode[postgresql]'."
+        "'.[postgresql]'."
     ) from error
 
 DISTRIBUTED_TABLES = ("chunk_entries", "chunk_bodies")

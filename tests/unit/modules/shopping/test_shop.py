@@ -165,7 +165,7 @@ async def test_plan_modes_are_compared(shop: RunningNode) -> None:
     assert "instead of Wheat flour" in flexible.text
 
 
-@pytest.mark.skipif(not is_solver_available(), reason="OR-Tools is not installed: pip install 'coopnode[planner]'")
+@pytest.mark.skipif(not is_solver_available(), reason="OR-Tools is not installed: pip install '.[planner]'")
 async def test_guest_can_request_an_optimality_check(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(trips, "GUEST_SOLVER_S", 20)
     first = await post_list(shop, "/list/plan", **TRIP)

@@ -12,7 +12,7 @@ from coopnode.modules.shopping.planner.solve import solve_plan
 from tests.unit.modules.shopping.planner.oracle import assert_valid_plan, optimal_cost
 from tests.unit.modules.shopping.planner.strategies import problems
 
-pytest.importorskip("ortools", reason="OR-Tools is not installed: pip install 'coopnode[planner]'")
+pytest.importorskip("ortools", reason="OR-Tools is not installed: pip install '.[planner]'")
 
 
 @settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.too_slow], derandomize=True)
