@@ -21,10 +21,9 @@ from coopnode.governance.members.rpc_schemas import CallToReconvene, ListApplica
 from coopnode.governance.parsing import BallotChoice
 from coopnode.governance.procedure import operations
 from coopnode.governance.procedure import rpc_schemas as procedure_schemas
-from coopnode.governance.procedure.schemas import ProposalProcedure
 from coopnode.governance.procedure.views import serialize_procedure
 from coopnode.governance.proposal_builder import list_own_expulsions
-from coopnode.governance.rpc_schemas import GetProposal
+from coopnode.governance.rpc_schemas import ProposalProcedure
 from coopnode.governance.views import GovernanceView
 from coopnode.node.secret_polls import fetch_export_records
 from coopnode.p2p.ballot_confirmation import confirm_ballots
@@ -235,7 +234,7 @@ def _create_procedure_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load(request: web.Request, form: Form) -> PageValues:
         """Show the form for an amendment, filled in with the current wording."""
-        proposal = await admin.execute(request, GetProposal(request.match_info["proposal"]))
+        proposal = await admin.execute(request, rpc_schemas.GetProposal(request.match_info["proposal"]))
         current = {"title": proposal.title, "text": proposal.text, "options": "\n".join(proposal.options)}
         return {
             "proposal": proposal,
@@ -245,7 +244,7 @@ def _create_procedure_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def amend(request: web.Request, form: Form) -> web.StreamResponse:
         """Move an amendment."""
-        proposal = await admin.execute(request, GetProposal(request.match_info["proposal"]))
+        proposal = await admin.execute(request, rpc_schemas.GetProposal(request.match_info["proposal"]))
         names = operations.AMENDABLE_VALUES.get(proposal.effect.kind, ())
         amendment = procedure_schemas.AmendProposal(
             proposal.id,
