@@ -137,10 +137,8 @@ class DataDirectory:
         """Return the total size of the directory's contents, without the copy that continuous backup sends."""
         total = 0
         for entry in self.path.rglob("*"):
-            try:
+            with suppress(OSError):  # deleted in the meantime
                 total += 0 if entry.parent == self.backup_log else entry.stat().st_size
-            except OSError:
-                continue  # deleted in the meantime
         return total
 
     def get_free_bytes(self) -> int:

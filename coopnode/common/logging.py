@@ -50,14 +50,8 @@ class RedactingFormatter(logging.Formatter):
         error = record.exc_info[1] if record.exc_info else None
         error_fields = {} if error is None else {"error": _format_exception(error), "frames": list(_iter_frames(error))}
         if self._as_json:
-            fields = {
-                "time": timestamp,
-                "level": record.levelname.lower(),
-                "logger": record.name,
-                "text": text,
-                **error_fields,
-            }
-            return json.dumps(fields).replace("\x7f", "\\u007f")
+            fields = {"time": timestamp, "level": record.levelname.lower(), "logger": record.name, "text": text}
+            return json.dumps(fields | error_fields).replace("\x7f", "\\u007f")
         if error is not None:
             text += f" | {error_fields['error']} | {' < '.join(error_fields['frames'])}"
         return _strip_control_chars(f"{timestamp} {record.levelname} {record.name}: {text}")

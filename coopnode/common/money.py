@@ -309,14 +309,12 @@ def detect_decimal_separator(texts: Iterable[str]) -> str | None:
         if numeric_part is None or not _NUMBER.fullmatch(numeric_part[0]):
             continue
         separator = _last_separator(numeric_part[0])
-        if (
-            separator in (".", ",")
-            and not _is_ambiguous(numeric_part[0], separator)
-            and numeric_part[0].count(separator) == 1
-        ):
-            candidates.add(separator)
-        elif separator in (".", ",") and numeric_part[0].count(separator) > 1:
+        if separator not in (".", ","):
+            continue
+        if numeric_part[0].count(separator) > 1:
             candidates.add("," if separator == "." else ".")
+        elif not _is_ambiguous(numeric_part[0], separator):
+            candidates.add(separator)
     return candidates.pop() if len(candidates) == 1 else None
 
 
@@ -337,14 +335,9 @@ def _strip_currency(text: str, currency: str) -> str:
     if len(separators) > 1:
         raise ParseError("'{text}' is not a price", text=_excerpt(text))
     # A point directly before the digits is a decimal point ("$.99"), unless it ends an abbreviation ("Rs.500").
-    has_leading_separator = (
-        clean[numeric_part.start() - 1 : numeric_part.start()] in (".", ",") and numeric_part.start() > 0
-    )
-    return (
-        separators[0] + numeric_part[0]
-        if has_leading_separator and symbol.casefold() not in _ABBREVIATIONS
-        else numeric_part[0]
-    )
+    if clean[: numeric_part.start()].endswith((".", ",")) and symbol.casefold() not in _ABBREVIATIONS:
+        return separators[0] + numeric_part[0]
+    return numeric_part[0]
 
 
 def _check_currency_symbol(symbol: str, currency: str, text: str) -> None:

@@ -478,16 +478,9 @@ class NodeRuntime:
         connections = self.gossiper.get_connections()
         own = [connections[author]] if author in connections else []
         others = [connections[peer] for peer in self.context.env.shuffle(sorted(connections))]
-        candidates = [
-            connection
-            for connection in dict.fromkeys([*providers, *others])
-            if connection.replica is not ReplicaMode.LIGHT
-        ]
-        candidates = [
-            candidate
-            for candidate in sorted(candidates, key=lambda connection: connection.replica is not ReplicaMode.FULL)
-            if candidate not in own
-        ]
+        peers = dict.fromkeys([*providers, *others])
+        candidates = [peer for peer in peers if peer.replica is not ReplicaMode.LIGHT and peer not in own]
+        candidates.sort(key=lambda peer: peer.replica is not ReplicaMode.FULL)
         is_small_coop = is_full_mesh(len(self.context.require_membership().roster.current))
         order = [*own, *candidates] if is_small_coop else [*candidates, *own]
         return sorted(order, key=lambda connection: connection.session.is_unresponsive)
@@ -547,12 +540,9 @@ class NodeRuntime:
 
     def _get_tick_delay_s(self) -> float:
         now_ms = self.context.env.monotonic_ms()
-        due_ms = (
-            deadline_ms
-            for deadline_ms in (self.context.publish_due_ms, self.context.consensus_due_ms)
-            if deadline_ms is not None
-        )
-        return min([TICK_INTERVAL_S, *(max(0.01, (deadline_ms - now_ms) / 1000) for deadline_ms in due_ms)])
+        deadlines_ms = (self.context.publish_due_ms, self.context.consensus_due_ms)
+        delays_s = (max(0.01, (due_ms - now_ms) / 1000) for due_ms in deadlines_ms if due_ms is not None)
+        return min([TICK_INTERVAL_S, *delays_s])
 
     async def _update_scope(self) -> None:
         """Re-resolve the `replica_members` setting after a member joins or is renamed, and sync or drop catalogs to

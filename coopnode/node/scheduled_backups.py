@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from pathlib import Path
 
 from msgspec import Struct
@@ -65,10 +66,8 @@ class BackupScheduler:
         for path in sorted(self.directory.glob(f"coopnode-{self._context.member_id.hex()[:8]}-*.backup"), reverse=True):
             from coopnode.node import backup
 
-            try:
+            with suppress(OSError, NodeError):  # pruned in the meantime, or damaged and so of no use
                 backups.append(StoredBackup(path, backup.read_backup_info(path).created_at_ms, path.stat().st_size))
-            except (OSError, NodeError):
-                continue  # pruned in the meantime, or damaged and so of no use
         return backups
 
     def get_backup(self, name: str) -> StoredBackup:

@@ -191,11 +191,8 @@ def _check_access(running: NodeConfig, config: NodeConfig, changes: Mapping[str,
     if changes.keys().isdisjoint(("host", "port")):
         return
     try:
-        family = (
-            socket.getaddrinfo(config.host, None, flags=socket.AI_NUMERICHOST)[0][0]
-            if config.host != "localhost"
-            else socket.AF_INET
-        )
+        host = "127.0.0.1" if config.host == "localhost" else config.host
+        family = socket.getaddrinfo(host, None, flags=socket.AI_NUMERICHOST)[0][0]
         socket.create_server((config.host, 0 if config.port == running.port else config.port), family=family).close()
     except (OSError, ValueError) as error:
         if getattr(error, "errno", None) in (errno.EADDRINUSE, errno.EACCES):

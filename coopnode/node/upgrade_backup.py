@@ -38,10 +38,8 @@ def backup_before_upgrade(data_dir: DataDirectory, passphrase: str | None, env: 
         return ""
     try:
         with open_read_only(data_dir.database, url) as tx:
-            version_error, is_older = (
-                versions.describe_incompatible_schema(tx.connection),
-                versions.needs_upgrade(tx.connection),
-            )
+            version_error = versions.describe_incompatible_schema(tx.connection)
+            is_older = versions.needs_upgrade(tx.connection)
     except StorageError:
         return ""  # corrupt or unreachable: reported when the database is opened
     if version_error:

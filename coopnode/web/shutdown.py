@@ -64,11 +64,9 @@ class ShutdownController:
             self.should_restart = self.is_stale = isinstance(error, StaleDatabaseError)
             if self.should_restart:
                 return
-            raise (
-                error
-                if isinstance(error, (NodeError, StorageError))
-                else NodeError("The node stopped because of an error: {reason}", reason=error)
-            )
+            if isinstance(error, (NodeError, StorageError)):
+                raise error
+            raise NodeError("The node stopped because of an error: {reason}", reason=error)
 
 
 SHUTDOWN_KEY = web.AppKey("shutdown", ShutdownController)

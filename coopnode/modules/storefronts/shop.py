@@ -36,7 +36,7 @@ from coopnode.web.rendering.headers import DEFAULT_CSP, DOMAIN_STOREFRONT_KEY
 from coopnode.web.rendering.templates import ContextBuilder, render_page
 from coopnode.web.services.container import WebServices
 from coopnode.web.shop.catalog import format_card, format_products
-from coopnode.web.shop.categories import list_result_categories, to_link
+from coopnode.web.shop.search_urls import list_result_categories, to_link
 
 LISTINGS_PER_PAGE = 24
 EMBED_TEMPLATE = "shop/storefront_embed.html"

@@ -194,7 +194,8 @@ def to_seller_order(order: SellerOrderInput) -> SellerOrderDraft:
         price_limit = PriceLimit(order.max_total.minor, order.max_total.currency, order.shipping_method, collector)
     items = tuple((item.sku, validate_item_quantity(item.quantity)) for item in order.items)
     stops = tuple((bytes.fromhex(stop.member), stop.weight_g) for stop in order.stops)
-    referrer = order.referrer and StorefrontReferral(bytes.fromhex(order.referrer.member), order.referrer.storefront)
+    via = order.referrer
+    referrer = None if via is None else StorefrontReferral(bytes.fromhex(via.member), via.storefront)
     return SellerOrderDraft(
         bytes.fromhex(order.member),
         items,

@@ -43,8 +43,7 @@ from coopnode.web.rendering.templates import render_page
 from coopnode.web.services import listing_lookup as listing_service
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.locations import look_up_location
-from coopnode.web.shop.categories import list_result_categories, to_link
-from coopnode.web.shop.search_urls import WITHIN_KM, SearchParams, is_member_id
+from coopnode.web.shop.search_urls import WITHIN_KM, SearchParams, is_member_id, list_result_categories, to_link
 
 PRODUCTS_PER_PAGE = 20
 MAX_ALTERNATIVE_LOOKUPS = 5

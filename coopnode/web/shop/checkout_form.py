@@ -259,6 +259,6 @@ def _build_order(part: schemas.SellerCartSchema, via: StorefrontReferral | None,
         shipping_method=part.shipping_methods[part.selected_method].name if part.shipping_methods else "",
         collector=part.collector or "",
         discount_key=part.discount_key,
-        referrer=via and schemas.StorefrontRefInput(member=via.member_id.hex(), storefront=via.storefront),
+        referrer=schemas.StorefrontRefInput(member=via.member_id.hex(), storefront=via.storefront) if via else None,
         delivery_date=day,
     )

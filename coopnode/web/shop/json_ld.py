@@ -67,9 +67,10 @@ def _describe_listing(listing: ListingView) -> Json:
 def build_offer(listing: ListingView, site_url: str) -> Json:
     """Describe a listing as a schema.org Offer with price, availability and seller."""
     price, stock = listing["price"], listing["stock"]
-    availability = None
+    availability = quantity = None
     if stock:
         availability = f"{SCHEMA_ORG_CONTEXT}/{'InStock' if stock[0]['available'] else 'OutOfStock'}"
+        quantity = stock[0]["quantity"]
     data: Json = {
         "@type": "Offer",
         "url": get_listing_url(listing, site_url),
@@ -77,9 +78,7 @@ def build_offer(listing: ListingView, site_url: str) -> Json:
         "price": None if price is None else format_amount(to_piece_price(price["minor"], listing), price["currency"]),
         "priceCurrency": None if price is None else price["currency"],
         "availability": availability,
-        "inventoryLevel": _quantitative_value(stock[0]["quantity"], "C62")
-        if stock and stock[0]["quantity"] is not None
-        else None,
+        "inventoryLevel": None if quantity is None else _quantitative_value(quantity, "C62"),
         "seller": {
             "@type": "Organization",
             "name": listing["member_name"],
@@ -143,14 +142,11 @@ def _aggregate_offers(listings: Sequence[ListingView], offers: list[Json]) -> Js
     if len(offers) == 1:
         return offers[0]
     data: Json = {"@type": "AggregateOffer", "offerCount": len(offers), "offers": offers}
-    prices = [
-        listing["price"] | {"minor": to_piece_price(listing["price"]["minor"], listing)}
-        for listing in listings
-        if listing["price"] is not None
-    ]
-    currencies = {price["currency"] for price in prices}
+    priced = [(listing, price) for listing in listings if (price := listing["price"]) is not None]
+    currencies = {price["currency"] for _, price in priced}
     if len(currencies) == 1:
-        currency, amounts_minor = currencies.pop(), [price["minor"] for price in prices]
+        currency = currencies.pop()
+        amounts_minor = [to_piece_price(price["minor"], listing) for listing, price in priced]
         data["lowPrice"] = format_amount(min(amounts_minor), currency)
         data["highPrice"] = format_amount(max(amounts_minor), currency)
         data["priceCurrency"] = currency

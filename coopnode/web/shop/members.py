@@ -28,18 +28,17 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
         def build(_: Transaction, catalog: CatalogReader) -> Json:
             members = catalog.list_members(MEMBERS_PER_PAGE, offset)
+            markers = [
+                maps.MapMarker(member["name"], f"/members/{member['member']}", place["lat_e7"], place["lon_e7"])
+                for member in members
+                if (place := member["profile"].get("place"))
+            ]
             return {
                 "total": len(catalog.list_member_ids()),
                 "offset": offset,
                 "limit": MEMBERS_PER_PAGE,
                 "members": members,
-                "map": maps.layout_map(
-                    [
-                        maps.MapMarker(member["name"], f"/members/{member['member']}", place["lat_e7"], place["lon_e7"])
-                        for member in members
-                        if (place := member["profile"].get("place"))
-                    ]
-                ),
+                "map": maps.layout_map(markers),
                 "coverage": catalog.get_coverage(),
             }
 

@@ -84,7 +84,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             orders = checkout.build_checkout_views(tx, node.context, catalog, access_token)
-            purchase = guest_hooks.find_business_checkout.run_until_result(tx, checkout.hash_access_token(access_token))
+            checkout_id = checkout.hash_access_token(access_token)
+            purchase = guest_hooks.find_business_checkout.run_until_result(tx, checkout_id)
             unavailable = [(order.member, sku) for order in orders for sku in _list_unavailable_skus(order)]
             return {
                 "orders": orders,
@@ -97,13 +98,10 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 "just_paid": request.query.get("paid", ""),
                 "is_guest": checkout.list_checkout_orders(tx, access_token)[0].side == GUEST_SIDE and purchase is None,
                 "purchase": purchase,
-                "remaining": int(left_in_cart)
-                if left_in_cart.isascii() and left_in_cart.isdigit() and len(left_in_cart) < 4
-                else None,
-                "is_in_account": tx.buyer_accounts.has_checkout(checkout.hash_access_token(access_token)),
+                "remaining": int(left_in_cart) if re.fullmatch("[0-9]{1,3}", left_in_cart) else None,
+                "is_in_account": tx.buyer_accounts.has_checkout(checkout_id),
                 "retention_days": node.context.config.guest_retention_days,
-                "is_email_unconfirmed": tx.email_subscriptions.get_consent(checkout.hash_access_token(access_token))
-                is EmailConsent.PENDING,
+                "is_email_unconfirmed": tx.email_subscriptions.get_consent(checkout_id) is EmailConsent.PENDING,
                 "errors": FormErrors.of(error_message),
             }
 
@@ -139,14 +137,10 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         except NodeError as error:
             if error.status == 404:
                 raise
-            is_rejection = error.code in set(RejectionReason)
-            return await render_orders(
-                request,
-                access_token,
-                order_descriptions.describe_rejection(RejectionReason(error.code))
-                if is_rejection
-                else translate_message(error),
-            )
+            message = translate_message(error)
+            if error.code in set(RejectionReason):
+                message = order_descriptions.describe_rejection(RejectionReason(error.code))
+            return await render_orders(request, access_token, message)
         if (await node.read(checkout.list_checkout_orders, access_token))[0].side != GUEST_SIDE:
             await auth.record_action(request, "orders.post_buyer_event", audit.describe_target(form))
         response = mark_no_store(see_other(f"{request.path}#{form['order']}"))
@@ -308,7 +302,7 @@ def _parse_buyer_event(form: Mapping[str, str]) -> tuple[OrderEventKind, dict[st
         rows = [
             (int(field.removeprefix("quantity")), parse_quantity_input(quantity))
             for field, quantity in form.items()
-            if _is_line_field(field) and quantity.strip()
+            if re.fullmatch("quantity[0-9]{1,4}", field) and quantity.strip()
         ]
         data["lines"] = [[line, encode_decimal(quantity)] for line, quantity in rows if quantity]
         if not data["lines"] or not text:
@@ -316,11 +310,6 @@ def _parse_buyer_event(form: Mapping[str, str]) -> tuple[OrderEventKind, dict[st
     if kind is OrderEventKind.RECEIVE and form.get("shipment"):
         data["shipment"] = _parse_int(form["shipment"])
     return kind, data
-
-
-def _is_line_field(name: str) -> bool:
-    """Return whether a form field holds the quantity for an order line."""
-    return re.fullmatch(r"quantity[0-9]{1,4}", name) is not None
 
 
 def _parse_int(text: str) -> int:

@@ -1,4 +1,4 @@
-"""Search URL parameters, and the links that add or remove filters.
+"""Search URL parameters, and the links that add or remove filters or lead to a category.
 
 The URL holds all search state. Each filter is a link to the same search with one parameter changed, so it works without
 JavaScript and can be bookmarked.
@@ -6,6 +6,7 @@ JavaScript and can be bookmarked.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Mapping
 from functools import cache, lru_cache
 from urllib.parse import quote_plus, urlencode
@@ -14,7 +15,7 @@ from msgspec import Struct
 
 from coopnode.catalog import geocoding
 from coopnode.catalog.badges import format_criterion
-from coopnode.catalog.categories.tree import CategoryTree, parse_category_id
+from coopnode.catalog.categories.tree import Category, CategoryTree, parse_category_id
 from coopnode.catalog.models import (
     SearchFacet,
     SearchLocation,
@@ -27,12 +28,12 @@ from coopnode.catalog.search.documents import attribute_term
 from coopnode.catalog.search.result_counts import group_attributes
 from coopnode.catalog.search.tokenizer import normalize_code
 from coopnode.catalog.variants import get_value_sort_key
+from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import _
 from coopnode.common.money import format_money
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.web.rendering import filters
-from coopnode.web.shop.categories import CategoryLink, to_link
 
 SEARCH_PARAMS = (
     "q",
@@ -86,10 +87,8 @@ class SearchParams:
         self._tree, self._category = tree, parse_category_id(self._params.get("category", ANY))
         self._attributes = parse_attributes(self._params.get("attributes", ANY))
         self.explain = query.get("explain") == "1"
-        if (
-            self._params.get("within", str(WITHIN_KM[0])) not in map(str, WITHIN_KM)
-            or len(self._attributes) > _MAX_ATTRIBUTES
-        ):
+        is_known_radius = self._params.get("within", str(WITHIN_KM[0])) in map(str, WITHIN_KM)
+        if not is_known_radius or len(self._attributes) > _MAX_ATTRIBUTES:
             raise _invalid_url_error()
 
     @property
@@ -281,11 +280,8 @@ def _invalid_url_error() -> InvalidInputError:
 
 def _parse_price_range(text: str) -> tuple[int | None, int | None]:
     """Parse "1000-1999" or "5000-" in minor units. Raises InvalidInputError."""
-    low, dash, high = text.partition("-")
-    numbers = [number for number in (low, high) if number]
-    if text and not (
-        dash and numbers and all(number.isascii() and number.isdigit() and len(number) < 16 for number in numbers)
-    ):
+    low, _dash, high = text.partition("-")
+    if text and not re.fullmatch("[0-9]{1,15}-[0-9]{0,15}|-[0-9]{1,15}", text):
         raise _invalid_url_error()
     return int(low) if low else None, int(high) if high else None
 
@@ -296,3 +292,37 @@ def _format_price_range(low: int | None, high: int | None, currency: str) -> str
     if not low:
         return _("up to {price}", price=format_money(high + 1, currency))
     return _("{low} to {high}", low=format_money(low, currency), high=format_money(high + 1, currency))
+
+
+class CategoryLink(Struct, frozen=True):
+    """A category as pages show it."""
+
+    id: str
+    label: str
+    count: int = 0
+    """The number of offers in it, where that is shown."""
+
+    @property
+    def path(self) -> str:
+        """The URL of the category's page."""
+        return get_category_path(self.id)
+
+
+def get_category_path(category_id: str) -> str:
+    """Return the URL of a category's page."""
+    return f"/category/{category_id}"
+
+
+def to_link(category: Category, count: int = 0) -> CategoryLink:
+    """Return the link to a category."""
+    return CategoryLink(category.id, category.get_label(i18n.get_locale()), count)
+
+
+def list_result_categories(tree: CategoryTree, results: SearchResults) -> list[CategoryLink]:
+    """Return the categories by which search results can be narrowed, largest first."""
+    counts = next((facet.counts for facet in results.facets if facet.name == "category"), ())
+    return [
+        to_link(category, entry.count)
+        for entry in counts
+        if (category := tree.get(parse_category_id(entry.value))) is not None
+    ]

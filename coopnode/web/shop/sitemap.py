@@ -19,8 +19,8 @@ from coopnode.core.rpc import parse_member_id
 from coopnode.storage import Transaction
 from coopnode.web.api.catalog import get_site_url, require_coop
 from coopnode.web.services.container import WebServices
-from coopnode.web.shop.categories import get_category_path
 from coopnode.web.shop.json_ld import get_listing_url
+from coopnode.web.shop.search_urls import get_category_path
 
 MAX_URLS_PER_SHARD = 40_000
 """Leaves a margin below the limit of 50,000, since shards are uneven."""

@@ -7,7 +7,7 @@ two together only have that link emailed to the buyer, and the response is the s
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -32,7 +32,7 @@ from coopnode.web.middleware import csrf
 from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_key
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.headers import mark_private
-from coopnode.web.rendering.templates import CART_PATH, render_page
+from coopnode.web.rendering.templates import CART_PATH, ContextBuilder, render_page
 from coopnode.web.request_bodies import (
     read_posted_form,
 )
@@ -66,12 +66,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
                 with suppress(NotFoundError):  # erased or expired
                     views = checkout.build_checkout_views(tx, node.context, catalog, token, guests_only=True)
                     orders += [(token, view) for view in views if "withdraw" in view.allowed_actions]
-            return {
-                "orders": orders,
-                "can_email": bool(node.context.config.smtp_server),
-                "form": form,
-                "errors": errors,
-            }
+            return {"orders": orders, "form": form, "errors": errors}
 
         return await render(request, "shop/withdrawal_lookup.html", build, status)
 
@@ -118,21 +113,17 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         request: web.Request, row: OrderRow, form: Mapping[str, str], errors: FormErrors
     ) -> web.Response:
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
-            mailbox = MessageBox(tx, node.context)
-            return {
-                "order": load_order_view(mailbox, row.thread_id, OrderSide.BUYER),
-                "access_token": request.match_info["access_token"],
-                "can_email": bool(node.context.config.smtp_server),
-                "form": form,
-                "errors": errors,
-            }
+            order = load_order_view(MessageBox(tx, node.context), row.thread_id, OrderSide.BUYER)
+            return {"order": order, "access_token": request.match_info["access_token"], "form": form, "errors": errors}
 
         return await render(request, "shop/withdrawal.html", build, 400 if errors else 200)
 
-    async def render(
-        request: web.Request, template: str, build: Callable[[Transaction, CatalogReader], Json], status: int
-    ) -> web.Response:
-        return mark_private(await render_page(node, request, template, build, status=status))
+    async def render(request: web.Request, template: str, build: ContextBuilder, status: int) -> web.Response:
+        shared = {"can_email": bool(node.context.config.smtp_server)}
+        page = await render_page(
+            node, request, template, lambda tx, catalog: build(tx, catalog) | shared, status=status
+        )
+        return mark_private(page)
 
     async def read_statement(request: web.Request) -> dict[str, str]:
         csrf.check_origin(request, node.context.config.public_url)

@@ -9,7 +9,7 @@ import pytest
 
 from coopnode.common.errors import ParseError
 from coopnode.inventory.exporters import native_csv
-from coopnode.inventory.importers.allergens import parse_allergens
+from coopnode.inventory.importers.detail_fields import parse_allergens
 from coopnode.inventory.importers.models import ImportedListing
 from coopnode.protocol.catalog.listings import ListingRecord
 from tests.unit.inventory.importers.formats.test_native_csv import import_csv
