@@ -129,6 +129,9 @@ def verify_certificate(certificate: FinalityCertificate, before: CoopState, bloc
     for index, block in enumerate(certificate.blocks):
         if index == reconvene_index:
             state = reconvene.apply_calls(state, certificate.calls, block.time_ms, block_context.get_identity)
+            # Nothing shows that a quorum accepted the earlier blocks, so their leader could have picked the electorate.
+            callers = {call.member_id for call in certificate.calls}
+            reconvene.check_confirmed(replace(before, block_id=state.block_id), callers, certificate.calls)
             after = base_state = state
         state = validate_block(block, state, base_state, block_context)
         block_context = block_context.with_block_identities(state)

@@ -361,6 +361,9 @@ def apply_certificate(before: ReferenceState, data: bytes) -> ReferenceState:
     for block in blocks:
         if waiting and (call_parent == state.block_id or call_parent not in ids):
             state = latest = epoch_state = apply_reconvene(state, calls, block["time_ms"])
+            group = sha256(encode_canonical([call_parent, sorted({call["member"] for call in calls})]))
+            confirmers = {call["member"] for call in calls if call["group"] == group}
+            require(is_majority(before, confirmers & set(before.teller_candidates())), "not_enough_finals")
             waiting = False
         was_over = state.teller_epoch != epoch_state.teller_epoch
         state = validate_block(state, epoch_state, block)

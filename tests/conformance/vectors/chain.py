@@ -507,6 +507,17 @@ def build_reconvene_vectors() -> list[Vector]:
     add_chain_case(
         "reconvening certificate repeated", "is ignored", [behind.encode_certificate(), behind.encode_certificate()]
     )
+    coup = ChainBuilder(coop)
+    coup.state, leader = replace(coup.state, time_ms=FOUNDED_MS + wait_ms), coup.get_leader(1)
+    others = sorted(make_member_id(name) for name in coop.names if name != leader)
+    coup.add_block({"kind": "silent", "members": others, "dormant": True})
+    coup.reconvene(make_call(leader, parent=get_block_id(coup.blocks[0]), group=(leader,)), after_ms=wait_ms)
+    add_chain_case(
+        "a leader reconvenes alone",
+        "after a block of their own that declares the others silent",
+        [coup.add_block().encode_certificate()],
+        "not_enough_finals",
+    )
     without_successor = ChainBuilder(coop).add_block()
     without_successor.calls = unfinished
     add_chain_case(

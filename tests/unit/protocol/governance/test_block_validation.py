@@ -403,3 +403,16 @@ def test_empty_blocks_after_teller_change_are_not_new() -> None:
     certificate = harness.make_certificate(stop, harness.make_block(parent_state=state))
     harness.apply_certificate(harness.make_certificate(stop))
     assert block_validation.trim_certificate(certificate, harness.state) is None
+
+
+def test_leader_cannot_shrink_the_electorate_and_reconvene_alone() -> None:
+    harness = make_coop(5).advance_clock(days=40)
+    before, leader = harness.state, harness.get_leader()
+    others = sorted(set(before.tellers) - {leader.member_id})
+    unsigned = harness.make_block({"kind": "silent", "members": others, "dormant": True})
+    harness.state = harness.validate_block(unsigned)
+    calls = harness.make_confirmations([leader])
+    harness.state = reconvene.build_state(harness.state, [leader.member_id])
+    certificate = harness.make_certificate(unsigned, harness.advance_clock(days=14).make_block(), calls=calls)
+    with raises_rejection(RejectionReason.NOT_ENOUGH_FINALS):
+        block_validation.verify_certificate(certificate, before, harness.action_context)
