@@ -10,6 +10,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
+from msgspec import structs
+
 from coopnode import __version__
 from coopnode.common import config as config_module
 from coopnode.common.branding import BRANDING_PARAMETER, read_branding
@@ -44,7 +46,7 @@ from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import blocks, invitation, statements, versions
 from coopnode.protocol.governance.effect_types import get_parameter_name
 from coopnode.protocol.governance.invitation import InvitationCode
@@ -110,10 +112,25 @@ class NodeContext:
     def reload(self, tx: Transaction) -> None:
         """Reload the co-op state that another process has written."""
         self.ingest.membership = local_coop_state.load_membership(tx)
+        self._apply_reports(tx)
         self.resolve_scope(tx)
+
+    def _apply_reports(self, tx: Transaction) -> bool:
+        """On a node left behind, stop trusting the members whom the tellers report. Return whether they changed."""
+        if (membership := self.ingest.membership) is None or not versions.is_left_behind(membership.roster):
+            return False
+        slots = (statements.compute_slot(statements.CONTACT, teller) for teller in membership.roster.tellers)
+        contacts = filter(None, (tx.gossip_items.get_by_slot(ItemKind.STATEMENT, slot) for slot in slots))
+        roster = versions.apply_reports(
+            membership.roster, [*map(statements.decode_statement, contacts)], self.member_id
+        )
+        if roster is not membership.roster:
+            self.ingest.membership = structs.replace(membership, roster=roster)
+        return roster is not membership.roster
 
     def _start(self, tx: Transaction) -> None:
         self.ingest.membership = local_coop_state.load_membership(tx)
+        self._apply_reports(tx)
         self.publisher.start(tx)
         restore_detection.add_sequence_gap(tx, self.publisher.instance)
         self._ingest_own_identity_log(tx)
@@ -296,9 +313,12 @@ class NodeContext:
         try:
             for data in blocks:
                 has_new_blocks |= self._import_certificate(tx, data)
+        except versions.UnsupportedRulesError as error:  # Members reconvened before the activation was final.
+            block_id = self.require_membership().roster.block_id
+            tx.meta.set_int(local_coop_state.UNAPPLIED_VERSION_PREFIX + block_id.hex(), error.version)
+            self.reload(tx)
         except ProtocolError as error:
-            is_own_gap = error.reason is RejectionReason.WRONG_VERSION or self.consensus.has_unapplied_block(tx)
-            rejection = None if is_own_gap else error
+            rejection = None if self.consensus.has_unapplied_block(tx) else error  # the gap is not the peer's fault
         if roster_proof is not None and not has_new_blocks:
             self._set_roster_proof(tx, roster_proof)
         tx.post_commit.roster_changed |= has_new_blocks
@@ -351,6 +371,7 @@ class NodeContext:
             self._handle_ingest_results(tx, self.ingest.retry_deferred(tx))
             if not progress.finalized_count:
                 break
+        tx.post_commit.roster_changed |= self._apply_reports(tx)
         if self.is_member and not self._was_member:  # readmitted: peers have dropped everything we published
             tx.post_commit.own_items.extend(
                 [*self._load_own_statements(tx), *map(_head_to_item, self.publisher.get_own_heads(tx))]
@@ -532,6 +553,7 @@ class NodeContext:
             return
         self._request_rename(tx)
         fields = {"name": self.config.name, "endpoints": list(endpoints), "software": __version__, **messaging_fields}
+        fields |= versions.build_report(self.require_membership().roster)
         if self.scope.replica is not ReplicaMode.FULL:
             fields["replica"] = self.scope.replica.value
         for item in tx.gossip_items.list_by_kind(ItemKind.STATEMENT, self.member_id):

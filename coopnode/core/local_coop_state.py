@@ -6,7 +6,8 @@ The view is immutable, so any thread may read it. A new finalized block or key c
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import replace
 
 from msgspec import Struct, structs
@@ -26,6 +27,8 @@ from coopnode.storage import Transaction
 log = logging.getLogger(__name__)
 SNAPSHOT_INTERVAL_SLOTS = 32
 """Number of consensus rounds (slots) between snapshots of the co-op state."""
+UNAPPLIED_VERSION_PREFIX = "rules_after_"
+"""With a block ID, the key in `meta` for `CoopState.unapplied_version`."""
 ROSTER_PROOF_KEY = "roster_proof"
 """Key in `meta`: the latest proof of the public state, kept until the node receives its first block."""
 
@@ -87,8 +90,9 @@ def membership_from_genesis(genesis: CoopGenesis) -> CoopMembership:
 
 
 def membership_from_roster_proof(genesis: CoopGenesis, data: bytes) -> CoopMembership:
-    """Return an outsider's view of a co-op. Raises ProtocolError if the proof is invalid."""
-    public, identities = state_proofs.verify_roster_proof(data, genesis.coop_id)
+    """Return an outsider's view of a co-op. Raises ProtocolError for an invalid proof, NodeError for newer rules."""
+    with explain_unsupported_rules():
+        public, identities = state_proofs.verify_roster_proof(data, genesis.coop_id)
     roster = replace(public, slot=0, block_id=genesis.coop_id, outcomes={})
     return CoopMembership(genesis, roster, identities, preview_slot=public.slot)
 
@@ -110,17 +114,30 @@ def load_membership(tx: Transaction) -> CoopMembership | None:
     membership = membership.with_identities({**membership.identities, **_reduce_identity_logs(logs, membership)})
     for data in tx.blocks.list_after(membership.roster.slot, 1_000_000):
         require_supported_rules(membership.roster)
-        membership = membership.apply_certificate(blocks.decode_certificate(data))
+        with explain_unsupported_rules():
+            membership = membership.apply_certificate(blocks.decode_certificate(data))
+    if version := tx.meta.get_int(UNAPPLIED_VERSION_PREFIX + membership.roster.block_id.hex()):
+        membership = structs.replace(membership, roster=replace(membership.roster, unapplied_version=version))
     return membership.with_identities({**membership.identities, **_reduce_identity_logs(logs, membership)})
+
+
+@contextmanager
+def explain_unsupported_rules() -> Iterator[None]:
+    """Turn UnsupportedRulesError into a NodeError, so that neither a peer nor the network is blamed."""
+    try:
+        yield
+    except versions.UnsupportedRulesError as error:
+        raise NodeError(
+            "The co-op uses rules version {version}, which this version of coopnode lacks. Install a newer one.",
+            version=error.version,
+        ) from error
 
 
 def require_supported_rules(state: CoopState) -> None:
     """Raise NodeError if the co-op has activated rules that this software lacks."""
     if versions.is_left_behind(state):
-        raise NodeError(
-            "The co-op uses rules version {version}, which this version of coopnode lacks. Install a newer one.",
-            version=state.rules_version,
-        )
+        with explain_unsupported_rules():
+            versions.check_supported(state.needed_version)
 
 
 def save_snapshot_if_due(tx: Transaction, membership: CoopMembership) -> None:

@@ -89,8 +89,8 @@ def _iter_version_alerts(tx: Transaction, state: CoopState) -> Iterator[Operator
         text = _(
             "The co-op has switched to rules version {version}. Install {release}. Until then, catalogs and orders "
             "are still exchanged, but you cannot vote, and the fee and the list of members here may be out of date.",
-            version=state.rules_version,
-            release=_suggest_release(tx, state, state.rules_version),
+            version=state.needed_version,
+            release=_suggest_release(tx, state, state.needed_version),
         )
         yield OperatorAlert(text, code="left_behind")
         return

@@ -148,6 +148,7 @@ MAX_EARLIER_BALLOTS = 8  # Earlier ballots of the same voter that a ballot can r
 MAX_COUNT_INDEX = 15
 MAX_SECRET_BALLOT_BYTES = 9 * KIB
 MAX_TRUSTEE_DATA_BYTES = 4 * KIB
+MAX_REPORTED_MEMBERS = 200  # In each list of a contact statement.
 BALLOT_LIST_PART_IDS = 500  # Keeps a full part below MAX_STATEMENT_BYTES.
 MAX_BALLOT_LIST_PARTS = 128  # Limits a ballot list to 2 MB.
 

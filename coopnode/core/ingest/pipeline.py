@@ -285,7 +285,7 @@ class IngestPipeline:
             return IngestResult(IngestStatus.KNOWN, statement=statement)
         membership = self._require_membership()
         if statement.kind != statements.CONTACT:
-            versions.check_supported(membership.roster.rules_version)
+            versions.check_supported(membership.roster.needed_version)
         if statement.kind != statements.APPLICATION:  # an application carries its author's identity
             statement_rules.verify_author(statement, membership)
             statement_rules.check_signing_time(statement, self._now_ms())

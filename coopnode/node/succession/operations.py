@@ -6,7 +6,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, truncate_input
 from coopnode.core.context import NodeContext
 from coopnode.core.genesis import sign_sole_genesis
-from coopnode.core.local_coop_state import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership, membership_from_genesis, require_supported_rules
 from coopnode.core.publisher import PublisherPhase
 from coopnode.core.rpc import mutation, query
 from coopnode.node.succession import handover
@@ -69,6 +69,7 @@ def join_successor(
         raise InvalidInputError("This invitation is for the co-op that you already belong to.")
     if membership.coop_id not in genesis.predecessors or genesis.origin_id != membership.origin_id:
         raise InvalidInputError("'{name}' is not a successor of your co-op. Nothing has changed.", name=genesis.name)
+    require_supported_rules(membership_from_genesis(genesis).roster)
     # An indirect successor can have been founded by someone who joined after this node was left behind.
     if genesis.predecessors[-1] == membership.coop_id and not all(
         membership.roster.is_member(founder.member_id) for founder in genesis.founders

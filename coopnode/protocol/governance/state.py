@@ -280,6 +280,11 @@ class CoopState:
     """Keeps outsiders from finding out who missed a poll by hashing their guesses."""
     proxy_salt: bytes = field(default=b"", compare=False)
     """Does the same for who gave a proxy to whom."""
+    unapplied_version: int = field(default=0, compare=False)
+    """The rules version of a certificate that this node could not execute. Local and unhashed, like the next two."""
+    reported_former: frozenset[bytes] = field(default=frozenset(), compare=False)
+    """On a node left behind: whose membership has ended since, according to the tellers."""
+    reported_suspended: frozenset[bytes] = field(default=frozenset(), compare=False)
     new_identity_statements: tuple[tuple[bytes, IdentityStatement], ...] = field(default=(), compare=False)
     """(member ID, signed key change) pairs introduced by the latest block. Not part of the hashed state."""
     hashed: StateHashCache = field(
@@ -292,7 +297,7 @@ class CoopState:
     @property
     def current(self) -> tuple[bytes, ...]:
         """Sorted IDs of all current members, whose nodes may connect and publish."""
-        return self.members.current
+        return tuple(filter(self.is_member, self.members.current)) if self.reported_former else self.members.current
 
     @property
     def active(self) -> tuple[bytes, ...]:
@@ -318,6 +323,11 @@ class CoopState:
         """The version of the rules by which the next block is executed."""
         return parameters.get_int_parameter(self.policy, parameters.RULES_VERSION)
 
+    @cached_property
+    def needed_version(self) -> int:
+        """The rules version that software needs to follow the chain any further."""
+        return max(self.rules_version, self.unapplied_version)
+
     def get_supported_version(self, member_id: bytes) -> int:
         """Return the highest rules version that a member's node is recorded to support."""
         return self.versions[member_id].rules if member_id in self.versions else 1
@@ -325,11 +335,13 @@ class CoopState:
     def is_member(self, member_id: bytes) -> bool:
         """Return whether this is a current member, with or without a vote."""
         entry = self.members.get(member_id)
-        return entry is not None and entry.is_current
+        return entry is not None and entry.is_current and member_id not in self.reported_former
 
     def can_sell(self, member_id: bytes) -> bool:
         """Return whether the member's catalog is part of the co-op's catalog."""
-        return self.is_member(member_id) and not self.members[member_id].suspended_until_ms
+        return self.is_member(member_id) and not (
+            self.members[member_id].suspended_until_ms or member_id in self.reported_suspended
+        )
 
     def is_active(self, member_id: bytes) -> bool:
         """Return whether the member can vote."""

@@ -40,6 +40,7 @@ from coopnode.protocol.limits import (
     MAX_OPTIONS,
     MAX_RELAYS,
     MAX_REPLICA_BYTES,
+    MAX_REPORTED_MEMBERS,
     MAX_SECRET_BALLOT_BYTES,
     MAX_SIGNED_BYTES,
     MAX_STATEMENT_BYTES,
@@ -133,6 +134,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
         optional={
             "replica": validation.text(1, MAX_REPLICA_BYTES),
             "software": validation.text(1, 32),
+            **dict.fromkeys(("former", "suspended"), validation.array(_MEMBER, 0, MAX_REPORTED_MEMBERS)),
             "encryption_key": _HASH,
             # The members that forward connections to a node behind NAT.
             "circuit_relays": validation.array(_MEMBER, 0, MAX_CIRCUIT_RELAYS),

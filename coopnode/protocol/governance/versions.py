@@ -6,6 +6,8 @@ To change what a block may contain or do, raise SUPPORTED_VERSION and keep the o
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Sequence
 from dataclasses import replace
 
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -13,27 +15,36 @@ from coopnode.protocol.governance.effect_types import Effect
 from coopnode.protocol.governance.parameters import RULES_VERSION
 from coopnode.protocol.governance.state import CoopState, VersionEntry
 from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.limits import MAX_REPORTED_MEMBERS
 
 SUPPORTED_VERSION = 1
 """The highest rules version that this software can execute."""
 
 
+class UnsupportedRulesError(ProtocolError):
+    """The co-op uses a rules version that this software lacks."""
+
+    def __init__(self, version: int) -> None:
+        super().__init__(RejectionReason.WRONG_VERSION, f"rules version {version} needs a newer coopnode")
+        self.version = version
+
+
 def is_left_behind(state: CoopState) -> bool:
     """Return whether the blocks after `state` follow rules that this software lacks."""
-    return state.rules_version > SUPPORTED_VERSION
+    return state.needed_version > SUPPORTED_VERSION
 
 
 def may_lack_blocks(state: CoopState, own_id: bytes) -> bool:
     """Return whether this node is left behind, or was and has not yet seen the block that records its upgrade."""
-    return state.rules_version > 1 and min(SUPPORTED_VERSION, state.get_supported_version(own_id)) < state.rules_version
+    return state.needed_version > 1 and state.needed_version > min(
+        SUPPORTED_VERSION, state.get_supported_version(own_id)
+    )
 
 
 def check_supported(version: int) -> None:
-    """Raise ProtocolError (wrong_version) if this software lacks a rules version."""
+    """Raise UnsupportedRulesError if this software lacks a rules version."""
     if version > SUPPORTED_VERSION:
-        raise ProtocolError(
-            RejectionReason.WRONG_VERSION, f"the co-op uses rules version {version}; install a newer coopnode"
-        )
+        raise UnsupportedRulesError(version)
 
 
 def get_proposed_version(effect: Effect) -> int:
@@ -64,6 +75,29 @@ def has_enough_support(state: CoopState, version: int) -> bool:
     candidates = state.members.teller_candidates
     upgraded = candidates.difference(list_outdated_members(state, version))
     return 3 * sum(state.members[member_id].ready_ms is not None for member_id in upgraded) >= 2 * len(candidates)
+
+
+def build_report(state: CoopState) -> dict[str, list[bytes]]:
+    """Return the contact fields that tell nodes left behind whom to stop trusting, if there are such nodes."""
+    if state.rules_version == 1 or is_left_behind(state) or not list_outdated_members(state, state.rules_version):
+        return {}
+    entries = sorted(state.members.values(), key=lambda entry: (-entry.since_slot, entry.member_id))
+    return {
+        "former": [entry.member_id for entry in entries if not entry.is_current][:MAX_REPORTED_MEMBERS],
+        "suspended": [entry.member_id for entry in entries if entry.suspended_until_ms][:MAX_REPORTED_MEMBERS],
+    }
+
+
+def apply_reports(state: CoopState, teller_contacts: Sequence[SignedStatement], own_id: bytes) -> CoopState:
+    """Return the state with what more than a third of its tellers report; the same object if nothing changes."""
+
+    def find_reported(name: str) -> frozenset[bytes]:
+        counts = Counter(member_id for contact in teller_contacts for member_id in set(contact.fields.get(name, ())))
+        return frozenset(member_id for member_id, count in counts.items() if 3 * count > len(state.tellers))
+
+    former, suspended = find_reported("former") - {own_id}, find_reported("suspended")
+    is_same = (former, suspended) == (state.reported_former, state.reported_suspended)
+    return state if is_same else replace(state, reported_former=former, reported_suspended=suspended)
 
 
 def unseat_outdated_members(state: CoopState) -> CoopState:

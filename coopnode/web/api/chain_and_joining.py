@@ -64,7 +64,7 @@ def require_roster_entry(node: NodeRuntime, request: web.Request, *, is_current:
     handshake_hash = request.get_extra_info(HANDSHAKE_HASH_INFO, b"")
     member_id = identify_dialer(membership, request.headers.get(hdrs.AUTHORIZATION, ""), handshake_hash)
     entry = membership.roster.members.get(member_id or b"")
-    if entry is None or (is_current and not entry.is_current):
+    if entry is None or (is_current and not membership.roster.is_member(entry.member_id)):
         raise NodeError("Only members of the co-op may read this.", status=403, code=RejectionReason.NOT_MEMBER.value)
     return entry
 

@@ -102,7 +102,7 @@ async def list_peers(node: NodeRuntime) -> rpc_schemas.PeerList:
         )
         for address in await node.read(lambda tx: tx.peers.list_addresses())
     ]
-    active = None if node.context.membership is None else node.context.membership.roster.rules_version
+    active = None if node.context.membership is None else node.context.membership.roster.needed_version
     restrictions = await get_restrictions(node)
     return rpc_schemas.PeerList(peers, addresses, restrictions, __version__, versions.SUPPORTED_VERSION, active)
 

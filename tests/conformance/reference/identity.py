@@ -288,6 +288,8 @@ OPTIONAL_FIELDS: dict[str, dict[str, Validator]] = {
         "replica": text_field(1, 16),
         "circuit_relays": array_of(0, 3, MEMBER),
         "encryption_key": KEY,
+        "former": array_of(0, 200, MEMBER),
+        "suspended": array_of(0, 200, MEMBER),
         "software": text_field(1, 32),
         "recover_since_ms": MS,
     },

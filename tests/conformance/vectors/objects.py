@@ -707,6 +707,8 @@ def build_statement_vectors() -> list[Vector]:
     for field, value, expect in (
         ("encryption_key", make_public_key("anna encryption key"), "ok"),
         ("encryption_key", bytes(31), "wrong_shape"),
+        ("former", [bytes(20)], "ok"),
+        ("suspended", [bytes(19)], "wrong_shape"),
         ("recover_since_ms", NOW_MS, "ok"),
         ("recover_since_ms", 2**53 + 1, "out_of_range"),
     ):

@@ -114,3 +114,27 @@ def test_outdated_teller_returns_after_upgrading(monkeypatch: pytest.MonkeyPatch
     monkeypatch.undo()
     with raises_rejection(RejectionReason.WRONG_VERSION):
         restore_state(coop.state.rows(), coop.genesis, coop.certificates[-1].blocks[0])
+
+
+def test_upgraded_nodes_report_only_while_somebody_is_behind(monkeypatch: pytest.MonkeyPatch) -> None:
+    coop = make_coop(5)
+    assert versions.build_report(coop.state) == {}
+    assert versions.build_report(activate(coop, 4).state) == {}
+    install_next_version(monkeypatch)
+    first, second, *_, late = (coop.state.members[who.member_id] for who in coop.members)
+    state = coop.state.with_members([replace(first, status="expelled"), replace(second, suspended_until_ms=1)])
+    assert versions.build_report(state) == {"former": [first.member_id], "suspended": [second.member_id]}
+    assert versions.build_report(state.with_member(replace(late, status="left"))) == {}
+
+
+def test_reports_need_more_than_a_third_of_the_tellers() -> None:
+    coop = activate(make_coop(4), 3)
+    first, second, third, late = (who.member_id for who in coop.members)
+    fields = {"name": "A", "endpoints": [], "relays": [], "former": [third, third, late], "suspended": [second]}
+    contacts = [coop.sign_statement(who, "contact", **fields) for who in coop.members[:2]]
+    assert versions.apply_reports(coop.state, contacts[:1], late) is coop.state
+    state = versions.apply_reports(coop.state, contacts, late)
+    assert set(state.current) == {first, second, late}
+    assert [state.can_sell(member_id) for member_id in (first, second, third)] == [True, False, False]
+    assert state.state_hash == coop.state.state_hash
+    assert versions.apply_reports(state, [], late).can_sell(third)
