@@ -132,9 +132,10 @@ test-e2e: venv ## only the tests that start node processes
 	$(PYTEST) -m e2e $(ARGS)
 
 .PHONY: test-system
-test-system: venv ## five real nodes through a year of trade, votes and accidents (SEED=1), and a month end
+test-system: venv ## five real nodes through a year of trade, votes and accidents (SEED=1), an upgrade and a month end
 	$(PYTEST) tests/system/test_month_end.py
 	$(BIN)/python -m tests.system --seed $(SEED) $(ARGS)
+	$(BIN)/python -m tests.system --upgrade --seed $(SEED) $(ARGS)
 
 .PHONY: test-long
 test-long: venv ## large simulations and exhaustive variants of unit tests

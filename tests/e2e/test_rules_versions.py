@@ -2,61 +2,23 @@
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from coopnode import __version__
 from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state, wait_for_same_roots, wait_until
 from tests.e2e.test_order_messaging import INITIAL_STOCK, add_stock, wait_for_relays
-from tests.e2e.test_version_compatibility import ROOT, VersionedShop, hold_vote, search_and_order
+from tests.e2e.test_version_compatibility import VersionedShop, hold_vote, search_and_order
+from tests.support.next_release import build_next_release
+from tests.unit.cli.runner import NodeCli
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
-INSERTIONS = (
-    # An effect, which `--set custom_levy=1` proposes.
-    (
-        "protocol/governance/effects.py",
-        '    "resolve": Effect',
-        '"levy": EffectDefinition({}, "number", lambda _, __, old: _set_policy_value(old, "fee_bp", 700), since=2),',
-    ),
-    (
-        "governance/proposal_builder.py",
-        "        case rpc_schemas.ResolveEffect():",
-        '        case rpc_schemas.SetPolicyEffect("custom_levy"): return {"kind": "levy"}',
-    ),
-    ("governance/labels.py", '        case "grant_vote":', '        case "levy": return make_phrase("raises a levy")'),
-    # A parameter.
-    (
-        "protocol/governance/parameters.py",
-        '    "branding":',
-        '"stalls": PolicyParameter(1, "market stalls", 1, 9, decision=ORDINARY, since=2),',
-    ),
-    # A field in every listing.
-    (
-        "protocol/catalog/records.py",
-        "    if collection != LISTING:  # which",
-        '    if collection == LISTING: value = {**value, "aroma": "nutty"}',
-    ),
-    # A wire message in every session.
-    ("protocol/p2p/session.py", "        return [SessionOpened(", '        self._out.append(encode([99, "news"]))'),
-)
-"""(file, start of a line, the line to insert before it)."""
 
 
 @pytest.fixture
 def next_source(tmp_path: Path) -> Path:
-    package = shutil.copytree(ROOT / "coopnode", tmp_path / "next" / "coopnode")
-    for name, old, new in (
-        ("__init__.py", __version__, "77.1.0"),
-        ("protocol/governance/versions.py", "SUPPORTED_VERSION = ", "SUPPORTED_VERSION = 1 + "),
-        *((name, anchor, f"{line}\n{anchor}") for name, anchor, line in INSERTIONS),
-    ):
-        source = (package / name).read_text()
-        assert source.count(old) == 1, name
-        (package / name).write_text(source.replace(old, new))
-    return package.parent
+    return build_next_release(tmp_path / "next")
 
 
 @pytest.fixture
@@ -97,7 +59,7 @@ def wait_for_levy(shop: ShopProcess) -> None:
     wait_until(lambda: shop.get("/api/v1/policy/fee_bp")["value"] == 700, "the new fee")
 
 
-def test_member_left_behind_trades_and_returns(shops: list[ShopProcess], next_source: Path) -> None:
+def test_member_left_behind_trades_and_returns(shops: list[ShopProcess], next_source: Path, tmp_path: Path) -> None:
     anna, bert, cora = (shop.start() for shop in shops)
     create_coop(shops)
     install(anna, next_source)
@@ -126,6 +88,13 @@ def test_member_left_behind_trades_and_returns(shops: list[ShopProcess], next_so
     search_and_order(bert, anna, INITIAL_STOCK - 1)
     assert "77.1.0" in bert.cli("peers")
     assert "Install a newer one" in bert.try_cli("vote", "propose", "Late").stderr
+    assert "rules version 2" in bert.try_cli("doctor").stdout
+    refusal = ShopProcess.create(tmp_path, "dora").try_cli(
+        "coop", "join", anna.cli_json("coop", "invite")["invitation"]
+    )
+    assert "Install a newer one" in refusal.stderr
+    key = ShopProcess(tmp_path / "emil").cli_json("init", "--port", "0")["recovery_key"]
+    assert "rules version 2" in NodeCli(tmp_path / "new disk").invoke("restore", "--from", anna.url, stdin=key).output
 
     install(bert, next_source)
     wait_for_levy(bert)
@@ -138,3 +107,28 @@ def test_member_left_behind_trades_and_returns(shops: list[ShopProcess], next_so
     bert.stop()
     bert.use_source(None)
     assert "The co-op uses rules version 2" in bert.try_cli("status").stderr
+
+
+def test_member_left_behind_drops_a_leaver_and_founds_a_successor(shops: list[ShopProcess], next_source: Path) -> None:
+    anna, bert, cora = (shop.start() for shop in shops)
+    create_coop(shops)
+    for shop in shops:
+        add_stock(shop)
+    install(anna, next_source)
+    install(cora, next_source)
+    wait_for_versions(anna, bert=1, cora=2)
+    wait_for_versions(cora, anna=2, bert=1)
+    pass_change(anna, "rules_version=2")
+    wait_for_alert(bert, "left_behind")
+    wait_until(lambda: bert.get("/api/v1/listings?q=flour")["total"] == 3, "all listings")
+
+    cora.cli("coop", "leave", "--yes")
+    wait_until(lambda: bert.get("/api/v1/listings?q=flour")["total"] == 2, "the leaver's listing to go")
+    wait_for_versions(bert, anna=2)
+    bert.cli("minutes", "verify")
+
+    invitation = bert.cli_json("coop", "successor", "create", "--yes", "--force")["invitation"]
+    anna.cli("coop", "successor", "join", invitation, "--yes")
+    wait_for_versions(bert, anna=2)
+    hold_vote(bert, [anna, bert], "Open on Sundays?")
+    assert bert.rpc("status")["alerts"] == []

@@ -5,7 +5,6 @@ The older version is this checkout. The newer one is a patched copy of it that s
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 import sys
 import time
@@ -14,8 +13,6 @@ from pathlib import Path
 
 import pytest
 
-from coopnode import __version__
-from coopnode.catalog.search.index import INDEX_FORMAT
 from tests.e2e.shop_process import (
     ShopProcess,
     count_yes_no,
@@ -35,16 +32,10 @@ from tests.e2e.test_order_messaging import (
     wait_for_order_sync,
     wait_for_relays,
 )
+from tests.support.next_release import FUTURE_COLLECTION, build_next_release
 from tests.unit.cli.runner import NodeCli
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
-ROOT = Path(__file__).resolve().parents[2]
-FUTURE_COLLECTION = "later"
-"""The name under which the future version publishes discounts, so that this version does not know the record type."""
-FUTURE_MIGRATION = """
-MIGRATIONS.append(_create_migration("v900_next", "CREATE TABLE notes (text TEXT NOT NULL) STRICT"))
-"""
-FUTURE_SETTING = '    motto: str = define_setting("", SettingSection.GENERAL, Message("Motto"), is_live=True)\n'
 
 
 class VersionedShop(ShopProcess):
@@ -67,25 +58,7 @@ class VersionedShop(ShopProcess):
 
 @pytest.fixture(scope="module")
 def future_source(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A copy of this source tree with a higher version, more migrations, a setting, a record type and another index."""
-    directory = tmp_path_factory.mktemp("future")
-    package = directory / "coopnode"
-    shutil.copytree(ROOT / "coopnode", package)  # Includes the bytecode cache, which speeds up startup.
-    for name, old, new in (
-        ("__init__.py", __version__, "77.1.0"),
-        ("catalog/search/index.py", INDEX_FORMAT, "next"),
-        ("protocol/catalog/discounts.py", "discount", FUTURE_COLLECTION),
-        ("protocol/catalog/records.py", "discount", FUTURE_COLLECTION),
-    ):
-        source = (package / name).read_text()
-        assert f'"{old}"' in source, name
-        (package / name).write_text(source.replace(f'"{old}"', f'"{new}"'))
-    with (package / "storage" / "migrations.py").open("a") as file:
-        file.write(FUTURE_MIGRATION)
-    (package / "modules/bank/migrations/v900_next.sql").write_text("CREATE TABLE bank_notes (text TEXT) STRICT;")
-    config = package / "common/config.py"
-    config.write_text(config.read_text().replace("    log_format: str", f"{FUTURE_SETTING}    log_format: str", 1))
-    return directory
+    return build_next_release(tmp_path_factory.mktemp("future"))
 
 
 @pytest.fixture

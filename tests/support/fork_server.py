@@ -13,11 +13,16 @@ import subprocess
 import sys
 import tempfile
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from multiprocessing import forkserver
 from pathlib import Path
+from unittest.mock import patch
 
 _CONTEXT = multiprocessing.get_context("forkserver")
-_CONTEXT.set_forkserver_preload([__name__, "tests.support.preloaded_features"])
+_PRELOADED = [__name__, "tests.support.preloaded_features"]
+_CONTEXT.set_forkserver_preload(_PRELOADED)
+_OTHER_SERVERS: dict[Path, forkserver.ForkServer] = {}
 # multiprocessing polls all children whenever it starts one, and two threads must not read the same exit status.
 _LOCK = threading.Lock()
 _INITIAL_ENVIRONMENT = dict(os.environ)
@@ -73,6 +78,22 @@ def run_forked(
         finally:
             command.send_signal(signal.SIGKILL)
         return subprocess.CompletedProcess(command.args, status, stdout.read_text(), stderr.read_text())
+
+
+@contextmanager
+def use_source(directory: Path | None) -> Iterator[None]:
+    """Fork commands from the copy of the package in `directory`, if one is given. Not thread-safe."""
+    if directory is None:
+        yield
+        return
+    server, paths = _OTHER_SERVERS.setdefault(directory, forkserver.ForkServer()), [str(directory), *sys.path]
+    server.set_forkserver_preload(_PRELOADED)
+    with (
+        patch.dict(os.environ, PYTHONPATH=os.pathsep.join(paths), PYTHONSAFEPATH="1"),
+        patch.object(sys, "path", paths),
+        patch.object(forkserver, "connect_to_new_process", server.connect_to_new_process),
+    ):
+        yield
 
 
 def list_changed_variables() -> set[str]:

@@ -8,16 +8,19 @@ import tempfile
 from pathlib import Path
 
 from tests.system.scenario import CoopYear
+from tests.system.upgrades import RollingUpgrade
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--months", type=int, default=12)
+    parser.add_argument("--months", type=int, help="one accident each; default: 12, or 2 after an upgrade")
+    parser.add_argument("--upgrade", action="store_true", help="move to the next release first")
     options = parser.parse_args()
     base = Path(tempfile.mkdtemp(prefix=f"coopnode-system-{options.seed}-"))
     print(f"After a failure, the data directories and logs stay in {base}.")
-    CoopYear(base, options.seed).run(options.months)
+    scenario, months = (RollingUpgrade, 2) if options.upgrade else (CoopYear, 12)
+    scenario(base, options.seed).run(months if options.months is None else options.months)
     shutil.rmtree(base)
 
 

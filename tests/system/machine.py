@@ -19,7 +19,7 @@ from typing import Any
 from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
-from tests.support.fork_server import ForkedCommand, run_forked
+from tests.support.fork_server import ForkedCommand, run_forked, use_source
 
 
 def prepare_process(clock_file: Path, answer: str) -> None:
@@ -52,11 +52,17 @@ class Machine:
         )
         self._clock_file.write_bytes(bytes(8))
         self.port, self.recovery_key = find_free_port(), ""
+        self.source: Path | None = None
+        """Where the installed release is; None for this checkout."""
         self._process: ForkedCommand | None = None
 
     @property
     def url(self) -> str:
         return f"http://127.0.0.1:{self.port}"
+
+    @property
+    def is_running(self) -> bool:
+        return self._process is not None and self._process.poll() is None
 
     def set_clock(self, shift_ms: int) -> None:
         with self._clock_file.open("r+b") as file:
@@ -64,7 +70,8 @@ class Machine:
 
     def try_cli(self, *args: str) -> subprocess.CompletedProcess[str]:
         setup = partial(prepare_process, self._clock_file, self.recovery_key)
-        return run_forked(["--home", str(self.home), *args], timeout_s=300, setup=setup)
+        with use_source(self.source):
+            return run_forked(["--home", str(self.home), *args], timeout_s=300, setup=setup)
 
     def cli(self, *args: str) -> Any:
         """Run a command that must succeed, and return its JSON output."""
@@ -88,12 +95,16 @@ class Machine:
         self.recovery_key = self.cli("init", "--name", self.name, "--port", str(self.port))["recovery_key"]
         return self
 
-    def start(self) -> None:
+    def launch(self) -> None:
         (self.home / "control.json").unlink(missing_ok=True)
         args = ["--home", str(self.home), "run", "--port", str(self.port), "--verbose"]
-        self._process = ForkedCommand(
-            args, stdout=self.log, stderr=self.log, setup=partial(prepare_process, self._clock_file, "")
-        )
+        with use_source(self.source):
+            self._process = ForkedCommand(
+                args, stdout=self.log, stderr=self.log, setup=partial(prepare_process, self._clock_file, "")
+            )
+
+    def start(self) -> None:
+        self.launch()
         wait_for((self.home / "control.json").exists, f"{self.name} to start")
 
     def kill(self) -> None:

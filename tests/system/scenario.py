@@ -52,41 +52,45 @@ class CoopYear:
         self._base, self._rng, self._shift_ms = base, random.Random(seed), 0
         self.members = [Machine(base, name) for name in NAMES]
         self._other = Machine(base, "Copy")
+        self._left_behind: Machine | None = None
         self._sales: list[Sale] = []
         self._first_year = time.gmtime().tm_year
 
     def run(self, months: int) -> None:
         """Live through the months and check the books. Every six months have every kind of accident."""
-        accidents = [
-            self._crash,
-            self._lose_disk,
-            self._restore_old_files,
-            self._steal_keys,
-            self._set_clock_wrong,
-            self._copy_back,
-        ]
         try:
             self._found_coop()
-            for month in range(months):
-                if month % len(accidents) == 0:
-                    self._rng.shuffle(accidents)
-                accident, member = accidents[month % len(accidents)], self._rng.choice(self.members)
-                print(f"{time.strftime('%X')} month {month + 1}: {accident.__name__[1:]} at {member.name}", flush=True)
-                self._sell(*self._rng.choices(self.members, k=2))
-                poll = self._open_poll(f"Motion {month}")
-                accident(member)
-                self._settle()
-                self._sell(member, self._rng.choice(self.members))
-                self._decide(poll)
-                self._advance(max(0, (month + 1) * 31 * DAY_MS - self._shift_ms))
-                self._settle()
-            self._decide(self._open_poll("A new vote"))
+            self._live(months)
             self._check_books()
         finally:
             for machine in (*self.members, self._other):
                 machine.kill()
 
+    def _live(self, months: int) -> None:
+        accidents = self._list_accidents()
+        for month in range(months):
+            if month % len(accidents) == 0:
+                self._rng.shuffle(accidents)
+            accident, member = accidents[month % len(accidents)], self._rng.choice(self.members)
+            print(f"{time.strftime('%X')} month {month + 1}: {accident.__name__[1:]} at {member.name}", flush=True)
+            self._sell(*self._rng.choices(self.members, k=2))
+            poll = self._open_poll(f"Motion {month}")
+            accident(member)
+            self._settle()
+            self._sell(member, self._rng.choice(self.members))
+            self._decide(poll)
+            self._advance(max(0, (month + 1) * 31 * DAY_MS - self._shift_ms))
+            self._settle()
+        self._decide(self._open_poll("A new vote"))
+
+    def _interrupt(self) -> None:
+        """Called in the middle of sales and votes, for a subclass to disturb them."""
+
     # Ordinary life
+
+    @property
+    def _voters(self) -> list[Machine]:
+        return [member for member in self.members if member is not self._left_behind]
 
     def _now_ms(self) -> int:
         return time.time_ns() // 1_000_000 + self._shift_ms
@@ -131,7 +135,9 @@ class CoopYear:
         def is_settled(member: Machine) -> bool:
             status = member.cli("status")
             is_connected = len(status["connectivity"]["members"]["connected"]) == len(NAMES) - 1
-            return is_connected and status["publication"]["state"] == "ready" and not status["alerts"]
+            alerts = [alert["code"] for alert in status["alerts"]]
+            expected = ["left_behind"] if member is self._left_behind else []
+            return is_connected and status["publication"]["state"] == "ready" and alerts == expected
 
         self._wait_everywhere(is_settled, "all connections and no alerts")
         self._advance(MINUTE_MS)  # a restored node holds orders back for 30 seconds
@@ -147,20 +153,24 @@ class CoopYear:
         body = {"orders": [order], "customer": {"name": "Gil Guest"}, "access_token": token}
         wait_for(lambda: site.http(f"/api/v1/listings/{seller_id}/box"), f"{site.name} to list {seller.name}'s box")
         order_id = wait_for(lambda: site.http("/api/v1/checkout", body), "the checkout")["orders"][0]["id"]
+        self._interrupt()
         wait_for(
             lambda: site.http(f"/api/v1/orders/{token}")["orders"][0]["status"] == "accepted",
             f"{seller.name} to accept {order_id} from {site.name}",
         )
         seller.cli("order", "invoice", order_id, *BILLING)
+        self._interrupt()
         view = seller.cli("order", "confirm-payment", order_id)
         self._sales.append(Sale(seller, order_id, quantity, (view["number"], view["invoices"][0]["number"])))
         return self._sales[-1]
 
-    def _open_poll(self, title: str) -> str:
-        proposer, seconder = self._rng.sample(self.members, 2)
-        poll = str(proposer.cli("vote", "propose", title)["id"])
+    def _open_poll(self, title: str, *options: str) -> str:
+        proposer, seconder = self._rng.sample(self._voters, 2)
+        poll = str(proposer.cli("vote", "propose", title, *options)["id"])
+        self._interrupt()
         wait_for(lambda: seconder.try_cli("vote", "second", poll).returncode == 0, "the second")
-        self._wait_everywhere(
+        self._interrupt()
+        self._wait_at_voters(
             lambda member: (member.http(f"/api/v1/proposals/{poll}") or {}).get("opens_ms"), "the poll"
         )
         return poll
@@ -177,11 +187,24 @@ class CoopYear:
             lambda member: member.http(f"/api/v1/proposals/{poll}")["state"] in ("enacted", "rejected"), "the result"
         )
 
+    def _wait_at_voters(self, condition: Callable[[Machine], object], description: str) -> None:
+        self._wait_everywhere(lambda member: member is self._left_behind or condition(member), description)
+
     def _wait_everywhere(self, condition: Callable[[Machine], object], description: str) -> None:
         for member in self.members:
             wait_for(partial(condition, member), f"{description} at {member.name}")
 
     # Accidents
+
+    def _list_accidents(self) -> list[Callable[[Machine], None]]:
+        return [
+            self._crash,
+            self._lose_disk,
+            self._restore_old_files,
+            self._steal_keys,
+            self._set_clock_wrong,
+            self._copy_back,
+        ]
 
     def _wait_for_backup(self, member: Machine) -> None:
         now_ms = self._now_ms()
@@ -192,6 +215,7 @@ class CoopYear:
 
     def _copy_disk(self, member: Machine) -> None:
         member.kill()
+        self._other.source = member.source
         shutil.rmtree(self._other.home, ignore_errors=True)
         shutil.copytree(member.home, self._other.home, ignore=shutil.ignore_patterns("*.sock"))
 
@@ -259,14 +283,15 @@ class CoopYear:
         thief.start()
         thief.cli("key", "rotate")
         thief.cli("stock", "set", "box", "0")
-        thief.cli("coop", "leave", "--yes")
-        wait_for(lambda: "leaving" in thief.list_alerts(), "a block with the thief's notice")
+        if member is not self._left_behind:
+            thief.cli("coop", "leave", "--yes")
+            wait_for(lambda: "leaving" in thief.list_alerts(), "a block with the thief's notice")
         member.start()
         wait_for(lambda: "key_replaced" in member.list_alerts(), "the member to learn of the theft")
         member.recovery_key = member.cli("key", "rotate", "--recovery")["recovery_key"]
         wait_for(lambda: "key_replaced" in thief.list_alerts(), "the thief to be shut out")
         thief.kill()
-        assert not witness.list_alerts()
+        assert witness.list_alerts() == ({"left_behind"} if witness is self._left_behind else set())
 
     def _set_clock_wrong(self, member: Machine) -> None:
         is_at_boot = self._rng.random() < 0.5
@@ -287,7 +312,7 @@ class CoopYear:
         for member in self.members:
             self._check_sales(member, [sale for sale in self._sales if sale.seller is member])
             member.cli("minutes", "verify")
-        wait_for(lambda: len(set(map(_read_minutes, self.members))) == 1, "equal minutes")
+        wait_for(lambda: len(set(map(read_minutes, self._voters))) == 1, "equal minutes")
         wait_for(self._is_treasury_right, "the treasury to add up on every node")
         print(
             f"{len(self._sales)} sales, {sum(sale.may_be_lost for sale in self._sales)} in a last minute: all correct."
@@ -331,6 +356,6 @@ class CoopYear:
         return True
 
 
-def _read_minutes(member: Machine) -> str:
+def read_minutes(member: Machine) -> str:
     """Return the minutes without the signers, since each node may hold the signatures of a different quorum."""
     return json.dumps([block | {"signed_by": None} for block in member.cli("minutes")["blocks"]])

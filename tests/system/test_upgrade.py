@@ -1,0 +1,15 @@
+"""One seed of the rolling upgrade, without the accidents that follow it in `make test-system`."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.system.upgrades import RollingUpgrade
+
+
+@pytest.mark.e2e
+@pytest.mark.timeout(900)
+def test_books_and_votes_survive_a_rolling_upgrade(tmp_path: Path) -> None:
+    RollingUpgrade(tmp_path, seed=0).run(months=0)
