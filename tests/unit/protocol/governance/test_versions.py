@@ -138,3 +138,11 @@ def test_reports_need_more_than_a_third_of_the_tellers() -> None:
     assert [state.can_sell(member_id) for member_id in (first, second, third)] == [True, False, False]
     assert state.state_hash == coop.state.state_hash
     assert versions.apply_reports(state, [], late).can_sell(third)
+
+
+def test_announcement_cannot_be_replayed_after_a_rollback() -> None:
+    coop = make_coop()
+    upgrade, rollback = (coop.make_procedure_action(coop.members[0], "version", rules=rules) for rules in (2, 1))
+    coop.commit_block(upgrade, rollback)
+    with raises_rejection(RejectionReason.BAD_ACTION):
+        coop.commit_block(upgrade)
