@@ -83,6 +83,7 @@ def set_policy(net: InMemoryCoop, name: str, value: PolicyValue, since_ms: int =
         roster.policy_entries[name] = PolicyEntry(value, 0, since_ms)  # type: ignore[index]
         roster.__dict__.pop("policy", None)
         roster.__dict__.pop("rules_version", None)
+        roster.__dict__.pop("needed_version", None)
 
 
 def get_member_totals(report: Any, name: str) -> dict[str, str]:
