@@ -86,7 +86,6 @@ ERROR_SOURCES = (
     "coopnode/core/jobs.py",
     "coopnode/core/own_records.py",
     "coopnode/governance/guide_markup.py",
-    "coopnode/governance/office_records.py",
     "coopnode/governance/operations.py",
     "coopnode/governance/parsing.py",
     "coopnode/governance/proposal_builder.py",
@@ -96,7 +95,6 @@ ERROR_SOURCES = (
     "coopnode/governance/public_views.py",
     "coopnode/governance/service.py",
     "coopnode/integrations/names.py",
-    "coopnode/integrations/tokens.py",
     "coopnode/integrations/webhooks.py",
     "coopnode/inventory",
     "coopnode/catalog/member_names.py",
@@ -107,7 +105,6 @@ ERROR_SOURCES = (
     "coopnode/node/scheduled_backups.py",
     "coopnode/node/settings.py",
     "coopnode/node/setup",
-    "coopnode/node/succession",
     "coopnode/p2p/join.py",
     "coopnode/sales",
     "coopnode/treasury",
@@ -116,12 +113,11 @@ ERROR_SOURCES = (
     "coopnode/web/middleware",
     "coopnode/web/rendering",
     "coopnode/web/services",
-    "coopnode/web/setup",
     "coopnode/web/shop",
     "coopnode/web/static_files.py",
 )
 """Modules whose errors can appear on a web page. Errors are raised in English and translated on display."""
-TERMINAL_ONLY = re.compile(r"/modules/(hub/|simulator/|.*/(cli|api)[/.])")
+TERMINAL_ONLY = re.compile(r"/modules/(admin_api/handlers|hub/|simulator/|.*/(cli|api)[/.])")
 """The files of modules whose errors appear on no page."""
 TRANSLATED_LANGUAGES = [name for name in LANGUAGES if name != ENGLISH]
 MessageId = str | tuple[str, str]
@@ -135,6 +131,9 @@ def extract_messages() -> Iterator[tuple[MessageId, str]]:
         paths = [ROOT / source] if source.endswith(".py") else sorted((ROOT / source).rglob("*.py"))
         for path in paths:
             yield from _extract_from_file(path, "python", KEYWORDS)
+            # Before Python 3.12, Babel does not see calls inside f-strings.
+            for message in re.findall(r"\b_\('([^'\\]+)'\)\}", path.read_text("utf-8")):
+                yield message, path.relative_to(ROOT).as_posix()
     for path in sorted(ROOT.glob("coopnode/**/templates/**/*.html")):
         yield from _extract_from_file(path, "jinja2.ext:babel_extract", KEYWORDS)
     for source in ERROR_SOURCES:

@@ -103,19 +103,8 @@ def _print_storefront(result: rpc_schemas.StorefrontView) -> None:
             f"Domain {result.storefront.domain}: {status.state.replace('_', ' ')}. {status.problem or ''}"
         )
     if result.months:
-        output.print_table(
-            ("month", ">visits", ">embed views", ">orders", ">commission"),
-            [
-                (
-                    format_month(row.month),
-                    str(row.visits),
-                    str(row.embed_views),
-                    str(row.orders),
-                    " + ".join(amount.text for amount in row.earnings),
-                )
-                for row in result.months
-            ],
-        )
+        columns = ("month", ">visits", ">embed views", ">orders", ">commission")
+        output.print_table(columns, map(_format_month_row, result.months))
         output.print_line()
     for section in result.sections:
         output.print_line(section.name)
@@ -148,21 +137,14 @@ def _print_storefront(result: rpc_schemas.StorefrontView) -> None:
 def set_section(
     state: CliContext,
     key: str,
-    name: str,
-    *,
     accessory_for: tuple[str, str] | None,
     alternative_to: tuple[str, str] | None,
     **fields: Any,
 ) -> None:
     """Create or update the section NAME in STOREFRONT."""
-    request = rpc_schemas.SetSection(
-        storefront=key,
-        name=name,
-        related_listing=alternative_to or accessory_for,
-        relation="alternative" if alternative_to else "accessory",
-        **fields,
-    )
-    output.print_published(state.execute(request), f"Saved section '{name}'.")
+    relation = "alternative" if alternative_to else "accessory"
+    request = rpc_schemas.SetSection(key, related_listing=alternative_to or accessory_for, relation=relation, **fields)
+    output.print_published(state.execute(request), f"Saved section '{request.name}'.")
 
 
 # Licenses
@@ -242,6 +224,11 @@ def _print_commissions(result: rpc_schemas.CommissionList) -> None:
 
 
 # Output
+
+
+def _format_month_row(row: rpc_schemas.StorefrontMonth) -> tuple[object, ...]:
+    earnings = " + ".join(amount.text for amount in row.earnings)
+    return format_month(row.month), row.visits, row.embed_views, row.orders, earnings
 
 
 def _format_item_row(item: rpc_schemas.StorefrontItemView[ListingSchema]) -> tuple[str, ...]:

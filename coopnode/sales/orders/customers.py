@@ -13,8 +13,8 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
+from coopnode.catalog import geocoding
 from coopnode.catalog.models import SearchLocation
-from coopnode.catalog.places import gazetteer
 from coopnode.catalog.search.seller_ranking_factors import compute_distance_m
 from coopnode.catalog.shipping_terms import normalize_postcode
 from coopnode.common.email_addresses import parse_email
@@ -161,16 +161,14 @@ def is_within_radius(mailbox: MessageBox, order: OrderState, address: PostalAddr
     """
     if not ("place" in (order.request or {}) or is_entered_by_seller(order)):
         return True
-    terms, name = (
-        SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id),
-        (order.shipping_method or {}).get("name"),
-    )
+    terms = SellerTerms(mailbox.tx, mailbox.context, mailbox.context.member_id)
+    name = (order.shipping_method or {}).get("name")
     method = next((method for method in terms.list_shipping_methods() if method.name == name), None)
     address, profile = address or loading.load_customer_details(mailbox, order).shipping_address, terms.get_profile()
     if method is None or not method.within_m or address is None or "place" not in profile:
         return True
     home = profile["place"]["lat_e7"], profile["place"]["lon_e7"]
-    if place := gazetteer.find_place(mailbox.tx, f"{address.postcode} {address.city}", home):
+    if place := geocoding.find_imported_place(mailbox.tx, f"{address.postcode} {address.city}", home):
         return (
             compute_distance_m(SearchLocation(place.lat_e7, place.lon_e7), home) or 0
         ) <= method.within_m + RADIUS_TOLERANCE_M

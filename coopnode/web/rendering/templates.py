@@ -37,7 +37,7 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.discounts.pricing import open_catalog
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter
-from coopnode.treasury import sponsors
+from coopnode.treasury import reports
 from coopnode.web.hooks import page_frame
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.middleware.redirects import see_other
@@ -142,7 +142,10 @@ def _list_module_pages(tx: Transaction, section: str) -> list[tuple[str, str, st
         for module in get_modules().values()
         for entry in module.menu
         if entry.section == section
-        and (tx.modules.is_active(module) if entry.is_for_others_records else tx.modules.is_enabled(module))
+        and (
+            not module.has_switch
+            or (tx.modules.is_active if entry.is_for_others_records else tx.modules.is_enabled)(module)
+        )
     ]
 
 
@@ -160,6 +163,7 @@ def _create_jinja_environment() -> jinja2.Environment:
         jinja_env.filters.update(module.FILTERS)
     jinja_env.tests["quota"] = lambda name: name.startswith("quota_")
     jinja_env.tests["has_image"] = filters.get_image_path
+    jinja_env.tests["installed"] = lambda name: name in get_modules()
     jinja_env.tests["stale"] = filters.is_stale
     jinja_env.tests["web"] = lambda text: text.startswith(("https://", "http://"))
     jinja_env.globals.update(
@@ -268,7 +272,7 @@ async def render_page(
             "images": node.context.config.images,
             "geocoder_host": urlsplit(node.context.config.geocoder_url).hostname,
             "map_credit": node.context.config.map_attribution if node.context.config.map_tile_url else None,
-            "sponsors": membership and sponsors.list_sponsors(tx, node.context, catalog),
+            "sponsors": membership and reports.list_sponsors(tx, node.context, catalog),
             "is_logged_in": is_logged_in,
             "business": sign_in.find_business(tx, node.context, visitor.buyer_token),
             "can": can,

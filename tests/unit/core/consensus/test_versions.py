@@ -9,8 +9,8 @@ import pytest
 from coopnode.common.errors import NodeError
 from coopnode.core.context import NodeContext
 from coopnode.governance.operator_alerts import get_alerts
-from coopnode.node.succession import operations as succession
-from coopnode.node.succession.rpc_schemas import CreateSuccessor
+from coopnode.modules.succession import operations as succession
+from coopnode.modules.succession.rpc_schemas import CreateSuccessor
 from coopnode.protocol.governance import invitation, statements, versions
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, decode_statement, set_initial_policy
@@ -116,7 +116,7 @@ def test_node_left_behind_cannot_move_to_a_successor_with_the_new_rules(
     run_poll(net, {"anna": "yes"}, effect=ACTIVATION)
     code, scheduled = invitation.parse_invitation(net.create_invitation("anna")), []
     monkeypatch.setattr(
-        "coopnode.node.succession.handover.schedule_handover", lambda _, genesis, __: scheduled.append(genesis)
+        "coopnode.modules.succession.handover.schedule_handover", lambda _, genesis, __: scheduled.append(genesis)
     )
     net.run_operation("anna", succession.create_successor, CreateSuccessor())
     with pytest.raises(NodeError, match="rules version 2"):

@@ -38,15 +38,22 @@ async def test_menu_follows_the_features(node: RunningNode, member: AdminSession
         await member.get(path)
     assert await list_enabled(node) == ["assistants"]
     for name, module in get_modules().items():
-        assert (await member.post_form("/admin/features/enable", name=name)).status == 303
+        assert ((await member.post_form("/admin/features/enable", name=name)).status == 303) is module.has_switch
         settings = (await member.get("/admin/settings")).text
         for entry in module.menu:
             assert f'href="{entry.path}"' in settings
             assert (await member.get(entry.path)).status == 200
-        assert (await member.post_form("/admin/features/disable", name=name)).status == 303
+        assert ((await member.post_form("/admin/features/disable", name=name)).status == 303) is module.has_switch
     assert await list_destinations(member) == base
 
 
+async def test_modules_without_a_switch_are_always_there(node: RunningNode, member: AdminSession) -> None:
+    settings = (await member.get("/admin/settings")).text
+    assert re.findall(r'href="/admin/(places|tokens|webhooks)"', settings) == ["places", "tokens", "webhooks"]
+    assert not {"admin_api", "https"} & {view.name for view in (await node.node.execute(ListFeatures())).features}
+
+
+@pytest.mark.self_hosted
 async def test_obligations_are_named(node: RunningNode, member: AdminSession, tmp_path: Path) -> None:
     (tmp_path / "stock.csv").write_text("sku,title\nA,Axe\n")
     await node.node.transact(AddFeed("till", str(tmp_path / "stock.csv")))
