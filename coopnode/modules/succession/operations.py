@@ -9,7 +9,7 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, 
 from coopnode.core.context import NodeContext
 from coopnode.core.genesis import sign_sole_genesis
 from coopnode.core.host import NodeHost
-from coopnode.core.local_coop_state import CoopMembership
+from coopnode.core.local_coop_state import CoopMembership, membership_from_genesis, require_supported_rules
 from coopnode.core.publisher import PublisherPhase
 from coopnode.core.rpc import mutation, node_operation, query
 from coopnode.modules.succession import handover
@@ -72,6 +72,7 @@ def join_successor(
         raise InvalidInputError("This invitation is for the co-op that you already belong to.")
     if membership.coop_id not in genesis.predecessors or genesis.origin_id != membership.origin_id:
         raise InvalidInputError("'{name}' is not a successor of your co-op. Nothing has changed.", name=genesis.name)
+    require_supported_rules(membership_from_genesis(genesis).roster)
     # An indirect successor can have been founded by someone who joined after this node was left behind.
     if genesis.predecessors[-1] == membership.coop_id and not all(
         membership.roster.is_member(founder.member_id) for founder in genesis.founders
