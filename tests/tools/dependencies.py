@@ -26,7 +26,7 @@ _CLASSIFIER_PREFIX = "License :: OSI Approved :: "
 _LICENSE_OVERRIDES = {"click-default-group": "BSD-3-Clause", "pynacl": "Apache-2.0", "pyrage": "MIT"}
 """Packages that ship a license text but do not name the license precisely in their metadata."""
 _PAGE_HEADER = (
-    "# Dependencies\n\nPackages installed by `pip install coopnode`. "
+    "# Dependencies\n\nPackages installed by `pip install .`. "
     "`requirements.lock` pins versions and hashes;\nthe container image is built from "
     "it. The reason for each direct dependency is in [decisions](decisions.md#dependencies).\n`make lock` "
     "upgrades to the latest versions; `make release` writes a CycloneDX SBOM.\n\n| package | "
