@@ -23,7 +23,7 @@ from msgspec import Struct
 from coopnode.accounts import audit
 from coopnode.accounts.actors import Actor
 from coopnode.catalog.change_feed import ChangeFeed
-from coopnode.catalog.queries import CatalogCache
+from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.common.config import HTTPS_AUTO
 from coopnode.common.inline_work import InlineRunner
@@ -38,8 +38,7 @@ from coopnode.core.supervision import TaskWork, cancel_tasks, contain_errors, id
 from coopnode.inventory import image_gc
 from coopnode.inventory.periodic_tasks import run_inventory_tasks
 from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
-from coopnode.node.https.certificates import CERTIFICATES, NodeCertificates
-from coopnode.node.https.domains import ServedDomains
+from coopnode.node.https.certificates import CERTIFICATES, NodeCertificates, ServedDomains
 from coopnode.node.job_runner import JobRunner
 from coopnode.node.map_servers import Geocoder
 from coopnode.node.module_services import ModuleServices
@@ -264,6 +263,10 @@ class NodeRuntime:
             return await self.remote_catalogs.read(self._readers, work)
         return await asyncio.get_running_loop().run_in_executor(self._readers, copy_context().run, work)
 
+    def open_catalog(self, tx: Transaction) -> CatalogReader:
+        """Return a reader of the catalogs at public prices that uses the node's cache."""
+        return CatalogReader(tx, self.context, self.catalog_cache)
+
     async def read_search(self, function: Callable[[Transaction], T]) -> T:
         """Like `read`, for a search, which in a co-op of moderate size is first tried on the event loop."""
         context = self.context
@@ -475,16 +478,9 @@ class NodeRuntime:
         connections = self.gossiper.get_connections()
         own = [connections[author]] if author in connections else []
         others = [connections[peer] for peer in self.context.env.shuffle(sorted(connections))]
-        candidates = [
-            connection
-            for connection in dict.fromkeys([*providers, *others])
-            if connection.replica is not ReplicaMode.LIGHT
-        ]
-        candidates = [
-            candidate
-            for candidate in sorted(candidates, key=lambda connection: connection.replica is not ReplicaMode.FULL)
-            if candidate not in own
-        ]
+        peers = dict.fromkeys([*providers, *others])
+        candidates = [peer for peer in peers if peer.replica is not ReplicaMode.LIGHT and peer not in own]
+        candidates.sort(key=lambda peer: peer.replica is not ReplicaMode.FULL)
         is_small_coop = is_full_mesh(len(self.context.require_membership().roster.current))
         order = [*own, *candidates] if is_small_coop else [*candidates, *own]
         return sorted(order, key=lambda connection: connection.session.is_unresponsive)
@@ -544,12 +540,9 @@ class NodeRuntime:
 
     def _get_tick_delay_s(self) -> float:
         now_ms = self.context.env.monotonic_ms()
-        due_ms = (
-            deadline_ms
-            for deadline_ms in (self.context.publish_due_ms, self.context.consensus_due_ms)
-            if deadline_ms is not None
-        )
-        return min([TICK_INTERVAL_S, *(max(0.01, (deadline_ms - now_ms) / 1000) for deadline_ms in due_ms)])
+        deadlines_ms = (self.context.publish_due_ms, self.context.consensus_due_ms)
+        delays_s = (max(0.01, (due_ms - now_ms) / 1000) for due_ms in deadlines_ms if due_ms is not None)
+        return min([TICK_INTERVAL_S, *delays_s])
 
     async def _update_scope(self) -> None:
         """Re-resolve the `replica_members` setting after a member joins or is renamed, and sync or drop catalogs to

@@ -42,7 +42,7 @@ INSERTIONS = (
     (
         "common/config.py",
         "    log_format: str",
-        '    motto: str = define_setting("", SettingSection.GENERAL, Message("Motto"), is_live=True)',
+        '    motto: str = SettingSection.GENERAL.define("", Message("Motto"), is_live=True)',
     ),
     # A migration of the base.
     (
