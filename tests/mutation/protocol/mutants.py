@@ -771,8 +771,8 @@ MUTANTS: tuple[Mutant, ...] = (
         (
             "advance the cursor too far",
             "gossip 6",
-            "        cursor = item.seq\n",
-            "        cursor = item.seq + 1\n",
+            "cursor = items[count - 1].seq if",
+            "cursor = items[count - 1].seq + 1 if",
             REQUIRED,
             "reconnect",
         ),

@@ -296,3 +296,9 @@ def test_nested_values_must_be_canonical(collection: str, raw: bytes, reason: Re
 def test_unknown_field_that_cannot_be_encoded_is_an_internal_error(value: object) -> None:
     with pytest.raises(InternalError):
         records.encode_record("listing", b"a", {"title": "Apple", "extra": value})
+
+
+def test_missing_or_invalid_record_decodes_to_none() -> None:
+    values = [encode({"title": "Apple"}), encode({"title": 1}), b"\xc1", None]
+    decoded = [records.try_decode_record("listing", b"apple", value) for value in values]
+    assert decoded == [{"title": "Apple"}, None, None, None]
