@@ -387,6 +387,12 @@ class InMemoryCoop:
                 self.connect(name)
             self.deliver_all()
 
+            if all(
+                self[name].slot == slots[name] and self[name].context.env.now_ms() < self[best].context.env.now_ms()
+                for name in behind
+            ):
+                return  # Their clocks are behind, and no node applies a block from its future.
+
     def connect(self, name: str, *others: str) -> None:
         """Connect a node to the given peers (default: all online nodes) and sync with each."""
         for other in others or tuple(peer for peer in self.get_online_names() if peer != name):
