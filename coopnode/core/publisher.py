@@ -22,7 +22,7 @@ from msgspec import Struct
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.i18n import Message
-from coopnode.core import database_rollback_reports, high_water_mark, restore_detection
+from coopnode.core import catalog_rollback, database_rollback_reports, high_water_mark, restore_detection
 from coopnode.core.high_water_mark import HighWaterMark
 from coopnode.core.ingest.pipeline import get_head_slot
 from coopnode.core.keystore import MemberKeys
@@ -71,7 +71,6 @@ class HaltReason(Enum):
 
     DUPLICATE_NODE = "duplicate_node"
     KEY_MISMATCH = "key_mismatch"
-
     OUTDATED_COPY = "outdated_copy"
 
     @property
@@ -354,6 +353,7 @@ class CatalogPublisher:
             self._start_recovery(tx)
             self.may_have_voted = self._restored
             self._restored = False
+        catalog_rollback.finish_rollback(tx, self.stream.member_id, self._env.now_ms())
         self._rollback_reporters = frozenset()
         self.phase, self.halt_reason = PublisherPhase.READY, None
 
@@ -452,9 +452,8 @@ class CatalogPublisher:
         # A restore that has not reported itself, such as that of a disk image.
         if all(until_ms < self._last_known_ms for _, until_ms in restore_detection.list_missing_periods(tx)):
             restore_detection.record_missing_period(tx, self._last_known_ms, self._env.now_ms())
-        self._start_store_generation(
-            tx
-        )  # the mark now reveals the restore, even after a crash before enough peers have synced
+        # The mark now reveals the restore, even after a crash before enough peers have synced.
+        self._start_store_generation(tx)
         self.phase = PublisherPhase.WAITING
         self.update_phase(tx, membership)
 

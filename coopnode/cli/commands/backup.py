@@ -173,7 +173,7 @@ def restore(
             f"The previous data was moved to {result.previous_path}. Delete it when you no longer need it."
         )
     if before is not None:
-        output.print_line("Products and prices that were published later come back from other members. Check them.")
+        output.print_line("Your products, prices and terms go back to that time. Stock does not, so check it.")
     if result.kept_existing_keys:
         output.print_line("The existing keys are newer than those in the backup and were kept.")
     if source:

@@ -14,10 +14,9 @@ from coopnode.core import own_records
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.modules.books.rpc_schemas import BookEntry
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.catalog.records import POLICY, decode_record
+from coopnode.protocol.catalog.records import CLOSINGS_KEY, POLICY, decode_record
 
 MAX_CLOSINGS = 36
-_KEY = b"closings"
 
 
 class BookClosing(NamedTuple):
@@ -30,8 +29,8 @@ class BookClosing(NamedTuple):
 
 def list_closings(mailbox: MessageBox, *, only_restored: bool = False) -> list[BookClosing]:
     """Return the latest closings, oldest first; optionally only those made before a restore."""
-    data = own_records.get_own_record(mailbox.tx, mailbox.context, POLICY, _KEY)
-    rows = [BookClosing(*row) for row in decode_record(POLICY, _KEY, data)["closings"]] if data else []
+    data = own_records.get_own_record(mailbox.tx, mailbox.context, POLICY, CLOSINGS_KEY)
+    rows = [BookClosing(*row) for row in decode_record(POLICY, CLOSINGS_KEY, data)["closings"]] if data else []
     return [row for row in rows if not only_restored or row.closed_ms <= mailbox.tx.meta.get_int(RESTORED_AT_KEY)]
 
 
@@ -40,8 +39,8 @@ def publish_closing(mailbox: MessageBox, last_day: date, entries: Iterable[BookE
     rows, ordinal = list_closings(mailbox), last_day.toordinal()
     if not rows or rows[-1].ordinal < ordinal:
         rows.append(BookClosing(ordinal, mailbox.context.env.now_ms(), compute_digest(entries, ordinal)))
-        record = {"kind": _KEY.decode(), "closings": list(map(list, rows[-MAX_CLOSINGS:]))}
-        own_records.publish_records(mailbox.tx, mailbox.context, [(POLICY, _KEY, record)])
+        record = {"kind": CLOSINGS_KEY.decode(), "closings": list(map(list, rows[-MAX_CLOSINGS:]))}
+        own_records.publish_records(mailbox.tx, mailbox.context, [(POLICY, CLOSINGS_KEY, record)])
 
 
 def compute_digest(entries: Iterable[BookEntry], ordinal: int) -> bytes:

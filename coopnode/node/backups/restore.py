@@ -23,7 +23,7 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
-from coopnode.core import backup_secret, keystore, own_records
+from coopnode.core import backup_secret, catalog_rollback, keystore, own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.keystore import MemberKeys
 from coopnode.core.local_coop_state import CoopMembership
@@ -125,6 +125,8 @@ async def restore_from_sheet(
     _install(rebuilt, staging)
     with closing(open_database(staging.database)) as database:
         database.write(_finish, keys.identity.member_id, reader.get_accounted_sizes())
+        if before_ms is not None:
+            database.write(catalog_rollback.begin_rollback, keys.identity.member_id)
         database.write(backup_secret.renew_secret, env)
         database.write(_prepare_new_keys, addresses)
     keystore.save_keys(staging.keys, keys, passphrase, env.random_bytes)
@@ -139,6 +141,9 @@ async def catch_up(staging: DataDirectory, keys: MemberKeys, env: Environment, b
         _install(rebuilt, staging)
     shutil.rmtree(rebuilt.path, ignore_errors=True)
     _finish_catching_up(staging, keys, sizes)
+    if before_ms is not None:
+        with closing(open_database(staging.database)) as database:
+            database.write(catalog_rollback.begin_rollback, keys.identity.member_id)
     return result
 
 

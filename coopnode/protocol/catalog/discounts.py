@@ -15,7 +15,7 @@ from msgspec import Struct
 from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
 from coopnode.protocol.decimals import ExactNumber, Quantity, decode_decimal
 
-DISCOUNT = "discount"
+DISCOUNT, DISCOUNT_CODE = "discount", "discount-code"
 """Collection of discount rules, visible to members only."""
 MEMBERS, CRITERION, NAMED, MUTUAL = "members", "criterion", "named", "mutual"
 """Who gets a discount: all members, those certified to meet a criterion, named ones, or those who reciprocate.

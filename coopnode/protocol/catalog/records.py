@@ -56,6 +56,8 @@ MEMBERS_ONLY_COLLECTIONS = frozenset(
 CATEGORY = "category"
 PROFILE_KEY = b"self"
 """Key of a member's single profile record."""
+CLOSINGS_KEY = b"closings"
+"""Key and kind of the policy that lists a member's closed accounting periods."""
 ALLERGENS = (
     *("gluten", "crustaceans", "eggs", "fish", "peanuts", "soybeans", "milk"),
     *("nuts", "celery", "mustard", "sesame", "sulphites", "lupin", "molluscs"),

@@ -115,7 +115,7 @@ class SellerTerms:
     @property
     def has_discount_codes(self) -> bool:
         """Whether the seller has any discount code."""
-        return bool(self._read_collection(STREAM_PUBLIC, "discount-code"))
+        return bool(self._read_collection(STREAM_PUBLIC, discounts.DISCOUNT_CODE))
 
     def list_discounts(self, customer: bytes) -> list[DiscountRule]:
         """Return the discounts that a member or company may get, except those in `get_contract` for single listings."""

@@ -22,6 +22,7 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.allocation import allocate_by_weight
+from coopnode.protocol.catalog.discounts import DISCOUNT_CODE
 from coopnode.protocol.crypto.discount_codes import NONCE_BYTES, decrypt_terms, encrypt_terms
 from coopnode.protocol.decimals import round_half_up
 from coopnode.protocol.limits import MAX_PRICE_MINOR
@@ -34,7 +35,6 @@ from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.guests.expiry import get_shown_status
 from coopnode.storage import Transaction
 
-COLLECTION = "discount-code"
 CODE_PATTERN = r"\A[A-Z0-9_-]{1,40}\Z"
 UNKNOWN_CODE = Message("This discount code is not valid for the shops in your cart.")
 _META_PREFIX = "discount_code/"
@@ -66,7 +66,7 @@ class OwnCode(Struct, frozen=True):
 def find_terms(seller: SellerTerms, key: bytes) -> CodeTerms | None:
     """Decrypt the terms of a seller's code, or return None if they have no such code."""
     try:
-        data = (seller.read_record(COLLECTION, _get_record_key(key)) or {})["encrypted"]
+        data = (seller.read_record(DISCOUNT_CODE, _get_record_key(key)) or {})["encrypted"]
         return msgspec.msgpack.decode(decrypt_terms(key, data), type=CodeTerms)
     except (KeyError, TypeError, ValueError, RecursionError, msgspec.DecodeError):
         return None
@@ -144,13 +144,13 @@ def save_code(tx: Transaction, context: NodeContext, own: OwnCode) -> None:
     if own != load_code(tx, code):
         tx.meta.set(_META_PREFIX + code, msgspec.json.encode(own))
         encrypted = encrypt_terms(own.key, msgspec.msgpack.encode(own.terms), context.env.random_bytes(NONCE_BYTES))
-        own_records.publish_records(tx, context, [(COLLECTION, _get_record_key(own.key), {"encrypted": encrypted})])
+        own_records.publish_records(tx, context, [(DISCOUNT_CODE, _get_record_key(own.key), {"encrypted": encrypted})])
 
 
 def delete_code(tx: Transaction, context: NodeContext, own: OwnCode) -> None:
     """Withdraw a code. Orders that have been placed keep their discount."""
     tx.meta.set(_META_PREFIX + own.terms.code, None)
-    own_records.publish_records(tx, context, [(COLLECTION, _get_record_key(own.key), None)])
+    own_records.publish_records(tx, context, [(DISCOUNT_CODE, _get_record_key(own.key), None)])
 
 
 def update_use(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:

@@ -34,9 +34,9 @@ def test_backup_is_created_verified_and_restored(member: NodeCli) -> None:
     assert member.list_skus() == ["1", "2"], "the replaced data directory is still usable"
 
 
-def test_restore_to_an_earlier_time_warns_that_published_prices_stay(member: NodeCli) -> None:
+def test_restore_to_an_earlier_time_says_that_stock_stays(member: NodeCli) -> None:
     file = member.run_json("backup", str(member.work_dir))["file"]
-    assert "published later come back" in member.invoke("restore", file, "--before", "2099-01-01").stdout
+    assert "Stock does not" in member.invoke("restore", file, "--before", "2099-01-01").stdout
 
 
 def test_encrypted_backup_restores_into_another_directory(member: NodeCli, tmp_path: Path) -> None:

@@ -20,10 +20,11 @@ from minio import Minio
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
-from coopnode.core import keystore
+from coopnode.core import keystore, own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
+from coopnode.inventory.rpc_schemas import AddListing, ListInventory, RemoveListing
 from coopnode.node import backup
 from coopnode.node.backups import holder
 from coopnode.node.backups.models import BackupReport
@@ -35,7 +36,9 @@ from coopnode.node.doctor.data_directory_checks import run_checks
 from coopnode.node.rpc_schemas import SnapshotDatabase
 from coopnode.node.scheduled_backups import snapshot_database
 from coopnode.protocol.backups import format_name
+from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.durations import DAY_MS
+from coopnode.protocol.encoding import unpack
 from coopnode.storage.engines import open_read_only
 from coopnode.storage.image_store import ImageStore
 from coopnode.storage.tables.inventory import InventoryFilter
@@ -252,6 +255,54 @@ async def test_old_machine_cannot_undo_a_restore(shop: BackedUpShop) -> None:
     await wait_until(lambda: shop.anna.phase is PublisherPhase.HALTED)
     with pytest.raises(NodeError, match="restored on another machine"):
         await shop.rotate_key(SHEET)
+
+
+@pytest.mark.parametrize("source", ["sheet", "file"])
+async def test_restore_to_before_a_theft_undoes_prices_but_not_sales(shop: BackedUpShop, source: str) -> None:
+    anna, bert = shop.anna, shop.cluster["bert"]
+    stream = StreamId(anna.context.member_id, 0)
+
+    async def offer(sku: str, price_minor: int, quantity: int) -> None:
+        listing = {"title": sku, "price_minor": price_minor, "currency": "EUR"}
+        await anna.node.execute(AddListing(sku, listing, quantity * 1_000))
+
+    def read_copy(collection: str, field: str) -> dict[bytes, Any]:
+        rows = bert.context.database.read(lambda tx: list(tx.catalogs.iter_records(stream, collection)))
+        return {key.rstrip(b"\0"): unpack(value)[field] for key, value in rows}
+
+    await offer("oil", 900, 10)
+    await shop.back_up()
+    snapshot = await anna.node.execute(SnapshotDatabase())
+    file = backup.write_backup(anna.data_dir, snapshot, shop.cluster.path, anna.context.env, None)
+    await offer("rye", 400, 10)
+    await shop.back_up()
+    theft_ms = Environment().now_ms()
+    await wait_until(lambda: Environment().now_ms() > theft_ms)
+    await offer("oil", 1, 7)
+    await anna.node.execute(RemoveListing("rye"))
+    await offer("fake", 100, 1)
+    policies = [("policy", kind.encode(), {"kind": kind}) for kind in ("no_pickup", "closings")]
+    await anna.node.run_action(lambda tx: own_records.publish_records(tx, anna.context, policies))
+    await shop.back_up()
+    await wait_until(lambda: len({str(sorted(live.get_roots().items())) for live in shop.cluster.nodes.values()}) == 1)
+    await shop.cluster.stop("anna")
+
+    if source == "sheet":
+        await shop.restore(before_ms=theft_ms)
+    else:
+        options: dict[str, Any] = {"get_key_passphrase": lambda _: None, "before_ms": theft_ms}
+        await asyncio.to_thread(backup.restore_backup, file, None, shop.target, Environment(), **options)
+    restored = await shop.cluster.start(shop.target.path.name)
+
+    await wait_until(lambda: read_copy("listing", "price_minor") == {b"oil": 900, b"rye": 400})
+    assert read_copy("stock", "quantity_milli").items() >= {(b"oil", 7_000), (b"rye", 0)}
+    assert read_copy("policy", "kind") == {b"closings": "closings"}
+    inventory = await restored.node.execute(ListInventory())
+    assert [(item.sku, item.quantity) for item in inventory.listings] == [("oil", "7"), ("rye", "0")]
+    await restored.add_listing("salt", "Salt")
+    restored = await shop.cluster.restart(restored.name)
+    await wait_until(lambda: restored.phase is PublisherPhase.READY)
+    assert len((await restored.node.execute(ListInventory())).listings) == 3, "the rollback happens only once"
 
 
 async def test_thief_cannot_displace_backups_but_they_expire(shop: BackedUpShop) -> None:
