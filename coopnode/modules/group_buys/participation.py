@@ -123,9 +123,9 @@ def report_purchase(mailbox: MessageBox, thread_id: bytes, order: OrderState) ->
     organizer = get_party_member_id(order.seller)
     group_buy = queries.get_member_group_buy(tx, organizer, queries.get_initial_request(order)[GROUP_BUY])
     value = queries.read_record(tx, context, context.member_id, SUPPLIER_PURCHASES, key)
-    if group_buy and group_buy.supplier:  # the supplier stays the one that was shown on joining
-        at_ms = max(order.history[0].message.sent_at_ms, min(group_buy.closes_ms, context.env.now_ms()))
-        value = (value or {"currency": group_buy.currency, "supplier": group_buy.supplier}) | {"at_ms": at_ms}
+    if group_buy:  # the outside supplier, or the lack of one, stays as it was shown on joining
+        value = value or own_records.omit_empty({"currency": group_buy.currency, "supplier": group_buy.supplier})
+        value["at_ms"] = max(order.history[0].message.sent_at_ms, min(group_buy.closes_ms, context.env.now_ms()))
     goods = [line for line in order.total.lines if not line.is_deposit] if order.number else []
     purchases = [[context.member_id, max(0, sum(line.net_minor for line in goods))]]
     if value and purchases != value.get("purchases"):

@@ -10,6 +10,7 @@ import click
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
+from coopnode.common.errors import NodeError
 from coopnode.common.i18n import format_month
 from coopnode.inventory.importers.encodings import detect_encoding
 from coopnode.modules.ownership import rpc_schemas as schemas
@@ -29,11 +30,16 @@ def ownership() -> None:
 @click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path), required=False)
 @click.option("--year", default="", help="In place of FILE, use this year's group buys with the supplier.")
 @click.option("--total", required=True, help="All members' purchases, as the supplier states them.")
-@click.option("--others-checked", is_flag=True, help="The group buys that are left out do not belong to this rebate.")
+@click.option("--others-checked", is_flag=True, help="The amounts left out were not for this supplier's goods.")
 def divide_rebate(state: CliContext, /, file: Path | None, **fields: Any) -> None:
     """Divide a rebate by a CSV FILE of members and their purchases (treasurer only)."""
     report = (data := file.read_bytes()).decode(detect_encoding(file, data), "replace") if file else ""
-    result = state.execute(schemas.DivideRebate(report=report, **fields))
+    try:
+        result = state.execute(schemas.DivideRebate(report=report, **fields))
+    except NodeError as error:
+        if error.code != schemas.UNCONFIRMED:
+            raise
+        raise NodeError("{reason} To confirm, add --others-checked.", code=error.code, reason=error.message) from error
     output.exit_if_json(result)
     _print_rebate(result)
 

@@ -83,7 +83,7 @@ def list_rebates(tx: Transaction, context: NodeContext, _request: ListRebates) -
 def _iter_own_purchases(tx: Transaction, context: NodeContext) -> Iterator[OwnPurchasesView]:
     own_id, tallies = context.member_id, tally_group_buys(tx, context.require_membership().roster.members)
     for row in sorted(tallies.values(), key=lambda row: (-row.year, row.supplier)):
-        if row.billed[own_id]:
+        if row.supplier and row.billed[own_id]:
             amounts = (
                 PriceSchema.from_minor(sums[own_id], row.currency) for sums in (row.billed, row.own, row.claimed)
             )

@@ -13,6 +13,9 @@ from coopnode.common.inputs import Argument
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
+UNCONFIRMED = "unconfirmed"
+"""The error code of a division that needs `DivideRebate.others_checked`."""
+
 
 class ShareView(NamedMember):
     """A current or former member's share, in one currency."""
@@ -134,7 +137,7 @@ class DivideRebate(RpcRequest[RebateView], tag="ownership.divide"):
     year: str = ""
     """In place of a report: use this year's group buys with the supplier."""
     others_checked: bool = False
-    """Whether the treasurer has checked that no group buy under another name or year belongs to this rebate."""
+    """Whether the treasurer has checked that nothing else paid in group buys was for this supplier's goods."""
 
 
 class GetAnnualReport(RpcRequest[AnnualReport], tag="ownership.report"):

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import csv
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 
 from msgspec import Struct, field
 
 from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
+from coopnode.common.i18n import _
 from coopnode.common.money import format_minor, parse_amount
 from coopnode.common.unicode import normalize_unicode
 from coopnode.core.trading_names import SHORT_ID_LENGTH
-from coopnode.modules.ownership.rpc_schemas import DivideRebate
+from coopnode.modules.ownership.rpc_schemas import UNCONFIRMED, DivideRebate
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import SUPPLIER_PURCHASES, decode_record
 from coopnode.protocol.errors import ProtocolError
@@ -71,6 +72,7 @@ class PurchaseTally(Struct):
     """The group buys with one supplier's name in one year and currency. Amounts are in minor units, by member."""
 
     supplier: str
+    """Empty for group buys from members."""
     year: int
     currency: str
     claimed: Counter[bytes] = field(default_factory=Counter)
@@ -82,7 +84,7 @@ class PurchaseTally(Struct):
     """The totals of those orders, with tax, deposits and freight."""
     line_counts: Counter[bytes] = field(default_factory=Counter)
     by_possible_year: Counter[int] = field(default_factory=Counter)
-    """The sum of `own` under each year to which it can belong, by the participants' clocks."""
+    """The sum of `billed` under each year to which it can belong, by the participants' clocks."""
 
     def is_understated(self, member_id: bytes) -> bool:
         """Return whether the organizers report less for a member than the rounding of each line explains."""
@@ -97,15 +99,16 @@ def tally_group_buys(tx: Transaction, members: Collection[bytes]) -> dict[tuple[
             with suppress(ProtocolError):
                 row = decode_record(SUPPLIER_PURCHASES, key, value)
                 years = [to_month(row[name]) // 100 for name in ("at_ms", "joined_ms", "billed_ms") if name in row]
-                subject = _normalize(row["supplier"]), years[0], row["currency"]
-                tally = tallies.setdefault(subject, PurchaseTally(row["supplier"], *subject[1:]))
+                supplier = row.get("supplier", "")
+                subject = _normalize(supplier), years[0], row["currency"]
+                tally = tallies.setdefault(subject, PurchaseTally(supplier, *subject[1:]))
                 parts = {member: minor for member, minor in row["purchases"] if member in members}
                 if key.startswith(b"share/"):
                     tally.own[author] += parts.get(author, 0)
                     tally.billed[author] += row.get("total_minor", 0)
                     tally.line_counts[author] += row.get("lines", 0)
-                    tally.by_possible_year.update(dict.fromkeys(years, parts.get(author, 0)))
-                else:
+                    tally.by_possible_year.update(dict.fromkeys(years, row.get("total_minor", 0)))
+                elif supplier:
                     tally.claimed.update(parts)
                     tally.by_organizer[author] += sum(parts.values())
     return tallies
@@ -117,8 +120,8 @@ def sum_group_buys(
     """Return the net purchases by member in a year's group buys with a rebate's supplier.
 
     These are the organizers' claims, so this raises InvalidInputError unless they add up to the supplier's total
-    and cover what each member reports themselves. Organizers also choose a round's supplier and date, so the
-    treasurer must confirm the purchases that are left out.
+    and cover what each member reports themselves. Organizers also choose a round's supplier and date, and what they
+    bill as goods, and get the rebate on the rest. So the treasurer must confirm whatever else members have paid.
     """
     supplier, year = rebate.record.get("name", ""), parse_period(request.year, rebate.at_ms).first // 100
     tallies = tally_group_buys(tx, names)
@@ -142,19 +145,35 @@ def sum_group_buys(
                 own=money(minor),
                 sum=money(purchases[member]),
             )
-    left_out = sorted(
-        f"{other.supplier} ({other.year}) {format_minor(other.by_possible_year[year], other.currency)}"
-        for other in tallies.values()
-        if other.by_possible_year[year]
-    )
+    left_out = "; ".join([*_describe_extra_charges(tally, names), *_describe_other_purchases(tallies.values(), year)])
     if left_out and not request.others_checked:
         raise InvalidInputError(
-            "Members also report these group buys, which would earn no rebate: {parts}. Check that none is on this "
-            "supplier's invoices for the year, and confirm that (--others-checked). If one is, enter the purchases "
-            "by member.",
-            parts=", ".join(left_out),
+            "Members have also paid these amounts in group buys, which would earn no rebate: {parts}. Check that the "
+            "supplier's invoices for the year do not list them as goods, and confirm that. If they do, enter the "
+            "purchases by member.",
+            code=UNCONFIRMED,
+            parts=left_out,
         )
     return +purchases
+
+
+def _describe_extra_charges(tally: PurchaseTally, names: Mapping[bytes, str]) -> Iterator[str]:
+    """Yield what was billed beyond the goods. The sum alone would hide that one small member was cheated."""
+    if extras := tally.billed - tally.own:
+        member = max(extras, key=lambda member: (extras[member] / tally.billed[member], member))
+        yield _(
+            "{sum} as tax, deposits and freight (the largest part of a member's bills: {name}, {percent}%)",
+            sum=format_minor(extras.total(), tally.currency),
+            percent=100 * extras[member] // tally.billed[member],
+            name=names[member],
+        )
+
+
+def _describe_other_purchases(tallies: Iterable[PurchaseTally], year: int) -> Iterator[str]:
+    for tally in sorted(tallies, key=lambda tally: (tally.supplier, tally.year, tally.currency)):
+        if billed_minor := tally.by_possible_year[year]:
+            supplier = tally.supplier or _("suppliers who are members")
+            yield f"{supplier} ({tally.year}) {format_minor(billed_minor, tally.currency)}"
 
 
 def _read_rows(text: str) -> list[tuple[int, str, str]]:

@@ -451,9 +451,8 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             "purchases": validation.array(
                 validation.tuple_of(("member", _MEMBER), ("net_minor", _MINOR)), 0, MAX_GROUP_BUY_SHARES + 1
             ),
-            "supplier": _NAME,
         },
-        {"billed_ms": _MS, "joined_ms": _MS, "lines": _MINOR, "total_minor": _MINOR},
+        {"billed_ms": _MS, "joined_ms": _MS, "lines": _MINOR, "supplier": _NAME, "total_minor": _MINOR},
     ),
     GROUP_BUY_PART: (
         {

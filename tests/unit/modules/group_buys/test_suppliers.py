@@ -8,7 +8,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import asdict
 
+from coopnode.cli.context import CliContext
 from coopnode.common.errors import NodeError
 from coopnode.core import own_records
 from coopnode.governance.members.rpc_schemas import LeaveCoop
@@ -258,7 +260,8 @@ def test_rebate_follows_the_rounds_and_reaches_a_former_member(env: GroupBuyEnvi
             env.execute("anna", rpc(DivideRebate), rebate=rebate, report="", year=year, total=total)
     with pytest.raises(NodeError, match="either"):
         env.execute("anna", rpc(DivideRebate), rebate=rebate, report="bert;80", year="2027", total="80")
-    parts = env.execute("anna", rpc(DivideRebate), rebate=rebate, report="", year="2027", total="80")["parts"]
+    division = {"rebate": rebate, "report": "", "year": "2027", "total": "80"}
+    parts = env.execute("anna", rpc(DivideRebate), **division, others_checked=True)["parts"]
     assert [row["amount"]["minor"] for row in parts] == [75_000, 37_500, 187_500]
 
 
@@ -323,9 +326,42 @@ def test_misnamed_or_misdated_round_stops_the_division(env: GroupBuyEnvironment,
     [row] = env.execute("dora", rpc(ListRebates))["own_purchases"]
     assert (row["supplier"], row["year"]) == (supplier, year)
     division = record_rebate(env, "24")
-    with pytest.raises(NodeError, match=rf"no rebate: {supplier} \({year}\) 24.00 EUR\."):
+    with pytest.raises(NodeError, match=rf"no rebate: {supplier} \({year}\) 27.72 EUR\."):
         env.execute("anna", rpc(DivideRebate), **division)
     assert env.execute("anna", rpc(DivideRebate), **division, others_checked=True)["parts"]
+
+
+def test_goods_billed_as_freight_stop_the_division(env: GroupBuyEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
+    import_list(env, juice=JUICE)
+    env.execute("bert", rpc(schemas.CreateGroupBuy), member="far foods", products=[])
+    act(env, schemas.JoinGroupBuy, "dora", pieces={"juice": 12})
+    act(env, schemas.CloseGroupBuy)
+    act(env, schemas.ReceiveDelivery, prices={"juice": "0.50"}, freight="19.80")
+    claim_purchases(env, bert=1_800, dora=600)
+    division = record_rebate(env, "24")
+    # Anna is treasurer only in memory, so her node answers the command.
+    monkeypatch.setattr(CliContext, "execute", lambda _, r: env.execute("anna", rpc(DivideRebate), **asdict(r)))
+    command = "ownership", "divide", division["rebate"], "--year", "2027", "--total", "24"
+    message = " ".join(open_offline_cli(env, "cora").run_failing(*command).split())
+    assert "21.72 EUR as tax, deposits and freight (the largest part of a member's bills: dora, 78%)" in message
+    assert message.endswith("add --others-checked.")
+
+
+def test_naming_a_member_as_supplier_stops_the_division(env: GroupBuyEnvironment) -> None:
+    def claim(tx: Any, context: Any) -> None:
+        record = {"at_ms": context.env.now_ms(), "currency": "EUR", "supplier": "Far Foods"}
+        record["purchases"] = [[context.member_id, 8_000]]
+        own_records.publish_records(tx, context, [("supplier-purchases", b"invented/1", record)])
+
+    gouda = {"title": "Gouda", "price_minor": 2_000, "currency": "EUR"}
+    env.execute("anna", rpc(AddListing), sku="gouda", listing=gouda, quantity_milli=100_000)
+    env.execute("bert", rpc(schemas.CreateGroupBuy), member="anna", products=[{"sku": "gouda"}], title="Far")
+    act(env, schemas.JoinGroupBuy, "dora", pieces={"gouda": 4})
+    act(env, schemas.CloseGroupBuy)
+    env.execute("bert", claim)
+    with pytest.raises(NodeError, match=r"no rebate: suppliers who are members \(2027\) 85.00 EUR\."):
+        env.execute("anna", rpc(DivideRebate), **record_rebate(env, "80"))
+    assert env.execute("dora", rpc(ListRebates))["own_purchases"] == []
 
 
 @pytest.mark.parametrize(("weight", "price"), [("4.137", "19.99"), ("3.001", "7.77"), ("4.399", "13.13")])
