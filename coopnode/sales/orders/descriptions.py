@@ -47,6 +47,43 @@ _EVENT_LABELS = {
     OrderEventKind.COMPLETE: Message("Completed"),
     OrderEventKind.COMMENT: Message("Message"),
 }
+NOTIFICATION_TEXTS: dict[OrderSide, dict[str, Message]] = {
+    OrderSide.SELLER: {
+        OrderEventKind.PLACE_ORDER: Message("You have a new order: {number}."),
+        OrderEventKind.REQUEST_QUOTE: Message("A customer has asked you for a quote."),
+        EXPIRY_EVENT: Message("{order} has expired, and its items are available again."),
+        OrderEventKind.CANCEL: Message("{order}: the customer canceled items."),
+        OrderEventKind.ACCEPT_AMENDMENT: Message("{order}: the customer accepted your change."),
+        OrderEventKind.REJECT_AMENDMENT: Message("{order}: the customer declined your change."),
+        OrderEventKind.COMMENT: Message("{order}: the customer sent you a message."),
+        OrderEventKind.UPDATE_PICKUPS: Message("{order}: a stop of the delivery has changed."),
+        OrderEventKind.RECEIVE: Message("{order}: the customer received the goods."),
+        OrderEventKind.REQUEST_RETURN: Message("{order}: the customer requested a return."),
+        OrderEventKind.WITHDRAW: Message("{order}: the customer withdrew from the contract."),
+        OrderEventKind.DISPUTE: Message("{order}: the customer reported a problem."),
+        OrderEventKind.CLOSE_DISPUTE: Message("{order}: the customer marked the problem as resolved."),
+        OrderEventKind.REPORT_PAYMENT: Message("{order}: the customer reported a payment."),
+    },
+    OrderSide.BUYER: {
+        EXPIRY_EVENT: Message("{name} canceled {order} because it has expired."),
+        OrderEventKind.QUOTE: Message("{name} sent a quote for you to review."),
+        OrderEventKind.REJECT: Message("{name} could not accept {order}."),
+        OrderEventKind.ACCEPT: Message("{name} has accepted {order}."),
+        OrderEventKind.CANCEL: Message("{name} canceled items in {order}."),
+        PROPOSAL_EVENT: Message("{name} asks you to approve a change to {order}."),
+        OrderEventKind.AMEND: Message("{name} changed {order}."),
+        OrderEventKind.REJECT_AMENDMENT: Message("{name} withdrew a change to {order}."),
+        OrderEventKind.SHIPMENT: Message("{name} has a shipping update for {order}."),
+        OrderEventKind.RECEIVE_RETURN: Message("{name} received your return for {order}."),
+        OrderEventKind.PAYMENT_REMINDER: Message("{name} reminds you to pay for {order}."),
+        OrderEventKind.CORRECT_CUSTOMER: Message("{name} corrected your details in {order}."),
+        OrderEventKind.REFUND: Message("{name} issued a refund for {order}."),
+        OrderEventKind.CREDIT_NOTE: Message("{name} issued a credit note for {order}."),
+        OrderEventKind.INVOICE: Message("{name} issued an invoice for {order}."),
+        OrderEventKind.COMMENT: Message("{name} sent you a message about {order}."),
+    },
+}
+"""The events that trigger a notification and its text, by recipient side."""
 
 
 def get_status_label(status: str) -> str:
@@ -224,49 +261,13 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
 
     *side* is the recipient, *name* the selling shop and *number* the order number, if there is one.
     """
-    if side == OrderSide.SELLER:
-        order_label = _("Order {number}", number=number) if number else _("An order")
-        labels = {
-            OrderEventKind.PLACE_ORDER: _("You have a new order: {number}.", number=number)
-            if number
-            else _("A new order is waiting for your confirmation."),
-            OrderEventKind.REQUEST_QUOTE: _("A customer has asked you for a quote."),
-            EXPIRY_EVENT: _("{order} has expired, and its items are available again.", order=order_label),
-            OrderEventKind.CANCEL: _("{order}: the customer canceled items.", order=order_label),
-            OrderEventKind.ACCEPT_AMENDMENT: _("{order}: the customer accepted your change.", order=order_label),
-            OrderEventKind.REJECT_AMENDMENT: _("{order}: the customer declined your change.", order=order_label),
-            OrderEventKind.COMMENT: _("{order}: the customer sent you a message.", order=order_label),
-            OrderEventKind.UPDATE_PICKUPS: _("{order}: a stop of the delivery has changed.", order=order_label),
-            OrderEventKind.RECEIVE: _("{order}: the customer received the goods.", order=order_label),
-            OrderEventKind.REQUEST_RETURN: _("{order}: the customer requested a return.", order=order_label),
-            OrderEventKind.WITHDRAW: _("{order}: the customer withdrew from the contract.", order=order_label),
-            OrderEventKind.DISPUTE: _("{order}: the customer reported a problem.", order=order_label),
-            OrderEventKind.CLOSE_DISPUTE: _("{order}: the customer marked the problem as resolved.", order=order_label),
-            OrderEventKind.REPORT_PAYMENT: _("{order}: the customer reported a payment.", order=order_label),
-        }
-    else:
+    if side != OrderSide.SELLER:
         order_label = _("your order {number}", number=number) if number else _("your order")
-        labels = {
-            EXPIRY_EVENT: _("{name} canceled {order} because it has expired.", name=name, order=order_label),
-            OrderEventKind.QUOTE: _("{name} sent a quote for you to review.", name=name),
-            OrderEventKind.REJECT: _("{name} could not accept {order}.", name=name, order=order_label),
-            OrderEventKind.ACCEPT: _("{name} has accepted {order}.", name=name, order=order_label),
-            OrderEventKind.CANCEL: _("{name} canceled items in {order}.", name=name, order=order_label),
-            PROPOSAL_EVENT: _("{name} asks you to approve a change to {order}.", name=name, order=order_label),
-            OrderEventKind.AMEND: _("{name} changed {order}.", name=name, order=order_label),
-            OrderEventKind.REJECT_AMENDMENT: _("{name} withdrew a change to {order}.", name=name, order=order_label),
-            OrderEventKind.SHIPMENT: _("{name} has a shipping update for {order}.", name=name, order=order_label),
-            OrderEventKind.RECEIVE_RETURN: _("{name} received your return for {order}.", name=name, order=order_label),
-            OrderEventKind.PAYMENT_REMINDER: _("{name} reminds you to pay for {order}.", name=name, order=order_label),
-            OrderEventKind.CORRECT_CUSTOMER: _(
-                "{name} corrected your details in {order}.", name=name, order=order_label
-            ),
-            OrderEventKind.REFUND: _("{name} issued a refund for {order}.", name=name, order=order_label),
-            OrderEventKind.CREDIT_NOTE: _("{name} issued a credit note for {order}.", name=name, order=order_label),
-            OrderEventKind.INVOICE: _("{name} issued an invoice for {order}.", name=name, order=order_label),
-            OrderEventKind.COMMENT: _("{name} sent you a message about {order}.", name=name, order=order_label),
-        }
-    return labels[kind]
+        return _(NOTIFICATION_TEXTS[OrderSide.BUYER][kind].id, name=name, order=order_label)
+    if kind == OrderEventKind.PLACE_ORDER and not number:
+        return _("A new order is waiting for your confirmation.")
+    order_label = _("Order {number}", number=number) if number else _("An order")
+    return _(NOTIFICATION_TEXTS[OrderSide.SELLER][kind].id, number=number, order=order_label)
 
 
 def format_line_quantities(order: OrderState, rows: Iterable[tuple[int, Quantity]]) -> str:

@@ -17,44 +17,13 @@ from coopnode.sales.guests.email_limits import EmailTopic, limit_email
 from coopnode.sales.invoices import emails as invoice_emails
 from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.sales.orders import loading
-from coopnode.sales.orders.descriptions import EXPIRY_EVENT, PROPOSAL_EVENT
+from coopnode.sales.orders.descriptions import EXPIRY_EVENT, NOTIFICATION_TEXTS, PROPOSAL_EVENT
 from coopnode.sales.payments.status import is_entered_by_seller, iter_events
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.orders import GUEST_SIDE
 from coopnode.storage.tables.webhooks import NOTIFICATION_EVENT
-
-_NOTIFY_EITHER_SIDE = {OrderEventKind.CANCEL, OrderEventKind.REJECT_AMENDMENT, OrderEventKind.COMMENT}
-NOTIFIABLE_EVENTS = {
-    OrderSide.SELLER: {
-        *_NOTIFY_EITHER_SIDE,
-        OrderEventKind.PLACE_ORDER,
-        OrderEventKind.ACCEPT_AMENDMENT,
-        OrderEventKind.RECEIVE,
-        OrderEventKind.REQUEST_RETURN,
-        OrderEventKind.WITHDRAW,
-        OrderEventKind.DISPUTE,
-        OrderEventKind.CLOSE_DISPUTE,
-        OrderEventKind.REPORT_PAYMENT,
-        OrderEventKind.UPDATE_PICKUPS,
-    },
-    OrderSide.BUYER: {
-        *_NOTIFY_EITHER_SIDE,
-        OrderEventKind.QUOTE,
-        OrderEventKind.REJECT,
-        OrderEventKind.ACCEPT,
-        OrderEventKind.AMEND,
-        OrderEventKind.SHIPMENT,
-        OrderEventKind.RECEIVE_RETURN,
-        OrderEventKind.REFUND,
-        OrderEventKind.PAYMENT_REMINDER,
-        OrderEventKind.INVOICE,
-        OrderEventKind.CREDIT_NOTE,
-        OrderEventKind.CORRECT_CUSTOMER,
-    },
-}
-"""The counterparty's events that trigger a notification, by recipient side."""
 
 NOTIFICATION_RETENTION_MS = 90 * 24 * 3600 * 1000
 CHECKOUT_EVENT = "checkout"
@@ -94,8 +63,9 @@ def queue_order_notifications(
             continue  # a collective invoice is reported with its first order
         if event.kind in (OrderEventKind.PLACE_ORDER, OrderEventKind.ACCEPT_AMENDMENT) and is_entered_by_seller(order):
             continue
-        is_rfq = event.kind is OrderEventKind.REQUEST_QUOTE and "rfq" in event.body
-        if is_rfq or event.kind in NOTIFIABLE_EVENTS[side]:
+        if event.kind is OrderEventKind.REQUEST_QUOTE and "rfq" not in event.body:
+            continue  # the node quotes a checkout by itself
+        if event.kind in NOTIFICATION_TEXTS[side]:
             channels = get_notification_channels(mailbox, is_guest=recipient == GUEST_SIDE, has_email=is_opted_in)
             if side is OrderSide.SELLER and order.buyer[-1] and event.kind is not OrderEventKind.PLACE_ORDER:
                 topic = EmailTopic.ORDER_MESSAGES if event.kind is OrderEventKind.COMMENT else EmailTopic.ORDER_UPDATES
