@@ -42,7 +42,7 @@ from coopnode.p2p.cut_off import get_cut_off_since_ms
 from coopnode.protocol.catalog import head, records
 from coopnode.protocol.catalog.head import SignedHead, StreamId
 from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
-from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
+from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK, try_decode_record
 from coopnode.protocol.catalog.trie import EMPTY_SUMMARY
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
@@ -295,7 +295,7 @@ class CatalogReader:
             if sha256(key).hexdigest().startswith(hash_prefix)
             and (sku := parse_sku(key)) is not None
             and self.visibility.shows_encoded(member_id, sku, value)
-            and (member_id not in self._valid_counts or _decode_record(LISTING, key, value) is not None)
+            and (member_id not in self._valid_counts or try_decode_record(LISTING, key, value) is not None)
         ]
 
     def _decode_listing(self, head: SignedHead, sku: str, listing: bytes, stock: bytes | None) -> ListingView | None:
@@ -503,8 +503,7 @@ class CatalogReader:
 
     def _get_record(self, stream: StreamId, collection: str, key: bytes) -> Json | None:
         """Return a decoded catalog record, or None if it is missing or invalid."""
-        value = self._tx.catalogs.get(stream, collection, key)
-        return None if value is None else _decode_record(collection, key, value)
+        return try_decode_record(collection, key, self._tx.catalogs.get(stream, collection, key))
 
 
 def get_category_tree(context: NodeContext) -> CategoryTree:
@@ -537,13 +536,6 @@ def parse_sku(key: bytes) -> str | None:
     return sku
 
 
-def _decode_record(collection: str, key: bytes, value: bytes) -> Json | None:
-    try:
-        return records.decode_record(collection, key, value)
-    except ProtocolError:
-        return None
-
-
 @lru_cache(maxsize=64)
 def _list_public_fields(names: tuple[str, ...]) -> list[str]:
     return [name for name in LISTING_FIELDS if name in names]
@@ -552,7 +544,7 @@ def _list_public_fields(names: tuple[str, ...]) -> list[str]:
 @lru_cache(maxsize=512)
 def prepare_listing(value: bytes) -> ListingView | None:
     """Return the public fields and the price of an encoded listing, or None if it is invalid. The result is shared."""
-    if (listing := _decode_record(LISTING, b"-", value)) is None:
+    if (listing := try_decode_record(LISTING, b"-", value)) is None:
         return None
     prepared = _select_fields(listing, _list_public_fields(tuple(listing)))
     prepared["price"] = format_listing_price(cast(ListingRecord, listing))
@@ -562,7 +554,7 @@ def prepare_listing(value: bytes) -> ListingView | None:
 @lru_cache(maxsize=256)  # Records from one import differ only in quantity.
 def prepare_stock(value: bytes, signed_at_ms: int) -> list[StockView]:
     """Return the stock at the default location, or none if its record is invalid. The result is shared."""
-    if (stock := _decode_record(STOCK, b"-\0", value)) is None:
+    if (stock := try_decode_record(STOCK, b"-\0", value)) is None:
         return []
     quantity = stock.get("quantity_milli")
     view: StockView = {

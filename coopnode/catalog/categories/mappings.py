@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from contextlib import suppress
 from itertools import islice
 
 from coopnode.catalog.categories.classifier import CategoryMappings
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
-from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
 from coopnode.storage import Transaction
 
@@ -27,7 +25,6 @@ def decode_mappings(rows: Iterable[tuple[bytes, bytes]]) -> CategoryMappings:
     """Return the mappings in (key, value) records, without the invalid ones. The lowest key wins a conflict."""
     mappings = {}
     for key, value in sorted(rows, reverse=True):
-        with suppress(ProtocolError):
-            record = records.decode_record(records.CATEGORY, key, value)
+        if record := records.try_decode_record(records.CATEGORY, key, value):
             mappings[tuple(record["category"])] = tuple(record["maps_to"])
     return mappings

@@ -24,7 +24,6 @@ from coopnode.sales.orders.numbering import allocate_number
 from coopnode.treasury import billing_statements, reports
 
 _UNTAXED = {"reverse-charge": "AE", "exempt": "E", "out-of-scope": "O"}
-_EXEMPTION_CODES = {"AE": "VATEX-EU-AE", "O": "VATEX-EU-O"}
 _BUYER_FIELDS = ("name", "address", "postcode", "city", "country", "vat_id")
 
 
@@ -125,6 +124,7 @@ def _build_invoice(mailbox: MessageBox, record: BillRecord, fields: dict[str, st
     reason = fields["reason"] if tax.category in (TaxCategory.EXEMPT, TaxCategory.OUT_OF_SCOPE) else ""
     if tax.category is TaxCategory.EXEMPT and not reason:
         raise InvalidInputError("Enter the reason for the tax exemption.")
+    exemption = tax_ids.EXEMPTION_REASONS.get(tax.category)
     amounts = models.LineAmounts(
         tax=tax,
         net_minor=net,
@@ -150,7 +150,7 @@ def _build_invoice(mailbox: MessageBox, record: BillRecord, fields: dict[str, st
         lines=(
             models.DocumentLine(number=1, sku="", title=get_title(key), quantity=one, ordered=one, amounts=amounts),
         ),
-        taxes=(models.TaxBreakdown(tax, net, record.tax_minor, reason, _EXEMPTION_CODES.get(record.tax_category, "")),),
+        taxes=(models.TaxBreakdown(tax, net, record.tax_minor, reason, exemption.code if exemption else ""),),
         totals=replace(totals, rounding_minor=record.amount_minor - gross, payable_minor=record.amount_minor),
         period_ms=(int(first.timestamp()) * 1_000, int(last.timestamp()) * 1_000),
         time_zone=config.time_zone,

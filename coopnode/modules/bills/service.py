@@ -8,18 +8,17 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from coopnode.common.errors import InvalidInputError
 from coopnode.common.features import Providers
 from coopnode.core.context import NodeContext
 from coopnode.modules.bills.tables import BillKey, BillRecord, BillTable
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.bills import BILL, COMMISSION, DOCUMENT, FEE, FIELDS, PAID, RECEIVED
 from coopnode.protocol.treasury.journal import JournalEntryKind
 from coopnode.sales.invoices import archive, files
 from coopnode.sales.invoices.models import DocumentFormat, DocumentKind, Invoice
+from coopnode.sales.orders.sending import checking_input
 from coopnode.storage import Transaction
 from coopnode.treasury import billing_statements, reports
 from coopnode.treasury.operations import publish_journal_records, require_treasurer
@@ -97,12 +96,9 @@ def send_record(mailbox: MessageBox, record: BillRecord, private: Mapping[str, b
     key, fields = record.key, record.key._asdict() | msgspec.structs.asdict(record)
     body, other = {name: fields[name] for name in FIELDS}, key.creditor if record.event == PAID else key.debtor
     party = messages.make_party_id(other, int(other == mailbox.context.member_id))  # the treasurer's own fee
-    try:
-        mailbox.send(
-            BILL, body, thread_id=(thread_id := mailbox.create_thread_id(BILL, other)), to=[party], private=private
-        )
-    except ProtocolError as error:
-        raise InvalidInputError("Invalid input: {detail}.", detail=error.detail) from error
+    with checking_input():
+        thread_id = mailbox.create_thread_id(BILL, other)
+        mailbox.send(BILL, body, thread_id=thread_id, to=[party], private=private)
     if key.charge == FEE:  # so that no other treasurer invoices it again
         publish_journal_records(mailbox.tx, mailbox.context, body | {"kind": journal.INVOICE, "member": other})
     return thread_id

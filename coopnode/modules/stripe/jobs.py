@@ -124,7 +124,7 @@ class StripeReconciler:
             "until_ms": session.until_ms,
             "url": session.url,
         }
-        await self._write(recording.send_seller_event, task.thread_id, order, body)
+        await self._write(recording.send_seller_event, order, body)
 
     async def _refund(
         self,

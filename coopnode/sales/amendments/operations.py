@@ -51,7 +51,7 @@ def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> O
     order = recording.load_sale(mailbox, thread_id)
     order_operations.check_version(order, request.expected_version)
     seller_automation.require_current_stock(mailbox)
-    recording.send_seller_event(mailbox, thread_id, order, _draft_event(mailbox, thread_id, order, request.changes))
+    recording.send_seller_event(mailbox, order, _draft_event(mailbox, thread_id, order, request.changes))
     if is_entered_by_seller(order) and (pending := recording.load_sale(mailbox, thread_id).pending_amendment):
         # The customer has agreed as they ordered: by phone or in person.
         consent = {"amendment": pending.message_id.hex()}

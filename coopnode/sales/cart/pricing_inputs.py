@@ -22,7 +22,7 @@ from coopnode.protocol.catalog import discounts, records
 from coopnode.protocol.catalog.discounts import DISCOUNT, MAX_DISCOUNT_RULES, DiscountBuyer, DiscountRule
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.listings import ListingDetails, ListingRecord
-from coopnode.protocol.catalog.records import LISTING, POLICY, PROFILE, PROFILE_KEY, STOCK
+from coopnode.protocol.catalog.records import LISTING, POLICY, PROFILE, PROFILE_KEY, STOCK, try_decode_record
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
@@ -71,7 +71,7 @@ class SellerTerms:
         if (remote := remote_catalogs.read_listing(self._tx, self.member_id, sku)) is None:
             record = self.read_record(LISTING, key)
         else:
-            record = _parse_record(LISTING, key, remote.listing.value)
+            record = try_decode_record(LISTING, key, remote.listing.value)
         record = record and record | self.get_default_tax(record)
         listing = cast("ListingRecord | None", record)
         return listing if self.visibility.shows_listing(self.member_id, sku, listing) else None
@@ -85,7 +85,9 @@ class SellerTerms:
         """Return the stock record for the default location, or {}."""
         if sku not in self._stock:
             key, remote = records.make_stock_key(sku), remote_catalogs.read_listing(self._tx, self.member_id, sku)
-            record = self.read_record(STOCK, key) if remote is None else _parse_record(STOCK, key, remote.stock.value)
+            record = (
+                self.read_record(STOCK, key) if remote is None else try_decode_record(STOCK, key, remote.stock.value)
+            )
             self._stock[sku] = record or {}
         return self._stock[sku]
 
@@ -134,7 +136,7 @@ class SellerTerms:
     def list_published_discounts(self) -> list[DiscountRule]:
         """Return the discounts that the seller offers to members."""
         limited = sorted(self._read_collection(STREAM_MEMBERS, DISCOUNT).items())[:MAX_DISCOUNT_RULES]
-        return [value for key, row in limited if (value := _parse_record(DISCOUNT, key, row)) is not None]
+        return [value for key, row in limited if (value := try_decode_record(DISCOUNT, key, row)) is not None]
 
     def get_commission_bp(self, operator_id: bytes, sku: str, listing: ListingDetails) -> int | None:
         """Return a storefront's commission rate for a listing, or None if it has no license."""
@@ -157,7 +159,7 @@ class SellerTerms:
 
     def list_policies(self, kind: str) -> list[dict[str, Any]]:
         """Return the seller's valid `policy` records of one kind, in key order."""
-        parsed = (_parse_record(POLICY, key, row) for key, row in sorted(self._policies.items()))
+        parsed = (try_decode_record(POLICY, key, row) for key, row in sorted(self._policies.items()))
         return [record for record in parsed if record is not None and record["kind"] == kind]
 
     def get_default_tax(self, listing: Mapping[str, object]) -> dict[str, Any]:
@@ -167,7 +169,7 @@ class SellerTerms:
     @cached_property
     def _default_tax(self) -> dict[str, Any]:
         key = DEFAULT_TAX_KIND.encode()
-        policy = (key in self._policies and _parse_record(POLICY, key, self._policies[key])) or {}
+        policy = (key in self._policies and try_decode_record(POLICY, key, self._policies[key])) or {}
         return {"tax_bp": policy["tax_bp"]} if "tax_bp" in policy else {}
 
     @cached_property
@@ -175,7 +177,7 @@ class SellerTerms:
         """When the seller sells without tax."""
         key = VAT_POLICY_KIND.encode()
         try:
-            return msgspec.convert(_parse_record(POLICY, key, self._policies.get(key)) or {}, VatOptions)
+            return msgspec.convert(try_decode_record(POLICY, key, self._policies.get(key)) or {}, VatOptions)
         except msgspec.ValidationError:
             return VatOptions()
 
@@ -229,7 +231,7 @@ class SellerTerms:
             value = own_records.get_own_record(self._tx, self._context, collection, key)
         else:
             value = self._tx.catalogs.get(StreamId(self.member_id, STREAM_PUBLIC), collection, key)
-        return _parse_record(collection, key, value)
+        return try_decode_record(collection, key, value)
 
 
 def require_orderable(tx: Transaction, context: NodeContext, seller_id: bytes, skus: Iterable[str]) -> None:
@@ -239,11 +241,3 @@ def require_orderable(tx: Transaction, context: NodeContext, seller_id: bytes, s
         raise NotFoundError("This shop does not exist or is not currently selling.")
     if not all(visibility.shows_stored(tx, seller_id, sku) for sku in skus):
         raise NotFoundError("This product is no longer available.")
-
-
-def _parse_record(collection: str, key: bytes, value: bytes | None) -> dict[str, Any] | None:
-    """Parse one of a seller's catalog records; None if it is missing or invalid."""
-    try:
-        return None if value is None else records.decode_record(collection, key, value)
-    except ProtocolError:
-        return None

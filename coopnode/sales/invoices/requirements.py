@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
+from msgspec.structs import asdict
+
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
@@ -31,7 +33,7 @@ _NEEDS_SELLER_VAT_ID = {TaxCategory.INTRA_COMMUNITY, TaxCategory.EXPORT}
 
 def list_missing_settings(issuer: InvoiceIssuer) -> list[str]:
     """Return the names of the invoice settings that every invoice needs and that are empty."""
-    seller = parties.parse_party({name: getattr(issuer, name) for name in issuer.__struct_fields__})
+    seller = parties.parse_party(asdict(issuer))
     return _list_missing_seller_fields(seller, needs_tax_id=not issuer.exemption_reason)
 
 

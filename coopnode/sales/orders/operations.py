@@ -165,9 +165,7 @@ def get_order(tx: Transaction, context: NodeContext, request: schemas.GetOrder) 
 
 def buy_items(tx: Transaction, context: NodeContext, request: schemas.BuyItems) -> schemas.OrderView:
     """Request a quote from a member, and store the price limit for ordering automatically."""
-    roster, catalog = context.require_membership().roster, CatalogReader(tx, context)
-    members = [(member_id, catalog.get_member_name(member_id)) for member_id in roster.current]
-    seller_id = member_names.resolve_member(request.member, members, "coopnode coop roster")
+    seller_id = member_names.resolve_current_member(tx, context, request.member)
     require_orderable(tx, context, seller_id, (sku for sku, _quantity in request.items))
     context.require_member()
     mailbox, limit = MessageBox(tx, context), request.price_limit
@@ -346,7 +344,7 @@ def send_order_event(
             body = {**_get_default_fields(mailbox, order, kind, fields), **fields, "event": kind.value}
             events.parse_event_kind(body)
             if kind is OrderEventKind.REFUND and not keep_price:
-                recording.discount_refund(mailbox, thread_id, order, body)
+                recording.discount_refund(mailbox, order, body)
             private = _detach_text(body) if detach_text else None
             message = sending.send_event(mailbox, order, side, body, private)
     except ProtocolError as error:

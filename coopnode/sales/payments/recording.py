@@ -16,7 +16,7 @@ from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging.messages import make_party_id
-from coopnode.protocol.orders import events, payments, reducer
+from coopnode.protocol.orders import payments, reducer
 from coopnode.protocol.orders.bodies import EventBody
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.models import OrderState
@@ -66,7 +66,7 @@ def record_payment(
         InvalidInputError: The order has no quote, or the payment is malformed or reverses more than was paid.
         NodeError: The node cannot sign now, or is still recovering the order. Report the payment again later.
     """
-    if not _record(mailbox, thread_id, order or load_sale(mailbox, thread_id), OrderEventKind.CONFIRM_PAYMENT, payment):
+    if not _record(mailbox, order or load_sale(mailbox, thread_id), OrderEventKind.CONFIRM_PAYMENT, payment):
         return PaymentOutcome.DUPLICATE
     order = load_sale(mailbox, thread_id)
     if payment.currency != order.currency:
@@ -85,9 +85,7 @@ def record_refund(
 
     With *keep_price*, the buyer owes again what was not due back; see `discount_refund`.
     """
-    return _record(
-        mailbox, thread_id, load_sale(mailbox, thread_id), OrderEventKind.REFUND, refund, keep_price=keep_price
-    )
+    return _record(mailbox, load_sale(mailbox, thread_id), OrderEventKind.REFUND, refund, keep_price=keep_price)
 
 
 def load_sale(mailbox: MessageBox, thread_id: bytes) -> OrderState:
@@ -101,26 +99,25 @@ def load_sale(mailbox: MessageBox, thread_id: bytes) -> OrderState:
     return order
 
 
-def send_seller_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: EventBody) -> None:
+def send_seller_event(mailbox: MessageBox, order: OrderState, body: EventBody) -> None:
     """Send an event as the seller. Raises InvalidInputError if the order would reject it."""
     with sending.checking_event():
         reducer.validate_event(order, OrderSide.SELLER, body)
-        mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[order.buyer])
+        sending.send_event(mailbox, order, OrderSide.SELLER, body)
 
 
-def discount_refund(mailbox: MessageBox, thread_id: bytes, order: OrderState, refund: Mapping[str, object]) -> None:
+def discount_refund(mailbox: MessageBox, order: OrderState, refund: Mapping[str, object]) -> None:
     """Lower the price by the part of a refund that is not due, so that the buyer does not owe it again.
 
     Call it before sending the `refund` event.
     """
     with suppress(ProtocolError):  # sending the refund reports it
         if (amendment := drafts.build_refund_discount(order, refund)) is not None:
-            send_seller_event(mailbox, thread_id, order, amendment)
+            send_seller_event(mailbox, order, amendment)
 
 
 def _record(
     mailbox: MessageBox,
-    thread_id: bytes,
     order: OrderState,
     kind: OrderEventKind,
     transaction: ReportedTransaction,
@@ -140,6 +137,6 @@ def _record(
     if transaction.paid_ms is not None:
         body["paid_ms"] = transaction.paid_ms
     if kind is OrderEventKind.REFUND and not keep_price:
-        discount_refund(mailbox, thread_id, order, body)
-    send_seller_event(mailbox, thread_id, order, body)
+        discount_refund(mailbox, order, body)
+    send_seller_event(mailbox, order, body)
     return True
