@@ -16,7 +16,7 @@ from copy import copy
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, tzinfo
 from decimal import Decimal, localcontext
-from functools import cache, lru_cache
+from functools import cache, lru_cache, reduce
 from pathlib import Path
 from string import Formatter
 from typing import TYPE_CHECKING, Any
@@ -307,3 +307,13 @@ def _load_translations(language: str) -> gettext.NullTranslations:
 def format_month(month: int) -> str:
     """Format a YYYYMM number: "2026-12"."""
     return f"{month // 100}-{month % 100:02}"
+
+
+def join_messages(messages: Iterable[Message]) -> Message:
+    """Join one or more messages with commas."""
+    return reduce(lambda first, second: Message("{first}, {second}", first=first, second=second), messages)
+
+
+def join_sentences(sentences: Iterable[Message]) -> Message:
+    """Join one or more messages with spaces."""
+    return reduce(lambda first, second: Message("{first} {second}", first=first, second=second), sentences)

@@ -126,9 +126,3 @@ def check_region(address: PostalAddress) -> None:
             postcode=address.postcode,
             region=matches[0].name,
         ).for_field("region")
-
-
-def join_labels(labels: list[Message]) -> Message:
-    """Return one or more labels as a comma-separated list that is translated when it is displayed."""
-    first, *others = labels
-    return Message("{first}, {others}", first=first, others=join_labels(others)) if others else first

@@ -9,6 +9,7 @@ import msgspec
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.features import Providers
+from coopnode.common.i18n import join_messages
 from coopnode.sales import addresses
 from coopnode.sales.schemas import PostalAddress
 from coopnode.storage import Transaction
@@ -38,7 +39,7 @@ def list_addresses(tx: Transaction, account_id: int) -> dict[int, PostalAddress]
 def check_address(address: PostalAddress) -> PostalAddress:
     """Return a complete address with its postal code normalized. Raises InvalidInputError."""
     if missing := addresses.list_missing_fields(address):
-        labels = addresses.join_labels([addresses.FIELD_LABELS[name] for name in missing])
+        labels = join_messages(addresses.FIELD_LABELS[name] for name in missing)
         raise InvalidInputError("The address is incomplete. Enter: {fields}.", fields=labels)
     address = msgspec.structs.replace(address, postcode=addresses.parse_postcode(address.country, address.postcode))
     addresses.check_region(address)

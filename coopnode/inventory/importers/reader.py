@@ -9,14 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
-from functools import reduce
 from itertools import chain
 from pathlib import Path
 
 from msgspec import Struct
 
 from coopnode.common.features import Providers
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import join_messages
 from coopnode.inventory.importers.archives import ArchiveSource
 from coopnode.inventory.importers.column_mapping import (
     ColumnMapping,
@@ -147,10 +146,7 @@ def _detect_format(source: ImportSource) -> ImportFormat:
         reject_multiple_files(source.path, [table.path for table in source.tables])
     if not isinstance(source, TableSource):
         candidates = [candidate for candidate in FORMATS.values() if isinstance(source, candidate.source_type)]
-        supported = reduce(
-            lambda first, second: Message("{first}, {second}", first=first, second=second),
-            (candidate.description for candidate in candidates or FORMATS.values()),
-        )
+        supported = join_messages(candidate.description for candidate in candidates or FORMATS.values())
         raise UnreadableFileError(
             "{name} is not in a supported format. Supported formats: {supported}.",
             name=source.path.name,

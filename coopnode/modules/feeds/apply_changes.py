@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
-from functools import partial, reduce
+from functools import partial
 from itertools import chain
 from typing import TypeVar
 
@@ -17,7 +17,7 @@ import msgspec
 from msgspec import structs
 
 from coopnode.common.errors import NotFoundError
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, join_sentences
 from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
 from coopnode.core.own_records import load_own_records
@@ -101,7 +101,9 @@ def plan_feed_run(
         doubts = [doubt for doubt in doubts if doubt.id != _LAYOUT_CHANGED]
     open_doubts = [doubt for doubt in doubts + warnings if _get_doubt_id(doubt) not in confirmed]
     reasons = [*open_doubts, *filter(None, [check_impact(impact, accepted)])]
-    hold_reason = (None if is_incremental else _check_bad_rows(report)) or (reduce(_join, reasons) if reasons else None)
+    hold_reason = (None if is_incremental else _check_bad_rows(report)) or (
+        join_sentences(reasons) if reasons else None
+    )
     if dry_run:
         status = FeedRunStatus.DRY_RUN
     elif hold_reason or (is_incremental and _has_reassigned_skus(tx, feed, source)):
@@ -204,10 +206,6 @@ def _get_doubt_id(doubt: Message) -> str:
 
 def _load_confirmed_doubts(tx: Transaction, feed: FeedConfig) -> list[str]:
     return list(json.loads(tx.meta.get(CONFIRMED_DOUBTS_PREFIX + feed.name) or b"[]"))
-
-
-def _join(first: Message, second: Message) -> Message:
-    return Message("{first} {second}", first=first, second=second)
 
 
 def _find_removed(tx: Transaction, draft: ImportDraft, feed: FeedConfig, source: FetchResult) -> RemovedKeys:

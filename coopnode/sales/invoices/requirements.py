@@ -8,7 +8,7 @@ from msgspec.structs import asdict
 
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.i18n import Message
+from coopnode.common.i18n import Message, join_messages, join_sentences
 from coopnode.common.money import currency_exponent
 from coopnode.protocol.orders.totals import TaxCategory
 from coopnode.sales import addresses
@@ -78,12 +78,10 @@ def describe_gaps(gaps: InvoiceGaps) -> list[Message]:
 
 def require_complete(gaps: InvoiceGaps) -> None:
     """Raise InvalidInputError with the code INCOMPLETE_INVOICE, naming all gaps, if there are any."""
-    if not (messages := describe_gaps(gaps)):
-        return
-    details = messages[0]
-    for message in messages[1:]:
-        details = Message("{first} {second}", first=details, second=message)
-    raise InvalidInputError("Nothing was issued. {details}", details=details, code=INCOMPLETE_INVOICE)
+    if messages := describe_gaps(gaps):
+        raise InvalidInputError(
+            "Nothing was issued. {details}", details=join_sentences(messages), code=INCOMPLETE_INVOICE
+        )
 
 
 def _list_missing_seller_fields(seller: DocumentParty, *, needs_tax_id: bool) -> list[str]:
@@ -131,4 +129,4 @@ def _try(check: Callable[..., object], *values: str) -> Iterator[Message]:
 
 def join_fields(names: list[str]) -> Message:
     """Return the labels of fields as one text."""
-    return addresses.join_labels([FIELD_LABELS[name] for name in names])
+    return join_messages(FIELD_LABELS[name] for name in names)

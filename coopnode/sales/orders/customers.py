@@ -19,6 +19,7 @@ from coopnode.catalog.search.seller_ranking_factors import compute_distance_m
 from coopnode.catalog.shipping_terms import normalize_postcode
 from coopnode.common.email_addresses import parse_email
 from coopnode.common.errors import InvalidInputError, truncate_input
+from coopnode.common.i18n import join_messages
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.events import KINDS_WITHOUT_ADDRESS
 from coopnode.protocol.orders.models import OrderState
@@ -193,7 +194,7 @@ def _check_deliverable(customer: CustomerDetails, address: PostalAddress, *, is_
     if missing:
         raise InvalidInputError(
             "The shipping address is incomplete. Enter: {fields}.",
-            fields=addresses.join_labels([addresses.FIELD_LABELS[name] for name in missing]),
+            fields=join_messages(addresses.FIELD_LABELS[name] for name in missing),
         )
     addresses.parse_postcode(address.country, address.postcode)
     if not is_guest or sum(map(str.isdigit, customer.phone)) >= MIN_PHONE_DIGITS:
