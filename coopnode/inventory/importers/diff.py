@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from enum import Enum, auto
+from enum import Enum
 from fractions import Fraction
 from itertools import islice
 from zlib import crc32
@@ -73,20 +73,24 @@ decode_stock = msgspec.msgpack.Decoder(StockRecord).decode
 
 
 class _Finding(Enum):
-    ZERO_PRICE = auto()
-    SIMILAR_SKU = auto()
-    PRICE_JUMP = auto()
-    PRICE_FALL = auto()
-    PRICE_REMOVED = auto()
-    OTHER_CURRENCY = auto()
-    OTHER_TAX_BASIS = auto()
-    OTHER_SIZE = auto()
-    PRICE_PER_GRAM = auto()
-    STALE_TIERS = auto()
-    TIERS_REMOVED = auto()
-    STOCK_JUMP = auto()
-    EXTRA_LOCATION = auto()
-    SOLD_OUT = auto()
+    """An implausible change, with the warning about it."""
+
+    ZERO_PRICE = Message("A product would be free of charge.")
+    SIMILAR_SKU = Message(
+        "A SKU in the file is nearly the same as that of an existing product, which would not be updated."
+    )
+    PRICE_JUMP = Message("A price would triple or fall to a third.")
+    PRICE_FALL = Message("Most prices would fall by a quarter or more. Are these your cost prices?")
+    PRICE_REMOVED = Message("A price would be removed.")
+    OTHER_CURRENCY = Message("A price would change its currency.")
+    OTHER_TAX_BASIS = Message("A price would keep its amount, but change between net and gross.")
+    OTHER_SIZE = Message("The unit or pack size that a price and its stock refer to would change.")
+    PRICE_PER_GRAM = Message("A price would be for a single gram or milliliter. Is the pack size missing?")
+    STALE_TIERS = Message("A quantity discount would cost more than the new price.")
+    TIERS_REMOVED = Message("Quantity discounts would be removed, because the price has a new basis.")
+    STOCK_JUMP = Message("A stock quantity would become unusually large.")
+    EXTRA_LOCATION = Message("A quantity without a location would be added to the stock at your named locations.")
+    SOLD_OUT = Message("Nearly all products would be sold out.")
 
 
 class ImportDiff:
@@ -223,7 +227,7 @@ class ImportDiff:
             yield with_key(
                 Message(
                     "{problem} Products affected: {count:,}, such as {example}.",
-                    problem=_describe_finding(finding),
+                    problem=finding.value,
                     count=counts[finding],
                     example=self._first_findings[finding],
                 ),
@@ -325,29 +329,6 @@ def _format_size(listing: ListingRecord) -> str:
 
 def _is_most(affected: int, total: int) -> bool:
     return affected >= MIN_AFFECTED and 2 * affected >= total
-
-
-def _describe_finding(finding: _Finding) -> Message:
-    return {
-        _Finding.ZERO_PRICE: Message("A product would be free of charge."),
-        _Finding.SIMILAR_SKU: Message(
-            "A SKU in the file is nearly the same as that of an existing product, which would not be updated."
-        ),
-        _Finding.PRICE_JUMP: Message("A price would triple or fall to a third."),
-        _Finding.PRICE_FALL: Message("Most prices would fall by a quarter or more. Are these your cost prices?"),
-        _Finding.PRICE_REMOVED: Message("A price would be removed."),
-        _Finding.OTHER_CURRENCY: Message("A price would change its currency."),
-        _Finding.OTHER_TAX_BASIS: Message("A price would keep its amount, but change between net and gross."),
-        _Finding.OTHER_SIZE: Message("The unit or pack size that a price and its stock refer to would change."),
-        _Finding.PRICE_PER_GRAM: Message("A price would be for a single gram or milliliter. Is the pack size missing?"),
-        _Finding.TIERS_REMOVED: Message("Quantity discounts would be removed, because the price has a new basis."),
-        _Finding.STALE_TIERS: Message("A quantity discount would cost more than the new price."),
-        _Finding.STOCK_JUMP: Message("A stock quantity would become unusually large."),
-        _Finding.EXTRA_LOCATION: Message(
-            "A quantity without a location would be added to the stock at your named locations."
-        ),
-        _Finding.SOLD_OUT: Message("Nearly all products would be sold out."),
-    }[finding]
 
 
 def _describe_example(sku: bytes, before: str, after: str) -> Message:
