@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from functools import partial
-from typing import Annotated, ClassVar, Generic, TypeVar
+from typing import Annotated, Generic, TypeVar, get_args
 
 import msgspec
 from msgspec import Meta
@@ -46,15 +46,12 @@ _ProductId = Annotated[int, Meta(ge=0)]
 
 
 class ForwardedSearch(msgspec.Struct, Generic[T], frozen=True, omit_defaults=True, tag_field="kind"):
-    """A search whose answer has the type `answer_type`."""
-
-    answer_type: ClassVar[object]
+    """A search whose answer has the type `T`."""
 
 
 class ProductSearch(ForwardedSearch[SearchResults], tag="products", frozen=True):
     """One page of products."""
 
-    answer_type = SearchResults
     query: SearchQuery
     merge_equivalent: bool
 
@@ -62,7 +59,6 @@ class ProductSearch(ForwardedSearch[SearchResults], tag="products", frozen=True)
 class OfferSearch(ForwardedSearch[tuple[OfferHit, ...]], tag="offers", frozen=True):
     """The offers that have one product ID."""
 
-    answer_type = tuple[OfferHit, ...]
     query: SearchQuery
     product_id: _ProductId
 
@@ -70,7 +66,6 @@ class OfferSearch(ForwardedSearch[tuple[OfferHit, ...]], tag="offers", frozen=Tr
 class ListingSearch(ForwardedSearch[ListingHits], tag="listings", frozen=True):
     """One page of listings, not grouped by product."""
 
-    answer_type = ListingHits
     text: str
     limit: _Limit
     offset: Annotated[int, Meta(ge=0, le=MAX_OFFSET)]
@@ -79,7 +74,6 @@ class ListingSearch(ForwardedSearch[ListingHits], tag="listings", frozen=True):
 class SuggestionSearch(ForwardedSearch[list[str]], tag="suggestions", frozen=True):
     """Completions of a search text."""
 
-    answer_type = list[str]
     text: str
     limit: _Limit
 
@@ -87,21 +81,17 @@ class SuggestionSearch(ForwardedSearch[list[str]], tag="suggestions", frozen=Tru
 class VariantSearch(ForwardedSearch[list[str]], tag="variants", frozen=True):
     """The SKUs in a family of variants."""
 
-    answer_type = list[str]
     family_id: _ProductId
 
 
 class CodeSearch(ForwardedSearch[list[list[tuple[bytes, str]]]], tag="codes", frozen=True):
     """The (seller, SKU) pairs of the listings for each of several product codes."""
 
-    answer_type = list[list[tuple[bytes, str]]]
     codes: Annotated[tuple[ProductCode, ...], Meta(max_length=MAX_SEARCH_CODES)]
 
 
 class CategoryCount(ForwardedSearch[dict[str, int]], tag="categories", frozen=True):
     """The number of offers by category ID."""
-
-    answer_type = dict[str, int]
 
 
 AnySearch = ProductSearch | OfferSearch | ListingSearch | SuggestionSearch | VariantSearch | CodeSearch | CategoryCount
@@ -135,7 +125,8 @@ def forward_search(search: ForwardedSearch[T], hidden: frozenset[ModerationTarge
 
 def _decode_answer(search: ForwardedSearch[T], data: bytes) -> T:
     """Decode an answer. Raises msgspec.DecodeError, also if it holds values that pages cannot show."""
-    answer: T = msgspec.msgpack.decode(data, type=search.answer_type)
+    (answer_type,) = get_args(type(search).__orig_bases__[0])  # type: ignore[attr-defined]
+    answer: T = msgspec.msgpack.decode(data, type=answer_type)
     if isinstance(answer, SearchResults) and not (
         re.fullmatch("([A-Za-z]{3})?", answer.currency)
         and (answer.currency or not any(facet.name == "price" and facet.counts for facet in answer.facets))

@@ -195,7 +195,7 @@ class SearchService:
         return self._indexer.search(text, limit, offset, self._build_exclusions(tx))
 
     def answer(self, tx: Transaction, search: forwarded_searches.AnySearch) -> object:
-        """Run a search for another node, and return a value of its `answer_type`."""
+        """Run a search for another node, and return its answer."""
         match search:
             case forwarded_searches.ProductSearch():
                 return self.search(tx, search.query, merge_equivalent=search.merge_equivalent)
