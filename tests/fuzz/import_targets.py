@@ -32,7 +32,8 @@ from coopnode.inventory.importers.tables import RawRow, TableHeader, TableSource
 from coopnode.modules.feeds import connectors
 from coopnode.modules.feeds.connector_protocol import FeedRequest, FeedResponse, with_retries
 from coopnode.modules.feeds.http_client import FeedHttpClient
-from coopnode.modules.feeds.models import build_feed_config
+from coopnode.modules.feeds.operations import build_feed_config
+from coopnode.modules.feeds.rpc_schemas import AddFeed
 from coopnode.modules.formats.readers import spreadsheets
 from coopnode.modules.formats.readers.html_tables import open_html_table
 from coopnode.modules.formats.readers.json_reader import open_json
@@ -254,7 +255,7 @@ async def _call_fake_shop(shop: Any, request: FeedRequest) -> FeedResponse:
 
 def _shop_target(kind: str, secret: str, make_fake_shop: Callable[[], Any]) -> FuzzTarget:
     """Return a target that imports from a web shop whose recorded responses are mutated."""
-    feed = build_feed_config("shop", _SHOP_URL, kind=kind)
+    feed = build_feed_config(AddFeed("shop", _SHOP_URL, kind=kind))
 
     def run_import(respond: Callable[[FeedRequest], FeedResponse]) -> str:
         listings = run_conversation(

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
+from pathlib import Path
 from typing import TYPE_CHECKING
+from urllib.parse import urlsplit
 
-from msgspec.structs import asdict
+from msgspec import structs
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.core.context import NodeContext
@@ -13,6 +16,7 @@ from coopnode.core.rpc import mutation, node_operation, query
 from coopnode.inventory.exporters.operations import get_seller_info
 from coopnode.modules.feeds import credentials, models, rpc_schemas, webhooks
 from coopnode.modules.feeds.credentials import FeedSecrets
+from coopnode.modules.feeds.models import FeedConfig, FeedKind, MissingProductPolicy
 from coopnode.modules.feeds.run_log import FeedRunResult, FeedTrigger, parse_log_entry
 from coopnode.modules.feeds.tables import FeedRow, FeedTable
 from coopnode.modules.feeds.views import build_sale_view, get_last_run, require_feed
@@ -26,6 +30,7 @@ if TYPE_CHECKING:
 
 MAX_FEEDS = 50
 """The maximum number of feeds on one node."""
+_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,39}")
 
 
 def add_feed(tx: Transaction, context: NodeContext, request: rpc_schemas.AddFeed) -> rpc_schemas.FeedView:
@@ -33,18 +38,9 @@ def add_feed(tx: Transaction, context: NodeContext, request: rpc_schemas.AddFeed
     name, source, url_query = request.name, request.source, ""
     if source.startswith(("http://", "https://")):
         source, _, url_query = source.partition("?")
-    config = models.build_feed_config(
-        name,
-        source,
-        kind=request.kind,
-        interval_s=request.interval_s,
-        missing_policy=request.missing_policy,
-        format_name=request.format_name,
-        currency=request.currency,
-        database=request.database,
-        allow_private=request.allow_private and not context.is_tenant,
-    )
-    if url_query and config.kind is not models.FeedKind.URL:
+    allow_private = request.allow_private and not context.is_tenant
+    config = build_feed_config(structs.replace(request, source=source, allow_private=allow_private))
+    if url_query and config.kind is not FeedKind.URL:
         raise InvalidInputError("Enter the URL of the shop or file, such as https://shop.example.")
     existing = tx.table(FeedTable).get(name)
     if existing is not None and not request.replace:
@@ -69,7 +65,7 @@ def list_feeds(tx: Transaction, context: NodeContext, request: rpc_schemas.ListF
 def get_feed_log(tx: Transaction, context: NodeContext, request: rpc_schemas.GetFeedLog) -> rpc_schemas.FeedLog:
     """Return a feed with its recent runs and the sales reported back to its source, newest first."""
     return rpc_schemas.FeedLog(
-        **asdict(_build_feed_view(tx, require_feed(tx, request.name))),
+        **structs.asdict(_build_feed_view(tx, require_feed(tx, request.name))),
         runs=[parse_log_entry(entry) for entry in tx.table(FeedTable).list_runs(request.name, request.limit)],
         sales=[build_sale_view(sale) for sale in tx.table(FeedSaleTable).list_recent(request.name, request.limit)],
     )
@@ -82,9 +78,7 @@ def get_feed_webhook(
     config = models.parse_feed_config(require_feed(tx, request.name).settings)
     url = f"{get_seller_info(tx, context).url.rstrip('/')}/webhooks/{webhooks.get_webhook_token(context.keys, config)}"
     # Shopify signs with its own client secret, which is not shown.
-    secret = (
-        webhooks.get_webhook_secret(context.keys, config, "") if config.kind is models.FeedKind.WOOCOMMERCE else None
-    )
+    secret = webhooks.get_webhook_secret(context.keys, config, "") if config.kind is FeedKind.WOOCOMMERCE else None
     return rpc_schemas.FeedWebhook(request.name, url, secret)
 
 
@@ -103,7 +97,83 @@ def remove_feed(tx: Transaction, context: NodeContext, request: rpc_schemas.Remo
     return feed
 
 
-def _has_same_source(row: FeedRow, config: models.FeedConfig) -> bool:
+def build_feed_config(request: rpc_schemas.AddFeed) -> FeedConfig:
+    """Validate user input and return a feed configuration. Raises InvalidInputError."""
+    if not _NAME.fullmatch(request.name):
+        raise InvalidInputError(
+            "'{name}' is not a valid feed name: use up to 40 characters from a-z, 0-9 and '-'.", name=request.name[:60]
+        ).for_field("name")
+    feed_kind = _resolve_kind(request.kind, request.source)
+    if feed_kind in models.LOCAL_KINDS and not request.allow_private:
+        raise InvalidInputError("File feeds must be added on your node's machine with `coopnode feed add`.").for_field(
+            "source"
+        )
+    interval_s = models.DEFAULT_INTERVAL_S[feed_kind] if request.interval_s is None else request.interval_s
+    if not models.MIN_INTERVAL_S[feed_kind] <= interval_s <= models.MAX_INTERVAL_S:
+        raise InvalidInputError(
+            "The interval for this kind of feed must be {minimum} to {maximum} seconds, not {interval_s}.",
+            minimum=models.MIN_INTERVAL_S[feed_kind],
+            maximum=models.MAX_INTERVAL_S,
+            interval_s=interval_s,
+        )
+    if request.missing_policy not in set(MissingProductPolicy):
+        raise InvalidInputError(
+            "The action for missing products must be one of {choices}, not '{value}'.",
+            choices=", ".join(MissingProductPolicy),
+            value=request.missing_policy[:40],
+        )
+    if request.currency and not re.fullmatch("[A-Z]{3}", request.currency):
+        raise InvalidInputError(
+            "'{currency}' is not a currency code such as EUR.", currency=request.currency[:40]
+        ).for_field("currency")
+    return FeedConfig(
+        request.name,
+        feed_kind,
+        _validate_source(feed_kind, request.source),
+        interval_s,
+        MissingProductPolicy(request.missing_policy),
+        request.format_name,
+        request.currency,
+        request.database,
+        request.allow_private,
+    )
+
+
+def _resolve_kind(kind: str, source: str) -> FeedKind:
+    if kind:
+        if kind not in set(FeedKind):
+            raise InvalidInputError(
+                "Unknown feed kind '{kind}'. Choose one of: {choices}.", kind=kind[:40], choices=", ".join(FeedKind)
+            )
+        return FeedKind(kind)
+    if source.startswith(("http://", "https://")):
+        return FeedKind.URL
+    return FeedKind.DIRECTORY if Path(source).is_dir() else FeedKind.FILE
+
+
+def _validate_source(kind: FeedKind, source: str) -> str:
+    if kind in models.LOCAL_KINDS:
+        path = Path(source)
+        if not path.is_absolute():
+            raise InvalidInputError(
+                "Use an absolute path for {path}: the node may run in another directory.", path=source[:200]
+            ).for_field("source")
+        return str(path)
+    try:
+        parts = urlsplit(source)
+        is_valid = parts.scheme in ("http", "https") and bool(parts.hostname) and parts.port != 0
+    except ValueError:
+        is_valid = False
+    if not is_valid or any(char.isspace() for char in source):
+        raise InvalidInputError("Enter the URL of the shop or file, such as https://shop.example.").for_field("source")
+    if parts.username or parts.password:
+        raise InvalidInputError(
+            "Remove the user name and password from the URL. They are entered separately and stored encrypted."
+        ).for_field("source")
+    return source if kind is FeedKind.URL else source.rstrip("/")
+
+
+def _has_same_source(row: FeedRow, config: FeedConfig) -> bool:
     stored = models.parse_feed_config(row.settings)
     return (stored.kind, stored.source) == (config.kind, config.source)
 
@@ -111,7 +181,7 @@ def _has_same_source(row: FeedRow, config: models.FeedConfig) -> bool:
 def _build_feed_view(tx: Transaction, row: FeedRow) -> rpc_schemas.FeedView:
     last_run = get_last_run(tx, row.name)
     return rpc_schemas.FeedView(
-        **asdict(models.parse_feed_config(row.settings)),
+        **structs.asdict(models.parse_feed_config(row.settings)),
         has_credentials=row.secret is not None,
         paused=row.paused,
         needs_confirmation=row.pending_confirmation is not None,

@@ -20,8 +20,8 @@ from coopnode.inventory.importers import pipeline as import_pipeline
 from coopnode.inventory.rpc_schemas import AddListing, ChangeStock, GetInventoryItem, GetLastImport
 from coopnode.modules.feeds import file_source, safety_checks
 from coopnode.modules.feeds.hooks import list_warnings
-from coopnode.modules.feeds.models import build_feed_config
-from coopnode.modules.feeds.rpc_schemas import GetFeedLog, PauseFeed, RemoveFeed
+from coopnode.modules.feeds.operations import build_feed_config
+from coopnode.modules.feeds.rpc_schemas import AddFeed, GetFeedLog, PauseFeed, RemoveFeed
 from coopnode.modules.feeds.run_log import FeedRunStatus
 from coopnode.modules.feeds.tables import FeedTable
 from coopnode.modules.feeds.writeback.tables import FeedSaleTable
@@ -191,7 +191,7 @@ async def test_partial_file_is_read_without_stability_check(member: FeedHarness)
     """Control for the previous test."""
     path = member.write_csv(*make_rows(3))
     member.add_feed(path)
-    member.scheduler._file_polls["till"] = 0, file_source.get_fingerprint(build_feed_config("till", str(path)))
+    member.scheduler._file_polls["till"] = 0, file_source.get_fingerprint(build_feed_config(AddFeed("till", str(path))))
     await member.tick()
     assert len(member.stock()) == 3
 

@@ -8,7 +8,8 @@ from pathlib import Path
 from aiohttp import web
 
 from coopnode.inventory.importers.models import ImportedListing
-from coopnode.modules.feeds.models import build_feed_config
+from coopnode.modules.feeds.operations import build_feed_config
+from coopnode.modules.feeds.rpc_schemas import AddFeed
 from coopnode.modules.feeds.shopify import ShopifyConnector
 from tests.support.import_files import read_listings
 from tests.unit.modules.feeds.fake_shopify import (
@@ -47,7 +48,7 @@ def test_api_matches_csv_export(tmp_path: Path) -> None:
     exported = [item for item in read_listings(file, currency="GBP") if isinstance(item, ImportedListing)]
     shop = FakeShopify(VARIANTS)
     conversation = ShopifyConnector(
-        build_feed_config("shop", "https://shop.example", kind="shopify"), "shpat_1"
+        build_feed_config(AddFeed("shop", "https://shop.example", kind="shopify")), "shpat_1"
     ).fetch_listings("EUR")
     products = [item for item in run_conversation(conversation, shop.respond) if isinstance(item, ImportedListing)]
     assert products[:3] == exported
