@@ -19,7 +19,7 @@ from typing import TextIO
 
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers.encodings import detect_encoding
-from coopnode.inventory.importers.models import BadRow
+from coopnode.inventory.importers.models import BadRow, SourceRow
 from coopnode.inventory.importers.tables import (
     MAX_HEADER_ROW,
     HeaderPredicate,
@@ -27,7 +27,6 @@ from coopnode.inventory.importers.tables import (
     TableSource,
     UnreadableFileError,
     find_header,
-    line_if_different,
 )
 
 DELIMITERS = ",;\t|"
@@ -56,9 +55,7 @@ class CsvTable(TableSource):
                 except StopIteration:
                     return
                 except csv.Error as error:
-                    yield BadRow(
-                        number, _describe_csv_error(error, line, reader.line_num), line_if_different(number, line)
-                    )
+                    yield SourceRow(number, line).to_bad_row(_describe_csv_error(error, line, reader.line_num))
                     continue
                 yield RawRow(number, line, reader.line_num, cells)
 

@@ -55,11 +55,9 @@ class TableRow(SourceRow):
 
 
 @dataclass(slots=True)
-class RawRow:
+class RawRow(SourceRow):
     """An unvalidated row: its number, first and last line, and cells."""
 
-    number: int
-    line: int
     last_line: int
     cells: list[str]
 
@@ -137,7 +135,7 @@ class TableSource(ABC):
                 if len(cells) != len(columns) or "\ufffd" in text or "\0" in text:
                     cells = self._pad_cells(row)
                     if cause := self._validate_cells(cells, row.last_line - row.line):
-                        yield BadRow(row.number, cause, line_if_different(row.number, row.line))
+                        yield row.to_bad_row(cause)
                         continue
                 values = map(str.strip, cells[len(columns) - 1 :: -1])
                 if "'" in text or '="' in text:
@@ -210,11 +208,6 @@ def _build_header(number: int, cells: list[str]) -> TableHeader:
 
 def _count_non_empty(cells: list[str]) -> int:
     return sum(1 for cell in cells if cell.strip())
-
-
-def line_if_different(number: int, line: int) -> int | None:
-    """Return a row's line number in the file if multi-line cells make it differ from the row number."""
-    return None if number == line else line
 
 
 def format_columns(table: TableSource) -> str:
