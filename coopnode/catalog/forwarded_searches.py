@@ -14,15 +14,7 @@ import msgspec
 from msgspec import Meta
 from msgspec.structs import replace
 
-from coopnode.catalog.models import (
-    ListingHits,
-    OfferHit,
-    ProductCode,
-    SearchFacet,
-    SearchLocation,
-    SearchQuery,
-    SearchResults,
-)
+from coopnode.catalog import models
 from coopnode.catalog.search.facets import MAX_FACET_ATTRIBUTES, MAX_FACET_VALUES
 from coopnode.common.schemas import MAX_OFFSET
 from coopnode.p2p import remote_catalogs
@@ -49,21 +41,21 @@ class ForwardedSearch(msgspec.Struct, Generic[T], frozen=True, omit_defaults=Tru
     """A search whose answer has the type `T`."""
 
 
-class ProductSearch(ForwardedSearch[SearchResults], tag="products", frozen=True):
+class ProductSearch(ForwardedSearch[models.SearchResults], tag="products", frozen=True):
     """One page of products."""
 
-    query: SearchQuery
+    query: models.SearchQuery
     merge_equivalent: bool
 
 
-class OfferSearch(ForwardedSearch[tuple[OfferHit, ...]], tag="offers", frozen=True):
+class OfferSearch(ForwardedSearch[tuple[models.OfferHit, ...]], tag="offers", frozen=True):
     """The offers that have one product ID."""
 
-    query: SearchQuery
+    query: models.SearchQuery
     product_id: _ProductId
 
 
-class ListingSearch(ForwardedSearch[ListingHits], tag="listings", frozen=True):
+class ListingSearch(ForwardedSearch[models.ListingHits], tag="listings", frozen=True):
     """One page of listings, not grouped by product."""
 
     text: str
@@ -87,7 +79,7 @@ class VariantSearch(ForwardedSearch[list[str]], tag="variants", frozen=True):
 class CodeSearch(ForwardedSearch[list[list[tuple[bytes, str]]]], tag="codes", frozen=True):
     """The (seller, SKU) pairs of the listings for each of several product codes."""
 
-    codes: Annotated[tuple[ProductCode, ...], Meta(max_length=MAX_SEARCH_CODES)]
+    codes: Annotated[tuple[models.ProductCode, ...], Meta(max_length=MAX_SEARCH_CODES)]
 
 
 class CategoryCount(ForwardedSearch[dict[str, int]], tag="categories", frozen=True):
@@ -127,7 +119,7 @@ def _decode_answer(search: ForwardedSearch[T], data: bytes) -> T:
     """Decode an answer. Raises msgspec.DecodeError, also if it holds values that pages cannot show."""
     (answer_type,) = get_args(type(search).__orig_bases__[0])  # type: ignore[attr-defined]
     answer: T = msgspec.msgpack.decode(data, type=answer_type)
-    if isinstance(answer, SearchResults) and not (
+    if isinstance(answer, models.SearchResults) and not (
         re.fullmatch("([A-Za-z]{3})?", answer.currency)
         and (answer.currency or not any(facet.name == "price" and facet.counts for facet in answer.facets))
         and len(answer.facets) <= len(_FACET_VALUES)
@@ -138,13 +130,13 @@ def _decode_answer(search: ForwardedSearch[T], data: bytes) -> T:
     return answer
 
 
-def _is_valid_facet(facet: SearchFacet) -> bool:
+def _is_valid_facet(facet: models.SearchFacet) -> bool:
     if facet.name not in _FACET_VALUES or len(facet.counts) > _MAX_COUNTS.get(facet.name, MAX_FACET_VALUES):
         return False
     return all(re.fullmatch(_FACET_VALUES[facet.name], entry.value) for entry in facet.counts)
 
 
-def blur_location(query: SearchQuery) -> SearchQuery:
+def blur_location(query: models.SearchQuery) -> models.SearchQuery:
     """Return *query* with its location rounded to `LOCATION_GRID_E7`."""
     if query.near is None:
         return query
@@ -152,4 +144,4 @@ def blur_location(query: SearchQuery) -> SearchQuery:
         (value + LOCATION_GRID_E7 // 2) // LOCATION_GRID_E7 * LOCATION_GRID_E7
         for value in (query.near.lat_e7, query.near.lon_e7)
     )
-    return replace(query, near=SearchLocation(lat_e7, lon_e7, query.near.within_m))
+    return replace(query, near=models.SearchLocation(lat_e7, lon_e7, query.near.within_m))

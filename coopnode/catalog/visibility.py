@@ -18,15 +18,9 @@ from weakref import WeakKeyDictionary
 
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
-from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog import moderation, records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.listings import ListingDetails
-from coopnode.protocol.catalog.moderation import (
-    HidingRecord,
-    ModerationTarget,
-    compute_fingerprints,
-    decode_hiding_record,
-)
 from coopnode.protocol.catalog.records import HIDDEN, LISTING
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError
@@ -41,7 +35,7 @@ _REVISION_KEY = "hidden_revision"
 class CatalogVisibility:
     """What one site shows at one moment. Immutable."""
 
-    def __init__(self, roster: CoopState | None, targets: Iterable[ModerationTarget] = ()) -> None:
+    def __init__(self, roster: CoopState | None, targets: Iterable[moderation.ModerationTarget] = ()) -> None:
         self._roster = roster
         self.targets = frozenset(targets)
         """What is hidden or on hold."""
@@ -66,7 +60,7 @@ class CatalogVisibility:
         return frozenset(member_id.hex() for member_id in member_ids if not self.shows_member(member_id))
 
     @cached_property
-    def hidden_listings(self) -> frozenset[ModerationTarget]:
+    def hidden_listings(self) -> frozenset[moderation.ModerationTarget]:
         """The targets that are single listings."""
         return frozenset(target for target in self.targets if target.sku)
 
@@ -81,7 +75,7 @@ class CatalogVisibility:
         fingerprints = self._fingerprints.get(member_id)
         if not fingerprints or listing is None:
             return True
-        return fingerprints.isdisjoint(compute_fingerprints(listing["title"], listing.get("gtin", "")))
+        return fingerprints.isdisjoint(moderation.compute_fingerprints(listing["title"], listing.get("gtin", "")))
 
     def shows_encoded(self, member_id: bytes, sku: str, value: bytes | None) -> bool:
         """Like `shows_listing`, for an encoded record. It is decoded only if that can change the answer."""
@@ -105,7 +99,7 @@ class CatalogVisibility:
 class _CachedVisibility(NamedTuple):
     revision: tuple[int, bytes | None]
     roster: CoopState
-    holds: tuple[ModerationTarget, ...]
+    holds: tuple[moderation.ModerationTarget, ...]
     visibility: CatalogVisibility
 
 
@@ -141,13 +135,13 @@ def invalidate_visibility(tx: Transaction, context: NodeContext) -> None:
     tx.meta.set(_REVISION_KEY, context.env.random_bytes(8))
 
 
-def list_own_hiding_records(tx: Transaction, context: NodeContext) -> list[HidingRecord]:
+def list_own_hiding_records(tx: Transaction, context: NodeContext) -> list[moderation.HidingRecord]:
     """Return the operator's current and ended decisions, including unpublished ones."""
     return list(parse_hiding_records(own_records.get_own_records(tx, context, HIDDEN).items()))
 
 
-def parse_hiding_records(rows: Iterable[tuple[bytes, bytes]]) -> Iterator[HidingRecord]:
+def parse_hiding_records(rows: Iterable[tuple[bytes, bytes]]) -> Iterator[moderation.HidingRecord]:
     """Decode (key, value) rows of the `hidden` collection. An invalid record counts as absent."""
     for key, value in rows:
         with suppress(ProtocolError):
-            yield decode_hiding_record(key, value)
+            yield moderation.decode_hiding_record(key, value)

@@ -13,14 +13,8 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation
 from coopnode.inventory import operations
+from coopnode.inventory import rpc_schemas as schemas
 from coopnode.inventory.importers import fields
-from coopnode.inventory.rpc_schemas import (
-    GetInventoryItem,
-    InventoryItemDetails,
-    ProductFailure,
-    ProductsUpdated,
-    UpdateProducts,
-)
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.storage import Transaction
 
@@ -28,7 +22,7 @@ MAX_BULK_PRODUCTS = 1_000
 MAX_INCREASE_PERCENT = 1_000
 
 
-def update_products(tx: Transaction, context: NodeContext, request: UpdateProducts) -> ProductsUpdated:
+def update_products(tx: Transaction, context: NodeContext, request: schemas.UpdateProducts) -> schemas.ProductsUpdated:
     """Apply an action to each product and publish the changes together.
 
     Raises:
@@ -39,9 +33,9 @@ def update_products(tx: Transaction, context: NodeContext, request: UpdateProduc
     items, failures = [], []
     for sku in dict.fromkeys(request.skus):
         try:
-            items.append(operations.get_inventory_item(tx, context, GetInventoryItem(sku)))
+            items.append(operations.get_inventory_item(tx, context, schemas.GetInventoryItem(sku)))
         except NodeError as error:
-            failures.append(ProductFailure(sku, "", error.message))
+            failures.append(schemas.ProductFailure(sku, "", error.message))
     try:
         update = _prepare_action(tx, context, request, items)
     except ParseError as error:
@@ -52,16 +46,16 @@ def update_products(tx: Transaction, context: NodeContext, request: UpdateProduc
             update(item)
             updated_skus.append(item.sku)
         except (NodeError, ParseError) as error:
-            failures.append(ProductFailure(item.sku, item.title, Message("{reason:sentence}", reason=error)))
+            failures.append(schemas.ProductFailure(item.sku, item.title, Message("{reason:sentence}", reason=error)))
     if request.action == "delete":
         operations.queue_removal(tx, context, updated_skus)  # together, because it reads all stock records
     own_records.publish_records(tx, context, ())
-    return ProductsUpdated(get_publication_status(tx, context), updated_skus, failures)
+    return schemas.ProductsUpdated(get_publication_status(tx, context), updated_skus, failures)
 
 
 def _prepare_action(
-    tx: Transaction, context: NodeContext, request: UpdateProducts, items: list[InventoryItemDetails]
-) -> Callable[[InventoryItemDetails], None]:
+    tx: Transaction, context: NodeContext, request: schemas.UpdateProducts, items: list[schemas.InventoryItemDetails]
+) -> Callable[[schemas.InventoryItemDetails], None]:
     """Parse the action's value, and return the function that changes one product. Raises ParseError."""
     value = request.value.strip()
     match request.action:
@@ -137,4 +131,4 @@ def _set_category(listing: ListingRecord, category: list[str]) -> ListingRecord:
     return others | {"category": category} if category else others
 
 
-OPERATIONS = (mutation(UpdateProducts, update_products),)
+OPERATIONS = (mutation(schemas.UpdateProducts, update_products),)

@@ -19,29 +19,8 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.inventory import product_states
+from coopnode.inventory import rpc_schemas as schemas
 from coopnode.inventory.price_schedules import REGULAR_PRICE, get_amount, get_price, replace_price
-from coopnode.inventory.rpc_schemas import (
-    AddListing,
-    ChangeStock,
-    DuplicateProduct,
-    GetInventoryItem,
-    GetProductVariants,
-    InventoryItem,
-    InventoryItemDetails,
-    InventoryPage,
-    ListingChanged,
-    ListInventory,
-    ProductVariants,
-    RemoveListing,
-    SalePrice,
-    SaveProduct,
-    SetSalePrice,
-    SetStock,
-    StockBatchChanged,
-    StockChange,
-    StockChanged,
-    VariantInput,
-)
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -53,7 +32,7 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.inventory import CATEGORY_SEPARATOR, SORT_ORDERS, STOCK_CONDITIONS, InventoryFilter
 
 
-def add_listing(tx: Transaction, context: NodeContext, request: AddListing) -> ListingChanged:
+def add_listing(tx: Transaction, context: NodeContext, request: schemas.AddListing) -> schemas.ListingChanged:
     """Create or replace a listing."""
     key = _parse_listing_key(request.sku)
     saved = None if request.can_drop_fields else _find_listing(tx, context, key)
@@ -68,18 +47,18 @@ def add_listing(tx: Transaction, context: NodeContext, request: AddListing) -> L
         stock = {"updated_at_ms": context.env.now_ms(), "quantity_milli": request.quantity_milli}
         rows.append((STOCK, records.make_stock_key(request.sku), stock))
     own_records.publish_records(tx, context, rows)
-    return ListingChanged(get_publication_status(tx, context), request.sku)
+    return schemas.ListingChanged(get_publication_status(tx, context), request.sku)
 
 
-def remove_listing(tx: Transaction, context: NodeContext, request: RemoveListing) -> ListingChanged:
+def remove_listing(tx: Transaction, context: NodeContext, request: schemas.RemoveListing) -> schemas.ListingChanged:
     """Remove a listing and its stock from the catalog."""
     require_listing(tx, context, request.sku)
     queue_removal(tx, context, [request.sku])
     context.publish(tx)
-    return ListingChanged(get_publication_status(tx, context), request.sku)
+    return schemas.ListingChanged(get_publication_status(tx, context), request.sku)
 
 
-def save_product(tx: Transaction, context: NodeContext, request: SaveProduct) -> ListingChanged:
+def save_product(tx: Transaction, context: NodeContext, request: schemas.SaveProduct) -> schemas.ListingChanged:
     """Save and remove the listings of a product in one transaction."""
     queue_removal(tx, context, request.removed_skus)
     for index, variant in enumerate(request.variants):
@@ -103,7 +82,7 @@ def save_product(tx: Transaction, context: NodeContext, request: SaveProduct) ->
         if variant.quantity_milli is not None:
             queue_quantity(tx, context, variant.sku, variant.quantity_milli)
     own_records.publish_records(tx, context, ())
-    return ListingChanged(get_publication_status(tx, context), request.variants[0].sku)
+    return schemas.ListingChanged(get_publication_status(tx, context), request.variants[0].sku)
 
 
 def _end_repriced_sale(tx: Transaction, context: NodeContext, key: bytes, listing: Json) -> Json:
@@ -116,30 +95,36 @@ def _end_repriced_sale(tx: Transaction, context: NodeContext, key: bytes, listin
     return replace_price(listing, get_price(listing))
 
 
-def set_sale_price(tx: Transaction, context: NodeContext, request: SetSalePrice) -> InventoryItem:
+def set_sale_price(tx: Transaction, context: NodeContext, request: schemas.SetSalePrice) -> schemas.InventoryItem:
     """Start, change or end a product's sale."""
     key, _value = require_listing(tx, context, request.sku)
     if not request.price and (request.first_day or request.last_day):
         raise InvalidInputError("Give the sale price with its dates. To end the sale, give neither.")
     if state := product_states.load_product(tx, context, key):
         product_states.queue_sale(
-            tx, context, key, state, SalePrice(request.price, request.first_day, request.last_day)
+            tx, context, key, state, schemas.SalePrice(request.price, request.first_day, request.last_day)
         )
     own_records.publish_records(tx, context, ())
     return _build_item(tx, context, key, records.decode_listing(*require_listing(tx, context, request.sku)))
 
 
-def duplicate_product(tx: Transaction, context: NodeContext, request: DuplicateProduct) -> InventoryItem:
+def duplicate_product(
+    tx: Transaction, context: NodeContext, request: schemas.DuplicateProduct
+) -> schemas.InventoryItem:
     """Copy a listing, without what identifies the original."""
     original = _load_for_editing(tx, context, request.sku)
     listing = {name: value for name, value in original.listing.items() if name not in ("gtin", "mpn", "variant_of")}
     listing["title"] = request.title or original.title
-    save_product(tx, context, SaveProduct([VariantInput(request.new_sku, listing, 0, True, original.is_published)]))
+    save_product(
+        tx,
+        context,
+        schemas.SaveProduct([schemas.VariantInput(request.new_sku, listing, 0, True, original.is_published)]),
+    )
     return _build_item(tx, context, request.new_sku.encode(), cast(ListingRecord, listing))
 
 
-def _load_for_editing(tx: Transaction, context: NodeContext, sku: str) -> InventoryItemDetails:
-    item = get_inventory_item(tx, context, GetInventoryItem(sku))
+def _load_for_editing(tx: Transaction, context: NodeContext, sku: str) -> schemas.InventoryItemDetails:
+    item = get_inventory_item(tx, context, schemas.GetInventoryItem(sku))
     key = sku.encode()
     state = product_states.load_product(tx, context, key) if tx.imports.get_schedules([key]) else None
     if state is None or (sale := product_states.describe_sale(context, state.periods)) is None:
@@ -148,21 +133,25 @@ def _load_for_editing(tx: Transaction, context: NodeContext, sku: str) -> Invent
     return replace(item, listing=dict(regular), price=get_listing_price(regular), sale=sale)
 
 
-def get_inventory_item(tx: Transaction, context: NodeContext, request: GetInventoryItem) -> InventoryItemDetails:
+def get_inventory_item(
+    tx: Transaction, context: NodeContext, request: schemas.GetInventoryItem
+) -> schemas.InventoryItemDetails:
     """Return one of the member's listings with its stock, including unpublished changes."""
     key, value = require_listing(tx, context, request.sku)
     listing = records.decode_listing(key, value)
-    return InventoryItemDetails(**asdict(_build_item(tx, context, key, listing)), listing=dict(listing))
+    return schemas.InventoryItemDetails(**asdict(_build_item(tx, context, key, listing)), listing=dict(listing))
 
 
-def get_product_variants(tx: Transaction, context: NodeContext, request: GetProductVariants) -> ProductVariants:
+def get_product_variants(
+    tx: Transaction, context: NodeContext, request: schemas.GetProductVariants
+) -> schemas.ProductVariants:
     """Return the variants of the product that a listing belongs to, by title."""
     item = _load_for_editing(tx, context, request.sku)
     skus = tx.inventory.list_variants(item.listing.get("variant_of", ""))
-    return ProductVariants([_load_for_editing(tx, context, sku) for sku in skus] or [item])
+    return schemas.ProductVariants([_load_for_editing(tx, context, sku) for sku in skus] or [item])
 
 
-def list_inventory(tx: Transaction, context: NodeContext, request: ListInventory) -> InventoryPage:
+def list_inventory(tx: Transaction, context: NodeContext, request: schemas.ListInventory) -> schemas.InventoryPage:
     """Return one page of the member's listings, including unpublished ones."""
     if request.sort not in SORT_ORDERS:
         raise InvalidInputError("Unknown sort order. Choose one of: {choices}.", choices=", ".join(SORT_ORDERS))
@@ -178,7 +167,7 @@ def list_inventory(tx: Transaction, context: NodeContext, request: ListInventory
         for key in map(str.encode, skus)
         if (value := _find_listing(tx, context, key)) is not None
     ]
-    return InventoryPage(get_publication_status(tx, context), total, request.offset, items)
+    return schemas.InventoryPage(get_publication_status(tx, context), total, request.offset, items)
 
 
 # Helpers shared with the bulk actions. The caller publishes what they queue.
@@ -246,13 +235,13 @@ def _parse_listing_key(sku: str) -> bytes:
         ) from error
 
 
-def _build_item(tx: Transaction, context: NodeContext, key: bytes, listing: ListingRecord) -> InventoryItem:
+def _build_item(tx: Transaction, context: NodeContext, key: bytes, listing: ListingRecord) -> schemas.InventoryItem:
     sku = key.decode()
     stock_key = records.make_stock_key(sku)
     stock_value = own_records.get_own_record(tx, context, STOCK, stock_key)
     stock = {} if stock_value is None else records.decode_record(STOCK, stock_key, stock_value)
     quantity = stock.get("quantity_milli")
-    return InventoryItem(
+    return schemas.InventoryItem(
         sku=sku,
         title=listing["title"],
         price=get_listing_price(listing),
@@ -265,21 +254,21 @@ def _build_item(tx: Transaction, context: NodeContext, key: bytes, listing: List
     )
 
 
-def set_stock(tx: Transaction, context: NodeContext, request: SetStock) -> StockChanged:
+def set_stock(tx: Transaction, context: NodeContext, request: schemas.SetStock) -> schemas.StockChanged:
     """Set a product's stock quantity or availability."""
-    change = StockChange(request.sku, request.quantity_milli, request.available)
+    change = schemas.StockChange(request.sku, request.quantity_milli, request.available)
     try:
-        result = change_stock(tx, context, ChangeStock([change]))
+        result = change_stock(tx, context, schemas.ChangeStock([change]))
     except NotFoundError as error:
         raise NotFoundError(
             "Product '{sku}' is not in your inventory. Run `coopnode stock list` to see your products, or add "
             "it with `coopnode stock import` or `coopnode stock add`.",
             sku=request.sku,
         ) from error
-    return StockChanged(result.publication, request.sku, request.quantity_milli, request.available)
+    return schemas.StockChanged(result.publication, request.sku, request.quantity_milli, request.available)
 
 
-def change_stock(tx: Transaction, context: NodeContext, request: ChangeStock) -> StockBatchChanged:
+def change_stock(tx: Transaction, context: NodeContext, request: schemas.ChangeStock) -> schemas.StockBatchChanged:
     """Apply the changes in order and publish them as one catalog version."""
     levels: dict[str, Json] = {}
     for change in request.changes:
@@ -292,11 +281,11 @@ def change_stock(tx: Transaction, context: NodeContext, request: ChangeStock) ->
     updated = {"updated_at_ms": context.env.now_ms()}
     rows = [(STOCK, records.make_stock_key(sku), level | updated) for sku, level in levels.items()]
     own_records.publish_records(tx, context, rows)
-    results = [StockChange(sku, **level) for sku, level in levels.items()]
-    return StockBatchChanged(get_publication_status(tx, context), results)
+    results = [schemas.StockChange(sku, **level) for sku, level in levels.items()]
+    return schemas.StockBatchChanged(get_publication_status(tx, context), results)
 
 
-def _apply_change(level: Json, change: StockChange, *, stop_at_zero: bool) -> Json:
+def _apply_change(level: Json, change: schemas.StockChange, *, stop_at_zero: bool) -> Json:
     if sum(value is not None for value in (change.quantity_milli, change.available, change.delta_milli)) != 1:
         raise InvalidInputError("Give exactly one of quantity, availability and change for '{sku}'.", sku=change.sku)
     if change.available is not None:
@@ -317,14 +306,14 @@ def _apply_change(level: Json, change: StockChange, *, stop_at_zero: bool) -> Js
 
 
 OPERATIONS = (
-    mutation(SetStock, set_stock),
-    mutation(ChangeStock, change_stock),
-    mutation(AddListing, add_listing),
-    mutation(RemoveListing, remove_listing),
-    query(GetInventoryItem, get_inventory_item),
-    mutation(SetSalePrice, set_sale_price),
-    mutation(DuplicateProduct, duplicate_product),
-    mutation(SaveProduct, save_product),
-    query(GetProductVariants, get_product_variants),
-    query(ListInventory, list_inventory),
+    mutation(schemas.SetStock, set_stock),
+    mutation(schemas.ChangeStock, change_stock),
+    mutation(schemas.AddListing, add_listing),
+    mutation(schemas.RemoveListing, remove_listing),
+    query(schemas.GetInventoryItem, get_inventory_item),
+    mutation(schemas.SetSalePrice, set_sale_price),
+    mutation(schemas.DuplicateProduct, duplicate_product),
+    mutation(schemas.SaveProduct, save_product),
+    query(schemas.GetProductVariants, get_product_variants),
+    query(schemas.ListInventory, list_inventory),
 )

@@ -6,15 +6,9 @@ from difflib import get_close_matches
 from hashlib import sha256
 
 from coopnode.catalog.categories import classifier
+from coopnode.catalog.categories import rpc_schemas as schemas
 from coopnode.catalog.categories.classifier import CategoryMappings
 from coopnode.catalog.categories.mappings import MAX_MAPPINGS, decode_mappings
-from coopnode.catalog.categories.rpc_schemas import (
-    CategoryOverview,
-    CoopCategory,
-    ListCategories,
-    MapCategories,
-    OwnCategory,
-)
 from coopnode.catalog.categories.tree import CategoryPath, CategoryTree, parse_category_id
 from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.queries import get_category_tree
@@ -31,17 +25,17 @@ from coopnode.storage.tables.inventory import CATEGORY_SEPARATOR
 MAX_OWN_CATEGORIES = 20_000
 
 
-def list_categories(tx: Transaction, context: NodeContext, request: ListCategories) -> CategoryOverview:
+def list_categories(tx: Transaction, context: NodeContext, request: schemas.ListCategories) -> schemas.CategoryOverview:
     """Return the co-op's tree and this member's own categories, including unpublished changes."""
     tree, mappings = get_category_tree(context), _load_own_mappings(tx, context)
 
-    def describe(path: CategoryPath) -> CoopCategory | None:
+    def describe(path: CategoryPath) -> schemas.CoopCategory | None:
         ancestors = tree.list_ancestors(path)
         labels = [category.get_label(request.language) for category in ancestors]
-        return CoopCategory(ancestors[-1].id, labels) if ancestors else None
+        return schemas.CoopCategory(ancestors[-1].id, labels) if ancestors else None
 
     own = [
-        OwnCategory(
+        schemas.OwnCategory(
             CATEGORY_SEPARATOR.join(path),
             "/".join(mappings.get(path, ())),
             describe(classifier.classify_category(path, mappings)),
@@ -49,10 +43,10 @@ def list_categories(tx: Transaction, context: NodeContext, request: ListCategori
         for path in sorted(_list_own_paths(tx) | mappings.keys())
     ]
     categories = list(filter(None, (describe(category.path) for category in tree)))
-    return CategoryOverview(get_publication_status(tx, context), categories, own)
+    return schemas.CategoryOverview(get_publication_status(tx, context), categories, own)
 
 
-def map_categories(tx: Transaction, context: NodeContext, request: MapCategories) -> PublishResult:
+def map_categories(tx: Transaction, context: NodeContext, request: schemas.MapCategories) -> PublishResult:
     """Publish the choices that differ from the current ones. Nothing is saved if one of them is invalid."""
     tree, mappings = get_category_tree(context), dict(_load_own_mappings(tx, context))
     known = {CATEGORY_SEPARATOR.join(path): path for path in _list_own_paths(tx) | mappings.keys()}
@@ -96,4 +90,4 @@ def _list_own_paths(tx: Transaction) -> set[tuple[str, ...]]:
     return {tuple(path[:depth]) for path in paths for depth in range(1, len(path) + 1)}
 
 
-OPERATIONS = (query(ListCategories, list_categories), mutation(MapCategories, map_categories))
+OPERATIONS = (query(schemas.ListCategories, list_categories), mutation(schemas.MapCategories, map_categories))

@@ -11,18 +11,7 @@ from typing import Any
 import tantivy
 from tantivy import Query
 
-from coopnode.catalog.search import engine
-from coopnode.catalog.search.documents import (
-    ATTRIBUTES,
-    BRAND,
-    CATEGORY,
-    LISTING_HASH,
-    PRICE,
-    PRICE_BAND,
-    PRICE_BOUNDS,
-    SELLER,
-    hash_label,
-)
+from coopnode.catalog.search import documents, engine
 from coopnode.common.inline_work import check_deadline
 
 MAX_FACET_VALUES = 20
@@ -33,11 +22,11 @@ MAX_COUNTED = 1_000
 _AGGREGATIONS = {
     name: {"terms": {"field": column, "size": size}}
     for name, column, size in (
-        (SELLER, SELLER, 20_000),
-        (CATEGORY, CATEGORY, 2_000),
-        (BRAND, BRAND, 5 * MAX_FACET_VALUES),
-        (ATTRIBUTES, ATTRIBUTES, 10 * MAX_FACET_VALUES),
-        (PRICE, PRICE_BAND, len(PRICE_BOUNDS) + 1),
+        (documents.SELLER, documents.SELLER, 20_000),
+        (documents.CATEGORY, documents.CATEGORY, 2_000),
+        (documents.BRAND, documents.BRAND, 5 * MAX_FACET_VALUES),
+        (documents.ATTRIBUTES, documents.ATTRIBUTES, 10 * MAX_FACET_VALUES),
+        (documents.PRICE, documents.PRICE_BAND, len(documents.PRICE_BOUNDS) + 1),
     )
 }
 _MAX_LABELS = 20_000
@@ -54,7 +43,7 @@ def get_labels(
     except KeyError:
         check_deadline()
     result = searcher.aggregate(build_query(), {name: {"terms": {"field": name, "size": MAX_COUNTED}}})
-    labels = {hash_label(bucket["key"]): bucket["key"] for bucket in result[name]["buckets"]}
+    labels = {documents.hash_label(bucket["key"]): bucket["key"] for bucket in result[name]["buckets"]}
     if len(_labels) > _MAX_LABELS:
         _labels.clear()
     _labels.update(labels)
@@ -79,7 +68,9 @@ def list_common_terms(searcher: tantivy.Searcher, field: str, prefix: str, query
     terms = list_terms(query)
     if len(terms) < limit:
         return terms
-    counts = count_values(searcher, engine.combine([query, engine.match_terms(field, terms)]), [SELLER])[SELLER]
+    counts = count_values(searcher, engine.combine([query, engine.match_terms(field, terms)]), [documents.SELLER])[
+        documents.SELLER
+    ]
     others = list_terms(engine.exclude_sellers(query, [seller for seller, _ in Counter(counts).most_common(1)]))
     return list(dict.fromkeys(filter(None, chain.from_iterable(zip_longest(terms, others)))))
 
@@ -89,7 +80,7 @@ def choose_by_sellers(searcher: tantivy.Searcher, options: Sequence[Query], own_
 
     Each seller has one vote, split in proportion to its matches, so that more listings gain nothing.
     """
-    counts = [Counter(count_values(searcher, option, [SELLER])[SELLER]) for option in options]
+    counts = [Counter(count_values(searcher, option, [documents.SELLER])[documents.SELLER]) for option in options]
     totals = sum(counts, Counter())
     votes = [
         (sum(option[seller] / totals[seller] for seller in sorted(option)), option[own_seller]) for option in counts
@@ -100,7 +91,7 @@ def choose_by_sellers(searcher: tantivy.Searcher, options: Sequence[Query], own_
 def list_listings(searcher: tantivy.Searcher, query: Query, names: Collection[str]) -> dict[str, dict[Any, list[int]]]:
     """Like `count_values`, with the listing hashes instead of their number. For up to MAX_COUNTED matches."""
     check_deadline()
-    nested = {"aggs": {"hashes": {"terms": {"field": LISTING_HASH, "size": MAX_COUNTED}}}}
+    nested = {"aggs": {"hashes": {"terms": {"field": documents.LISTING_HASH, "size": MAX_COUNTED}}}}
     results = searcher.aggregate(query, {name: _AGGREGATIONS[name] | nested for name in names})
     get_key = itemgetter("key")
     return {

@@ -18,16 +18,9 @@ from pathlib import Path
 from typing import TextIO
 
 from coopnode.common.i18n import Message
+from coopnode.inventory.importers import tables
 from coopnode.inventory.importers.encodings import detect_encoding
 from coopnode.inventory.importers.models import BadRow, SourceRow
-from coopnode.inventory.importers.tables import (
-    MAX_HEADER_ROW,
-    HeaderPredicate,
-    RawRow,
-    TableSource,
-    UnreadableFileError,
-    find_header,
-)
 
 DELIMITERS = ",;\t|"
 _CONTROL_BYTES = bytes(byte for byte in range(32) if byte not in b"\t\r\n\f")
@@ -38,13 +31,13 @@ MAX_LINE_CHARS = 1 << 20
 
 
 @dataclass(frozen=True)
-class CsvTable(TableSource):
+class CsvTable(tables.TableSource):
     """A CSV file with known encoding, delimiter and header."""
 
     encoding: str
     delimiter: str
 
-    def iter_raw_rows(self) -> Iterator[RawRow | BadRow]:
+    def iter_raw_rows(self) -> Iterator[tables.RawRow | BadRow]:
         with self.path.open(encoding=self.encoding, errors="replace", newline="") as file:
             reader = csv.reader(iter_lines(file, self.path), delimiter=self.delimiter)
             number = 0
@@ -57,25 +50,25 @@ class CsvTable(TableSource):
                 except csv.Error as error:
                     yield SourceRow(number, line).to_bad_row(_describe_csv_error(error, line, reader.line_num))
                     continue
-                yield RawRow(number, line, reader.line_num, cells)
+                yield tables.RawRow(number, line, reader.line_num, cells)
 
 
 def iter_lines(file: TextIO, path: Path) -> Iterator[str]:
     """Yield the lines of a text file. Raises UnreadableFileError at one of `MAX_LINE_CHARS`."""
     while line := file.readline(MAX_LINE_CHARS):
         if len(line) == MAX_LINE_CHARS:
-            raise UnreadableFileError(
+            raise tables.UnreadableFileError(
                 "{name} contains a product entry that is too large. Export it again.", name=path.name
             )
         yield line
 
 
-def open_csv(path: Path, head: bytes, is_known_header: HeaderPredicate) -> CsvTable:
+def open_csv(path: Path, head: bytes, is_known_header: tables.HeaderPredicate) -> CsvTable:
     """Detect the encoding, delimiter and header of a CSV file. Raises UnreadableFileError."""
     encoding = detect_encoding(path, head)
     control_count = len(head) - len(head.translate(None, _CONTROL_BYTES))
     if not encoding.startswith("utf-16") and control_count > max(8, len(head) // 20):
-        raise UnreadableFileError(
+        raise tables.UnreadableFileError(
             "{name} is not a text file: open it in the original program and export it as CSV.", name=path.name
         )
     with path.open(encoding=encoding, errors="replace", newline="") as file:
@@ -88,7 +81,7 @@ def open_csv(path: Path, head: bytes, is_known_header: HeaderPredicate) -> CsvTa
     fallback: CsvTable | None = None
     for delimiter in delimiters:
         rows = _sample_rows(sample, delimiter)
-        header = find_header(
+        header = tables.find_header(
             [row for row in rows if not (has_sep_line and delimiter.join(row[1]).casefold() == first_line)],
             is_known_header,
         )
@@ -100,7 +93,7 @@ def open_csv(path: Path, head: bytes, is_known_header: HeaderPredicate) -> CsvTa
         if fallback is None:
             break
     if fallback is None:
-        raise UnreadableFileError(
+        raise tables.UnreadableFileError(
             "{name} is empty. Export it again with a header row and your products.", name=path.name
         )
     return fallback
@@ -122,7 +115,7 @@ def _sample_rows(sample: str, delimiter: str) -> Iterator[tuple[int, list[str]]]
     """Yield (row number, cells) for the first rows, stopping at invalid CSV."""
     reader = csv.reader(io.StringIO(sample, newline=""), delimiter=delimiter)
     with suppress(csv.Error):
-        yield from islice(enumerate(reader, 1), MAX_HEADER_ROW)
+        yield from islice(enumerate(reader, 1), tables.MAX_HEADER_ROW)
 
 
 def _score_delimiter(sample: str, delimiter: str) -> tuple[int, int]:

@@ -20,20 +20,7 @@ from zlib import crc32
 from coopnode.common import money, units
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.i18n import Message
-from coopnode.inventory.importers import pipeline, reader
-from coopnode.inventory.importers.column_mapping import (
-    SIZE_PRICE_FIELD,
-    get_native_mapping,
-    load_adviser,
-    propose_mapping,
-)
-from coopnode.inventory.importers.models import (
-    PRICE_FIELDS,
-    ImportedListing,
-    RowResult,
-    describe_row_position,
-    with_key,
-)
+from coopnode.inventory.importers import column_mapping, models, pipeline, reader
 from coopnode.inventory.importers.patches import encode_rows
 from coopnode.inventory.importers.tables import RawRow, TableSource
 from coopnode.inventory.importers.unread_columns import ask_about_columns
@@ -73,11 +60,11 @@ class FileReading:
             currency=options.currency,
             country=country,
             lookup_mapping=pipeline.load_column_mappings(data_dir, file),
-            propose=partial(propose_mapping, ignored=self._ignored),
+            propose=partial(column_mapping.propose_mapping, ignored=self._ignored),
         )
         self._data_dir, self._report, self._context = data_dir, report, self._file.context
         self._table = self._file.source if isinstance(self._file.source, TableSource) else None
-        self._samples: list[ImportedListing] = []
+        self._samples: list[models.ImportedListing] = []
         self._answers: dict[str, bool] = {}
         """Digest of a part of a layout -> whether it was confirmed before."""
         with suppress(OSError, ValueError):  # missing or corrupt: the seller is asked again
@@ -95,19 +82,19 @@ class FileReading:
         rows = self._watch(datetime.fromtimestamp(now_ms / 1_000, UTC).date(), options.allow_free or is_own_export)
         self.records = pipeline.iter_valid_records(rows, report, now_ms, self._context)
 
-    def _watch(self, today: date, allow_free: bool) -> Iterator[RowResult]:
+    def _watch(self, today: date, allow_free: bool) -> Iterator[models.RowResult]:
         """Pass on the rows, keep samples, and report prices that are zero, nearly zero or have ended."""
         position = zero_count = checksum = discount_checksum = 0
         for row in self._file.rows:
-            if isinstance(row, ImportedListing):
+            if isinstance(row, models.ImportedListing):
                 if (position := position + 1) in _SAMPLE_POSITIONS:
                     self._samples.append(row)
                 if (price := row.listing.get("price_minor")) == 0 and not allow_free:
-                    for name in PRICE_FIELDS:
+                    for name in models.PRICE_FIELDS:
                         row.listing.pop(name, None)  # type: ignore[misc]
-                    row.complete_fields |= PRICE_FIELDS - {"tax_included"}
+                    row.complete_fields |= models.PRICE_FIELDS - {"tax_included"}
                     zero_count, checksum = zero_count + 1, checksum + crc32(row.sku.encode(errors="replace"))
-                    self._context.doubts["zero"] = with_key(
+                    self._context.doubts["zero"] = models.with_key(
                         Message(
                             "Products with a price of 0 would be listed without a price: {count:,}, such as '{sku}'.",
                             count=zero_count,
@@ -122,7 +109,7 @@ class FileReading:
                             "A sale or quantity price is 90 % or more below the regular price, as for '{sku}'.",
                             sku=row.sku[:64],
                         )
-                        self._context.doubts["discount"] = with_key(doubt, discount_checksum)
+                        self._context.doubts["discount"] = models.with_key(doubt, discount_checksum)
                 elif price is None and row.dated_prices:
                     last_day = max((dated.valid_until or date.max).toordinal() for dated in row.dated_prices)
                     if last_day < today.toordinal():
@@ -144,11 +131,11 @@ class FileReading:
             self._table.report_surroundings(context)
             questions += self._ask_about_layout(self._table, [column.name for column in unread if self._is_plain])
             if questions and self._is_plain:
-                mapping = self._file.mapping or get_native_mapping(self._table)
-                for doubt in load_adviser().find_doubts(self._table, mapping, context):
-                    questions.append(with_key(Message("Check this: {doubt}", doubt=doubt), self.layout_id))
+                mapping = self._file.mapping or column_mapping.get_native_mapping(self._table)
+                for doubt in column_mapping.load_adviser().find_doubts(self._table, mapping, context):
+                    questions.append(models.with_key(Message("Check this: {doubt}", doubt=doubt), self.layout_id))
         for remark, row, count in context.remarks.values():
-            first = describe_row_position(row, None)
+            first = models.describe_row_position(row, None)
             counted = Message(
                 "{reason:sentence} Rows: {count:,}, starting at {first}.", reason=remark, count=count, first=first
             )
@@ -161,22 +148,22 @@ class FileReading:
         is_changed = any(key.startswith(self._header_id) and key != self.layout_id for key in self._answers)
         if is_changed:
             self._answers[self.layout_id] = False
-            yield with_key(
+            yield models.with_key(
                 Message("The last file with these columns had another mapping, currency or tax basis."), self.layout_id
             )
         if (mapping := self._file.mapping) and (self._is_new("mapping") or is_changed or not has_header):
             pairs = (f"{name} → {mapping[name.casefold()]}" for name in table.header if mapping.get(name.casefold()))
-            yield with_key(
+            yield models.with_key(
                 Message("This layout is new. Its columns are read as: {columns}.", columns=_join(pairs)), self.layout_id
             )
-            if "title" in mapping.values() and {"price", SIZE_PRICE_FIELD}.isdisjoint(mapping.values()):
-                yield with_key(Message("No column is read as the price."), self.layout_id)
+            if "title" in mapping.values() and {"price", column_mapping.SIZE_PRICE_FIELD}.isdisjoint(mapping.values()):
+                yield models.with_key(Message("No column is read as the price."), self.layout_id)
         parts = _identify_columns(table, [name for name in unread if _hash(self.layout_id, name) not in self._answers])
         unconfirmed = [name for name, part in parts.items() if _hash(self.layout_id, part) not in self._answers]
         examples = _find_examples(table, unconfirmed)
         if names := sorted(filter(self._is_new, (parts[name] for name in examples))):
             columns = _join(f"{name} ({example[:30]})" for name, example in examples.items())
-            yield with_key(
+            yield models.with_key(
                 Message("These columns have values, but are not read: {columns}.", columns=columns), _hash(names)
             )
         if (applied := self._context.applied_notes) and self._is_new(wording := _DATE_OR_TIME.sub("", _join(applied))):
@@ -187,11 +174,11 @@ class FileReading:
                 currency=self._context.currency,
                 basis=_TAX_BASES[self._context.tax_included],
             )
-            yield with_key(question, _hash(wording))
+            yield models.with_key(question, _hash(wording))
         notes = {_DATE_OR_TIME.sub("", note): note for note in self._context.notes}
         if new := [note for note in notes if notes[note] not in applied and self._is_new(f"note {note}")]:
             text = _join(f"“{notes[note]}”" for note in new)
-            yield with_key(
+            yield models.with_key(
                 Message(
                     "These notes and headings are not applied to the products: {notes}. To set a currency or net "
                     "prices, name the price column like 'Price net CHF'.",
@@ -201,7 +188,7 @@ class FileReading:
             )
         for omission in self._context.omissions:
             if self._is_new(str(omission)):
-                yield with_key(omission, _hash(str(omission)))
+                yield models.with_key(omission, _hash(str(omission)))
             else:
                 self._context.report_remark(omission)
 
@@ -223,10 +210,10 @@ class FileReading:
                 row.sku,
                 row.listing.get("title", ""),
                 list(_describe_offer(row)),
-                describe_row_position(row.row, row.line),
+                models.describe_row_position(row.row, row.line),
             )
             for row, _ in encode_rows(self._samples, 0)
-            if isinstance(row, ImportedListing)
+            if isinstance(row, models.ImportedListing)
         }
         for source in self._table.iter_raw_rows() if self._table and samples else ():
             if self._table and isinstance(source, RawRow) and source.number in samples:
@@ -237,7 +224,7 @@ class FileReading:
         return list(samples.values())
 
 
-def _has_extreme_discount(row: ImportedListing, today: date) -> bool:
+def _has_extreme_discount(row: models.ImportedListing, today: date) -> bool:
     listing, regular = row.listing, row.replaced_price or row.listing
     base = listing.get("base_quantity", 1)
     prices = [(listing["price_minor"], base), *((minor, base) for _, minor in listing.get("price_tiers", ()))]
@@ -252,7 +239,7 @@ def _format_price(listing: ListingRecord, price_minor: int) -> str:
     return money.format_minor(price_minor, listing["currency"], listing.get("base_quantity", 1))
 
 
-def _describe_offer(row: ImportedListing) -> Iterator[Message]:
+def _describe_offer(row: models.ImportedListing) -> Iterator[Message]:
     listing = row.listing
     if "price_minor" in listing:
         price = _format_price(listing, listing["price_minor"])

@@ -17,16 +17,8 @@ from typing import Any, cast
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
-from coopnode.inventory.importers import fields
+from coopnode.inventory.importers import fields, models
 from coopnode.inventory.importers.html_to_text import truncate_utf8
-from coopnode.inventory.importers.models import (
-    BadRow,
-    ImportedListing,
-    ImportedStockLevel,
-    ReadContext,
-    RowResult,
-    SkippedRow,
-)
 from coopnode.inventory.importers.row_prices import round_price
 from coopnode.inventory.importers.sizes import parse_size
 from coopnode.modules.feeds import checkpoints
@@ -217,18 +209,18 @@ class OdooConnector:
         assert response is not None
         return response
 
-    def _parse_product(self, record: Json, default_currency: str) -> RowResult:
+    def _parse_product(self, record: Json, default_currency: str) -> models.RowResult:
         product_id, code = record["id"], _get_text(record, "default_code")
         if not (record.get("sale_ok", True) and record.get("active", True)):
-            return SkippedRow(product_id, Message("not for sale"))
+            return models.SkippedRow(product_id, Message("not for sale"))
         try:
             title = fields.parse_title(_get_text(record, "display_name").removeprefix(f"[{code}] "))
             listing = self._parse_fields(record, title, default_currency)
         except ParseError as error:
-            return BadRow(product_id, error.message)
+            return models.BadRow(product_id, error.message)
         if not listing.get("price_minor") and not code:
-            return SkippedRow(product_id, Message("has no price and no internal reference"))
-        return ImportedListing(code or f"odoo-{product_id}", listing, _parse_stock(record), product_id)
+            return models.SkippedRow(product_id, Message("has no price and no internal reference"))
+        return models.ImportedListing(code or f"odoo-{product_id}", listing, _parse_stock(record), product_id)
 
     def _parse_fields(self, record: Json, title: str, default_currency: str) -> ListingRecord:
         currency = self._currency or _get_related_name(record, "currency_id") or default_currency
@@ -256,7 +248,7 @@ class OdooConnector:
             listing["variant_of"] = f"odoo-template-{record['product_tmpl_id'][0]}"
         if unit := _get_related_name(record, "uom_id"):
             try:
-                listing |= parse_size(_to_size(unit), ReadContext(currency))
+                listing |= parse_size(_to_size(unit), models.ReadContext(currency))
             except ParseError:
                 attributes["Sold by"] = truncate_utf8(unit, 500)
         if attributes:
@@ -296,12 +288,12 @@ def _get_related_name(record: Json, name: str) -> str:
     return str(value[1]).strip() if isinstance(value, list) and len(value) == 2 else ""
 
 
-def _parse_stock(record: Json) -> tuple[ImportedStockLevel, ...]:
+def _parse_stock(record: Json) -> tuple[models.ImportedStockLevel, ...]:
     """Return a product's unreserved stock quantity, or "available" if its stock is not tracked."""
     if "free_qty" not in record or record.get("is_storable") is False:
-        return (ImportedStockLevel(available=True),)
+        return (models.ImportedStockLevel(available=True),)
     milli = int(Decimal(_format_decimal(record["free_qty"])).scaleb(3))
-    return (ImportedStockLevel(quantity_milli=min(max(0, milli), MAX_QUANTITY_MILLI)),)
+    return (models.ImportedStockLevel(quantity_milli=min(max(0, milli), MAX_QUANTITY_MILLI)),)
 
 
 def _format_decimal(value: Any) -> str:

@@ -11,16 +11,8 @@ from coopnode.common.i18n import get_zone, to_datetime
 from coopnode.common.money import to_decimal
 from coopnode.common.xml import escape_attribute, escape_text
 from coopnode.protocol.orders.totals import TaxCategory
-from coopnode.sales.invoices import tax_ids
+from coopnode.sales.invoices import tax_ids, ubl
 from coopnode.sales.invoices.models import DocumentLine, DocumentParty, DocumentTax, Invoice, TaxBreakdown
-from coopnode.sales.invoices.ubl import (
-    DELIVERY_CODE,
-    DISCOUNT_CODE,
-    EN16931,
-    GTIN_SCHEME,
-    OBJECT_CODE,
-    PURCHASE_ORDER_SCHEME,
-)
 
 _URN = "urn:un:unece:uncefact:data:standard:"
 _OPENING = (
@@ -33,7 +25,7 @@ _OPENING = (
 
 def render_invoice(invoice: Invoice) -> str:
     """Render an invoice or credit note as XML."""
-    context = _value("GuidelineSpecifiedDocumentContextParameter/ID", EN16931)
+    context = _value("GuidelineSpecifiedDocumentContextParameter/ID", ubl.EN16931)
     header = (
         _value("ID", invoice.number)
         + _value("TypeCode", invoice.type_code)
@@ -64,7 +56,7 @@ def render_invoice(invoice: Invoice) -> str:
 def _render_line(line: DocumentLine, currency: str) -> str:
     amounts = line.amounts
     assert amounts is not None, "invoice lines always have amounts"
-    discount = _render_allowance_charge(DISCOUNT_CODE, amounts.discount_reason, amounts.discount_minor, currency)
+    discount = _render_allowance_charge(ubl.DISCOUNT_CODE, amounts.discount_reason, amounts.discount_minor, currency)
     return _group(
         "IncludedSupplyChainTradeLineItem",
         _group(
@@ -74,7 +66,7 @@ def _render_line(line: DocumentLine, currency: str) -> str:
         ),
         _group(
             "SpecifiedTradeProduct",
-            _value("GlobalID", line.gtin, schemeID=GTIN_SCHEME),
+            _value("GlobalID", line.gtin, schemeID=ubl.GTIN_SCHEME),
             _value("SellerAssignedID", line.sku),
             _value("Name", line.title),
         ),
@@ -102,8 +94,8 @@ def _render_purchase_order(number: str) -> str:
     return _group(
         "AdditionalReferencedDocument",
         _value("IssuerAssignedID", number),
-        _value("TypeCode", OBJECT_CODE),
-        _value("ReferenceTypeCode", PURCHASE_ORDER_SCHEME),
+        _value("TypeCode", ubl.OBJECT_CODE),
+        _value("ReferenceTypeCode", ubl.PURCHASE_ORDER_SCHEME),
     )
 
 
@@ -153,7 +145,7 @@ def _render_settlement(invoice: Invoice) -> str:
         _group("BillingSpecifiedPeriod", *map(_date, ("StartDateTime", "EndDateTime"), invoice.period_ms)),
         *(
             _render_allowance_charge(code, share.reason, share.net_minor, currency, share.tax)
-            for code, shares in ((DISCOUNT_CODE, invoice.allowances), (DELIVERY_CODE, invoice.charges))
+            for code, shares in ((ubl.DISCOUNT_CODE, invoice.allowances), (ubl.DELIVERY_CODE, invoice.charges))
             for share in shares
         ),
         _group(
@@ -202,7 +194,7 @@ def _render_tax_breakdown(breakdown: TaxBreakdown, currency: str) -> str:
 def _render_allowance_charge(code: str, reason: str, minor: int, currency: str, tax: DocumentTax | None = None) -> str:
     return _group(
         "SpecifiedTradeAllowanceCharge",
-        _group("ChargeIndicator", f"<udt:Indicator>{'true' if code == DELIVERY_CODE else 'false'}</udt:Indicator>"),
+        _group("ChargeIndicator", f"<udt:Indicator>{'true' if code == ubl.DELIVERY_CODE else 'false'}</udt:Indicator>"),
         _amount("ActualAmount", minor, currency),
         _value("ReasonCode", code),
         _value("Reason", reason),

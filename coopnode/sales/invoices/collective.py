@@ -15,18 +15,10 @@ from msgspec.structs import replace
 from coopnode.common import i18n
 from coopnode.common.i18n import _
 from coopnode.protocol.orders.totals import TaxCategory
-from coopnode.sales.invoices.models import (
-    DocumentAdjustment,
-    DocumentLine,
-    DocumentTax,
-    DocumentTotals,
-    Invoice,
-    InvoicedOrder,
-    TaxBreakdown,
-)
+from coopnode.sales.invoices import models
 
 
-def get_merge_key(invoice: Invoice) -> Hashable:
+def get_merge_key(invoice: models.Invoice) -> Hashable:
     """Return a value that is equal for invoices that one document can state."""
     categories = {breakdown.tax.category for breakdown in invoice.taxes}
     return (
@@ -38,7 +30,7 @@ def get_merge_key(invoice: Invoice) -> Hashable:
     )
 
 
-def merge_invoices(parts: Sequence[Invoice], payment_reference: str) -> Invoice:
+def merge_invoices(parts: Sequence[models.Invoice], payment_reference: str) -> models.Invoice:
     """Return one invoice for *parts*, which have the same number and merge key, with texts in the current locale.
 
     Its total is exactly the sum of theirs. Tax is computed once per rate (BR-CO-17), and the rounding amount takes up
@@ -51,7 +43,7 @@ def merge_invoices(parts: Sequence[Invoice], payment_reference: str) -> Invoice:
 
     tax_minor = sum(breakdown.tax_minor for breakdown in taxes)
     totals = replace(
-        DocumentTotals(**{name: add_up(name) for name in DocumentTotals.__struct_fields__}),
+        models.DocumentTotals(**{name: add_up(name) for name in models.DocumentTotals.__struct_fields__}),
         tax_minor=tax_minor,
         gross_minor=add_up("net_minor") + tax_minor,
         rounding_minor=add_up("total_minor") - add_up("net_minor") - tax_minor,
@@ -74,11 +66,11 @@ def merge_invoices(parts: Sequence[Invoice], payment_reference: str) -> Invoice:
         taxes=taxes,
         totals=totals,
         account=base.account and replace(base.account, reference=payment_reference),
-        orders=tuple(InvoicedOrder(part.order_id, part.taxes) for part in parts),
+        orders=tuple(models.InvoicedOrder(part.order_id, part.taxes) for part in parts),
     )
 
 
-def get_tax_corrections(invoice: Invoice, order_id: str) -> dict[DocumentTax, int]:
+def get_tax_corrections(invoice: models.Invoice, order_id: str) -> dict[models.DocumentTax, int]:
     """Return what to add to one order's tax amounts so that those of all orders add up to the invoice's.
 
     The difference for each rate goes to the first order that has this rate.
@@ -93,17 +85,17 @@ def get_tax_corrections(invoice: Invoice, order_id: str) -> dict[DocumentTax, in
     return corrections
 
 
-def _merge_taxes(parts: Sequence[Invoice]) -> Iterator[TaxBreakdown]:
+def _merge_taxes(parts: Sequence[models.Invoice]) -> Iterator[models.TaxBreakdown]:
     breakdowns = [breakdown for part in parts for breakdown in part.taxes]
     for tax in sorted({breakdown.tax for breakdown in breakdowns}, key=lambda tax: (tax.category, tax.percent)):
         same = [breakdown for breakdown in breakdowns if breakdown.tax == tax]
         net_minor = sum(breakdown.net_minor for breakdown in same)
         tax_minor = int((net_minor * tax.percent / 100).to_integral_value(ROUND_HALF_UP))
         reason = "; ".join(dict.fromkeys(filter(None, (breakdown.exemption_reason for breakdown in same))))
-        yield TaxBreakdown(tax, net_minor, tax_minor, reason, same[0].exemption_code)
+        yield models.TaxBreakdown(tax, net_minor, tax_minor, reason, same[0].exemption_code)
 
 
-def _label_lines(part: Invoice) -> Iterator[DocumentLine]:
+def _label_lines(part: models.Invoice) -> Iterator[models.DocumentLine]:
     facts = [_("Order {number}", number=part.order_number)]
     if part.purchase_order_number:
         facts.append(_("Purchase order {number}", number=part.purchase_order_number))
@@ -115,5 +107,5 @@ def _label_lines(part: Invoice) -> Iterator[DocumentLine]:
         )
 
 
-def _label_adjustment(part: Invoice, share: DocumentAdjustment) -> DocumentAdjustment:
+def _label_adjustment(part: models.Invoice, share: models.DocumentAdjustment) -> models.DocumentAdjustment:
     return replace(share, reason=f"{share.reason or _('Discount')} ({part.purchase_order_number or part.order_number})")

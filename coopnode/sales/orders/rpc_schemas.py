@@ -16,22 +16,11 @@ from coopnode.common.inputs import Option
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 from coopnode.protocol.decimals import ExactNumber, Quantity
+from coopnode.sales import schemas
 from coopnode.sales.legal.rpc_schemas import WithdrawalView
 from coopnode.sales.legal.schemas import LegalTextVersion
 from coopnode.sales.payments.rpc_schemas import StripeOrderStatus
 from coopnode.sales.payments.schemas import OrderPaymentSchema
-from coopnode.sales.schemas import (
-    AmendmentSchema,
-    OrderDiscountSchema,
-    OrderEventSchema,
-    OrderItemInput,
-    OrderLineSchema,
-    PendingMessageSchema,
-    PostalAddress,
-    QuoteSchema,
-    ShipmentSchema,
-    ShippingOptionSchema,
-)
 
 
 class CustomerDetails(Struct, omit_defaults=True, forbid_unknown_fields=True):
@@ -42,8 +31,8 @@ class CustomerDetails(Struct, omit_defaults=True, forbid_unknown_fields=True):
     phone: str = ""
     vat_id: str = ""
     peppol: str = ""
-    billing_address: PostalAddress | None = None
-    shipping_address: PostalAddress | None = None
+    billing_address: schemas.PostalAddress | None = None
+    shipping_address: schemas.PostalAddress | None = None
 
 
 class OrderSummary(Struct, kw_only=True):
@@ -86,7 +75,7 @@ class RequestedItem(Struct):
     quantity: Quantity
 
 
-class OrderLineView(OrderLineSchema, frozen=True, kw_only=True):
+class OrderLineView(schemas.OrderLineSchema, frozen=True, kw_only=True):
     """An order line with its pricing details and the quantities that can still be shipped, invoiced or returned."""
 
     discounts: list[str]
@@ -179,7 +168,7 @@ class DocumentRef(Struct, omit_defaults=True):
     is_receipt: bool = False
 
 
-class OrderEventView(OrderEventSchema, frozen=True, kw_only=True):
+class OrderEventView(schemas.OrderEventSchema, frozen=True, kw_only=True):
     """An event in an order's history, with localized descriptions."""
 
     message_id: str
@@ -189,7 +178,7 @@ class OrderEventView(OrderEventSchema, frozen=True, kw_only=True):
     rejection_description: str
 
 
-class PendingMessageView(PendingMessageSchema, frozen=True, kw_only=True):
+class PendingMessageView(schemas.PendingMessageSchema, frozen=True, kw_only=True):
     """A direct message that its recipient has not acknowledged."""
 
     message_id: str
@@ -223,8 +212,8 @@ class OrderView(Struct, kw_only=True):
     """Whether the buyer has asked a person for prices."""
     requested_items: list[RequestedItem]
     lines: list[OrderLineView]
-    discounts: list[OrderDiscountSchema]
-    pending_amendment: AmendmentSchema | None
+    discounts: list[schemas.OrderDiscountSchema]
+    pending_amendment: schemas.AmendmentSchema | None
     unmet_minimums: list[Message]
     """The seller's minimums that the order has fallen below. Shown only to the seller."""
     needs_credit_note: bool
@@ -232,7 +221,7 @@ class OrderView(Struct, kw_only=True):
     is_awaiting_payment: bool
     """Whether it was to be paid in advance and is not."""
     needs_invoice: bool
-    shipping_method: ShippingOptionSchema | None
+    shipping_method: schemas.ShippingOptionSchema | None
     delivery_date: str
     """The agreed delivery or pickup day as YYYY-MM-DD in the seller's time zone, or empty."""
     delivery_hours: str
@@ -241,7 +230,7 @@ class OrderView(Struct, kw_only=True):
     collector_name: str | None
     pickups: list[RoutePickup]
     commission: OrderCommission | None
-    quote: QuoteSchema | None
+    quote: schemas.QuoteSchema | None
     tax_exemption: str
     """The UNCL 5305 category if the order is wholly or partly tax-free."""
     vat_id: str
@@ -268,7 +257,7 @@ class OrderView(Struct, kw_only=True):
     """When that will happen. Only the seller knows."""
     statement_month: int
     """Month (YYYYMM) of the billing statement that includes the order, or 0 if there is none yet."""
-    shipments: list[ShipmentSchema]
+    shipments: list[schemas.ShipmentSchema]
     invoices: list[InvoiceSummary]
     credit_notes: list[InvoiceSummary]
     documents: list[DocumentRef]
@@ -343,7 +332,7 @@ class CreateOrder(RpcRequest[OrderView], tag="order.create"):
 
     permission = Permission.ORDERS_WRITE
 
-    items: Annotated[list[OrderItemInput], Meta(max_length=1_000)]
+    items: Annotated[list[schemas.OrderItemInput], Meta(max_length=1_000)]
     customer: CustomerDetails = field(default_factory=CustomerDetails)
     shipping_method: str = ""
     """The name of one of your methods; empty for pickup."""

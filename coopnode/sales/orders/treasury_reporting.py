@@ -22,17 +22,8 @@ from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders.models import OrderState
-from coopnode.protocol.treasury import sales
+from coopnode.protocol.treasury import sales, sales_reports
 from coopnode.protocol.treasury.models import RecognizedSale
-from coopnode.protocol.treasury.sales_reports import (
-    ACCOUNT_COLLECTION,
-    NO_ENTRY,
-    AccountEntry,
-    AccountKey,
-    build_account,
-    is_disputed,
-    parse_account_entry,
-)
 from coopnode.storage import Transaction
 
 PUBLISH_INTERVAL_MS = 3_600_000
@@ -86,14 +77,14 @@ def publish_accounts(mailbox: MessageBox) -> None:
     is_due = abs(now_ms - tx.meta.get_int(LAST_PUBLISHED_KEY)) >= PUBLISH_INTERVAL_MS
     rows = []
     for month, currency, counterparty in tx.treasury_sales.list_unpublished_accounts():
-        account_key = AccountKey(month, currency, counterparty)
+        account_key = sales_reports.AccountKey(month, currency, counterparty)
         claim = None if is_due else _load_new_claim(tx, own_id, account_key)
         if not is_due and claim is None:
             continue
         entry = build_own_entry(tx, own_id, account_key)
         if claim is not None and not _do_agree(entry, claim):
             continue
-        rows.append((ACCOUNT_COLLECTION, account_key.to_key(), entry.to_value()))
+        rows.append((sales_reports.ACCOUNT_COLLECTION, account_key.to_key(), entry.to_value()))
         tx.treasury_sales.mark_published(month, currency, counterparty)
     if rows:
         if is_due:
@@ -101,32 +92,34 @@ def publish_accounts(mailbox: MessageBox) -> None:
         own_records.publish_records(tx, mailbox.context, rows)
 
 
-def build_own_entry(tx: Transaction, own_id: bytes, key: AccountKey) -> AccountEntry:
+def build_own_entry(tx: Transaction, own_id: bytes, key: sales_reports.AccountKey) -> sales_reports.AccountEntry:
     """Total this member's recorded sales and purchases for one account, published or not."""
     rows = tx.treasury_sales.list_by_account(key.month, key.currency, key.counterparty)
-    return build_account(own_id, (sale for _, sale in rows)).get(key, NO_ENTRY)
+    return sales_reports.build_account(own_id, (sale for _, sale in rows)).get(key, sales_reports.NO_ENTRY)
 
 
-def _load_new_claim(tx: Transaction, own_id: bytes, key: AccountKey) -> AccountEntry | None:
+def _load_new_claim(tx: Transaction, own_id: bytes, key: sales_reports.AccountKey) -> sales_reports.AccountEntry | None:
     """Return the other member's published totals of an account if they differ from this member's published ones."""
     if key.counterparty == own_id:
         return None
-    claim = _load_entry(tx, key.counterparty, AccountKey(key.month, key.currency, own_id))
+    claim = _load_entry(tx, key.counterparty, sales_reports.AccountKey(key.month, key.currency, own_id))
     return None if _do_agree(_load_entry(tx, own_id, key), claim) else claim
 
 
-def _load_entry(tx: Transaction, member_id: bytes, key: AccountKey) -> AccountEntry:
-    value = tx.catalogs.get(StreamId(member_id, STREAM_MEMBERS), ACCOUNT_COLLECTION, key.to_key())
+def _load_entry(tx: Transaction, member_id: bytes, key: sales_reports.AccountKey) -> sales_reports.AccountEntry:
+    value = tx.catalogs.get(StreamId(member_id, STREAM_MEMBERS), sales_reports.ACCOUNT_COLLECTION, key.to_key())
     try:
         return (
-            NO_ENTRY if value is None else parse_account_entry(decode_record(ACCOUNT_COLLECTION, key.to_key(), value))
+            sales_reports.NO_ENTRY
+            if value is None
+            else sales_reports.parse_account_entry(decode_record(sales_reports.ACCOUNT_COLLECTION, key.to_key(), value))
         )
     except ProtocolError:
-        return NO_ENTRY
+        return sales_reports.NO_ENTRY
 
 
-def _do_agree(first: AccountEntry, second: AccountEntry) -> bool:
-    return not is_disputed(first, second) and not is_disputed(second, first)
+def _do_agree(first: sales_reports.AccountEntry, second: sales_reports.AccountEntry) -> bool:
+    return not sales_reports.is_disputed(first, second) and not sales_reports.is_disputed(second, first)
 
 
 def get_lowest_fee_bp(tx: Transaction, context: NodeContext, at_ms: int) -> int:

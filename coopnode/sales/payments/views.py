@@ -9,21 +9,14 @@ from coopnode.protocol.orders.bodies import PayeeAccount, QuotedPayment
 from coopnode.protocol.orders.events import OrderEventKind, PaymentKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.invoices import bank_details
-from coopnode.sales.payments import status
+from coopnode.sales.payments import schemas, status
 from coopnode.sales.payments.methods import is_secure_url
-from coopnode.sales.payments.schemas import (
-    BankAccountSchema,
-    OrderPaymentSchema,
-    PaymentLinkStatus,
-    PaymentOptionSchema,
-    TransactionSchema,
-)
 
 LINK_DELAY_MS = 30_000
 """How long the buyer waits for a payment link before being told that something is wrong."""
 
 
-def build_payment_view(order: OrderState, now_ms: int) -> OrderPaymentSchema:
+def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSchema:
     """Return an order's payment status with instructions for paying the rest."""
     amount_minor, due_ms = status.get_amount_due_minor(order), status.get_due_ms(order)
     method, kind = order.payment_method or {}, status.get_payment_kind(order)
@@ -32,7 +25,7 @@ def build_payment_view(order: OrderState, now_ms: int) -> OrderPaymentSchema:
     )
     account = invoiced or (method.get("account") if kind is PaymentKind.TRANSFER else None)
     link_status, url = _get_link(order, now_ms)
-    return OrderPaymentSchema(
+    return schemas.OrderPaymentSchema(
         status=status.mark_overdue(status.get_payment_status(order), due_ms, now_ms),
         method=build_payment_option(method) if method else None,
         due_ms=due_ms,
@@ -51,9 +44,9 @@ def build_payment_view(order: OrderState, now_ms: int) -> OrderPaymentSchema:
     )
 
 
-def build_payment_option(method: QuotedPayment) -> PaymentOptionSchema:
+def build_payment_option(method: QuotedPayment) -> schemas.PaymentOptionSchema:
     """Return the view of a quoted payment method."""
-    return PaymentOptionSchema(
+    return schemas.PaymentOptionSchema(
         name=method["name"],
         kind=PaymentKind(method["kind"]).value,
         due_days=method.get("due_days"),
@@ -61,13 +54,13 @@ def build_payment_option(method: QuotedPayment) -> PaymentOptionSchema:
     )
 
 
-def list_transactions(order: OrderState) -> tuple[TransactionSchema, ...]:
+def list_transactions(order: OrderState) -> tuple[schemas.TransactionSchema, ...]:
     """Return an order's confirmed payments and refunds, oldest first."""
     messages = (
         event.message for event in status.iter_events(order, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
     )
     return tuple(
-        TransactionSchema(
+        schemas.TransactionSchema(
             amount=PriceSchema.from_minor(payment.amount_minor, payment.currency),
             paid_ms=message.body.get("paid_ms", message.sent_at_ms),
             method=message.body.get("method", ""),
@@ -77,7 +70,7 @@ def list_transactions(order: OrderState) -> tuple[TransactionSchema, ...]:
     )
 
 
-def list_signed_accounts(order: OrderState) -> list[BankAccountSchema]:
+def list_signed_accounts(order: OrderState) -> list[schemas.BankAccountSchema]:
     """Return every bank account that the seller has signed in the current quote or in an invoice."""
     bodies = (*(order.quote or {}).get("payment_methods", ()), *(invoice.body for invoice in order.invoices))
     return list(dict.fromkeys(_build_account(body["account"]) for body in bodies if "account" in body))
@@ -89,11 +82,11 @@ def list_signed_urls(order: OrderState) -> list[str]:
     return quoted + [link.url for link in status.list_payment_links(order)[-1:]]
 
 
-def _build_account(account: PayeeAccount) -> BankAccountSchema:
-    return BankAccountSchema(name=account["name"], iban=account["iban"], bic=account.get("bic", ""))
+def _build_account(account: PayeeAccount) -> schemas.BankAccountSchema:
+    return schemas.BankAccountSchema(name=account["name"], iban=account["iban"], bic=account.get("bic", ""))
 
 
-def _get_link(order: OrderState, now_ms: int) -> tuple[PaymentLinkStatus, str]:
+def _get_link(order: OrderState, now_ms: int) -> tuple[schemas.PaymentLinkStatus, str]:
     if status.get_payment_kind(order) is not PaymentKind.STRIPE:
         return "", (order.payment_method or {}).get("url", "")
     request = status.get_link_request(order)
@@ -109,7 +102,7 @@ def _get_link(order: OrderState, now_ms: int) -> tuple[PaymentLinkStatus, str]:
 # Labels
 
 
-def describe_transfer(payment: OrderPaymentSchema) -> list[str]:
+def describe_transfer(payment: schemas.OrderPaymentSchema) -> list[str]:
     """Return the lines of an email that give the account and the reference."""
     rows = {}
     if (account := payment.account) is not None:
@@ -118,7 +111,7 @@ def describe_transfer(payment: OrderPaymentSchema) -> list[str]:
     return [_("{label}: {value}", label=label, value=value) for label, value in rows.items() if value]
 
 
-def describe_payee_check(payment: OrderPaymentSchema) -> str:
+def describe_payee_check(payment: schemas.OrderPaymentSchema) -> str:
     """Return how the buyer's bank (Verification of Payee) or the payment provider shows who gets the money."""
     if payment.account is None:
         return _("Make sure that the payment page names the shop.")
@@ -128,7 +121,7 @@ def describe_payee_check(payment: OrderPaymentSchema) -> str:
     )
 
 
-def describe_verification(payment: OrderPaymentSchema, buyer_email: str) -> str:
+def describe_verification(payment: schemas.OrderPaymentSchema, buyer_email: str) -> str:
     """Return how to check payment details that this site shows for another member; "" if there are none."""
     if payment.is_emailed_by_seller is None or not (payment.account or payment.url):
         return ""

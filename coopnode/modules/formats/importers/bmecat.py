@@ -16,24 +16,8 @@ from xml.etree.ElementTree import Element
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number
-from coopnode.inventory.importers import fields
+from coopnode.inventory.importers import fields, models, price_tiers
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.models import (
-    PRICE_FIELDS,
-    BadRow,
-    DatedPrice,
-    ImportFormat,
-    ReadContext,
-    RowResult,
-    parse_rows,
-)
-from coopnode.inventory.importers.price_tiers import (
-    PricePeriod,
-    build_order_limits,
-    build_pricing,
-    describe_unread_terms,
-    split_periods,
-)
 from coopnode.inventory.importers.sku_index import CompactIndex
 from coopnode.modules.formats.readers.xml_reader import XmlRecord, XmlSource, find_all_texts, find_text
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -78,11 +62,11 @@ class _CatalogHeader:
         return [name for name in names if name]
 
 
-def read_listings(source: XmlSource, context: ReadContext) -> Iterator[RowResult]:
+def read_listings(source: XmlSource, context: models.ReadContext) -> Iterator[models.RowResult]:
     """Yield the listings. Prices default to the catalog's currency, then to the seller's."""
     catalog = _read_catalog_header(source, context.currency)
     records = source.iter_records("ARTICLE", "PRODUCT")
-    yield from parse_rows(records, lambda record: _parse_listing(record, catalog, context))
+    yield from models.parse_rows(records, lambda record: _parse_listing(record, catalog, context))
 
 
 def _read_catalog_header(source: XmlSource, currency: str) -> _CatalogHeader:
@@ -92,7 +76,7 @@ def _read_catalog_header(source: XmlSource, currency: str) -> _CatalogHeader:
         *("CATALOG", "CATALOG_STRUCTURE", "CLASSIFICATION_SYSTEM_NAME", "CLASSIFICATION_GROUP"),
         *("ARTICLE_TO_CATALOGGROUP_MAP", "PRODUCT_TO_CATALOGGROUP_MAP"),
     ):
-        if isinstance(record, BadRow):
+        if isinstance(record, models.BadRow):
             break  # reported in the second pass
         element = record.element
         if element.tag == "CATALOG":
@@ -124,7 +108,7 @@ def _assign_group(catalog: _CatalogHeader, sku: str, group: str) -> None:
     catalog.group_index.add(sku, len(catalog.group_ids) - 1)
 
 
-def _parse_listing(record: XmlRecord, catalog: _CatalogHeader, context: ReadContext) -> RowResult:
+def _parse_listing(record: XmlRecord, catalog: _CatalogHeader, context: models.ReadContext) -> models.RowResult:
     element = record.element
     tag_prefix = element.tag  # ARTICLE in 1.2, PRODUCT in 2005
     sku = find_text(element, "SUPPLIER_AID") or find_text(element, "SUPPLIER_PID")
@@ -136,7 +120,9 @@ def _parse_listing(record: XmlRecord, catalog: _CatalogHeader, context: ReadCont
     complete_fields = frozenset[str]()
     if element.find(f"{tag_prefix}_PRICE_DETAILS") is not None and ("price_minor" in pricing or not dated_prices):
         has_order_details = element.find(f"{tag_prefix}_ORDER_DETAILS") is not None
-        complete_fields = PRICE_FIELDS | _ORDER_FIELDS if has_order_details else PRICE_FIELDS - {"base_quantity"}
+        complete_fields = (
+            models.PRICE_FIELDS | _ORDER_FIELDS if has_order_details else models.PRICE_FIELDS - {"base_quantity"}
+        )
     details = element.find(f"{tag_prefix}_DETAILS")
     if details is None and element.get("mode") != "new" and dated_prices is not None:  # T_UPDATE_PRICES
         return record.to_listing(sku, pricing, (), dated_prices, complete_fields)
@@ -206,20 +192,22 @@ def _parse_media_urls(element: Element, root: str) -> tuple[list[str], list[str]
 
 
 def _parse_pricing(
-    element: Element, currency: str, context: ReadContext
-) -> tuple[ListingRecord, tuple[DatedPrice, ...] | None]:
+    element: Element, currency: str, context: models.ReadContext
+) -> tuple[ListingRecord, tuple[models.DatedPrice, ...] | None]:
     """Return a listing's price, tax and unit fields and its dated prices. The unit of sale is the order unit."""
     order = element.find(f"{element.tag}_ORDER_DETAILS")
     blocks = element.findall(f"{element.tag}_PRICE_DETAILS")
     prices = [_select_prices(block.findall(f"{element.tag}_PRICE"), currency, context) for block in blocks]
     periods = [
-        PricePeriod(_build_pricing(selected, order, currency), _find_date(block, "start"), _find_date(block, "end"))
+        price_tiers.PricePeriod(
+            _build_pricing(selected, order, currency), _find_date(block, "start"), _find_date(block, "end")
+        )
         for block, selected in zip(blocks, prices, strict=True)
     ]
     if order is None and any("base_quantity" in period.pricing for period in periods):
         raise ParseError("the price has more decimals than its currency: import the full catalog instead")
-    pricing, dated_prices = split_periods(periods, base_quantity=None if order is None else 1)
-    pricing |= build_order_limits(
+    pricing, dated_prices = price_tiers.split_periods(periods, base_quantity=None if order is None else 1)
+    pricing |= price_tiers.build_order_limits(
         pricing, _parse_factor(order, "QUANTITY_MIN"), _parse_factor(order, "QUANTITY_INTERVAL")
     )
     unit, content = find_text(order, "ORDER_UNIT"), find_text(order, "CONTENT_UNIT")
@@ -233,11 +221,11 @@ def _parse_pricing(
             pricing.setdefault("tax_bp", fields.parse_tax_bp(f"{share * 100 if share < 1 else share:f}"))
     for path in ("PRICE_FORMULA", "PRICE_BASE", "ALLOW_OR_CHARGES_FIX"):
         if element.find(f".//{path}") is not None:
-            context.report_doubt(path, describe_unread_terms(path))
+            context.report_doubt(path, price_tiers.describe_unread_terms(path))
     return pricing, dated_prices if blocks else None
 
 
-def _select_prices(prices: list[Element], currency: str, context: ReadContext) -> list[Element]:
+def _select_prices(prices: list[Element], currency: str, context: models.ReadContext) -> list[Element]:
     """Return the tiers of one price, preferring the seller's country and currency, and then by price type."""
     for price in prices:
         if price.get("price_type", "") not in _TAX_INCLUDED:
@@ -262,7 +250,7 @@ def _select_prices(prices: list[Element], currency: str, context: ReadContext) -
 def _build_pricing(prices: list[Element], order: Element | None, currency: str) -> ListingRecord:
     if not prices:
         return {}
-    return build_pricing(
+    return price_tiers.build_pricing(
         ((_parse_factor(price, "LOWER_BOUND"), _parse_amount(price)) for price in prices),
         find_text(prices[0], "PRICE_CURRENCY").upper() or currency,
         base_quantity=_parse_factor(order, "PRICE_QUANTITY"),
@@ -284,4 +272,6 @@ def _parse_factor(element: Element | None, name: str) -> Decimal:
     return parse_number(find_text(element, name) or "1", decimal=".") or Decimal(1)
 
 
-FORMAT = ImportFormat("bmecat", Message("BMEcat catalog"), REQUIRED_FIELDS, XmlSource, matches_format, read_listings)
+FORMAT = models.ImportFormat(
+    "bmecat", Message("BMEcat catalog"), REQUIRED_FIELDS, XmlSource, matches_format, read_listings
+)

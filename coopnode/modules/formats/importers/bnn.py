@@ -15,16 +15,7 @@ from decimal import Decimal
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number, parse_price
-from coopnode.inventory.importers import fields
-from coopnode.inventory.importers.models import (
-    ASSUMED_TOLERANCE,
-    ASSUMED_TOLERANCE_BP,
-    PRICE_FIELDS,
-    ImportFormat,
-    ReadContext,
-    RowResult,
-    parse_rows,
-)
+from coopnode.inventory.importers import fields, models
 from coopnode.inventory.importers.price_tiers import PricePeriod, build_order_limits, build_pricing, split_periods
 from coopnode.inventory.importers.sizes import parse_size
 from coopnode.inventory.importers.unsupported_formats import describe_unsupported
@@ -55,7 +46,7 @@ _ORDER_FIELDS = frozenset({"pack_milli", "min_quantity", "quantity_step"})
 class _PriceList:
     """What the header and the first pass say about all articles."""
 
-    context: ReadContext
+    context: models.ReadContext
     currency: str
     valid_from: date | None
     valid_until: date | None
@@ -66,7 +57,7 @@ class _PriceList:
     """Those articles with an offer that also have a regular record."""
 
 
-def read_listings(source: RecordSource, context: ReadContext) -> Iterator[RowResult]:
+def read_listings(source: RecordSource, context: models.ReadContext) -> Iterator[models.RowResult]:
     """Yield the articles. Raises UnreadableFileError for another version or a damaged header."""
     header = next(source.iter_lines("cp850", is_quoted=True))
     if header[1] != "3":
@@ -90,14 +81,14 @@ def read_listings(source: RecordSource, context: ReadContext) -> Iterator[RowRes
     if price_list.offers:
         regular_skus = (record[_SKU] for record in iter_articles() if not _is_offer(record))
         price_list.regular_skus.update(sku for sku in regular_skus if sku in price_list.offers)
-    return parse_rows(iter_articles(), lambda record: _parse_article(record, price_list))
+    return models.parse_rows(iter_articles(), lambda record: _parse_article(record, price_list))
 
 
 def _is_offer(record: LineRecord) -> bool:
     return record[_OFFER] == "A" or bool((record[_OFFER_FROM] + record[_OFFER_UNTIL]).strip("0"))
 
 
-def _parse_article(record: LineRecord, price_list: _PriceList) -> RowResult:
+def _parse_article(record: LineRecord, price_list: _PriceList) -> models.RowResult:
     sku = record[_SKU]
     if not sku:
         raise ParseError("has no SKU")
@@ -114,11 +105,11 @@ def _parse_article(record: LineRecord, price_list: _PriceList) -> RowResult:
         periods.reverse()  # an offer without dates is the price
     pricing, dated_prices = split_periods(periods)
     listing = _parse_description(record, price_list.context) | pricing | _parse_terms(record, price_list)
-    complete_fields = _ORDER_FIELDS | (PRICE_FIELDS if "price_minor" in pricing or not dated_prices else set())
+    complete_fields = _ORDER_FIELDS | (models.PRICE_FIELDS if "price_minor" in pricing or not dated_prices else set())
     return record.to_listing(sku, listing, (), dated_prices, complete_fields)
 
 
-def _parse_description(record: LineRecord, context: ReadContext) -> ListingRecord:
+def _parse_description(record: LineRecord, context: models.ReadContext) -> ListingRecord:
     attributes = [("Origin", record[_ORIGIN]), ("Quality", record[_QUALITY])]
     size: ListingRecord = {}
     try:
@@ -166,8 +157,8 @@ def _parse_terms(record: LineRecord, price_list: _PriceList) -> ListingRecord:
             "quantity_step": encode_decimal(round(case_size, 3))
         }
     if record[_IS_WEIGHED] == "J":
-        terms["weight_tolerance_bp"] = ASSUMED_TOLERANCE_BP
-        context.report_doubt("tolerance", ASSUMED_TOLERANCE)
+        terms["weight_tolerance_bp"] = models.ASSUMED_TOLERANCE_BP
+        context.report_doubt("tolerance", models.ASSUMED_TOLERANCE)
     if tax_bp is None:
         doubt = Message(
             "The tax rate of '{sku}' is not known. Its net price is imported without one.", sku=record[_SKU][:64]
@@ -190,6 +181,6 @@ def _parse_decimal(text: str) -> Decimal:
     return parse_number(text or "0", decimal=".,")
 
 
-FORMAT = ImportFormat(
+FORMAT = models.ImportFormat(
     "bnn", Message("BNN price list"), ("BNN;3",), RecordSource, lambda names: "bnn" in names, read_listings
 )

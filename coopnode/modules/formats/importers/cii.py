@@ -12,30 +12,14 @@ from fractions import Fraction
 from xml.etree.ElementTree import Element
 
 from coopnode.common.i18n import Message
-from coopnode.inventory.importers.models import (
-    PRICE_FIELDS,
-    BadRow,
-    ImportedListing,
-    ImportFormat,
-    ReadContext,
-    RowResult,
-    parse_rows,
-)
+from coopnode.inventory.importers import models
 from coopnode.inventory.importers.price_tiers import build_pricing
-from coopnode.modules.formats.importers.line_items import (
-    ItemPaths,
-    convert_base_quantity,
-    parse_factor,
-    parse_item,
-    parse_tax,
-    parse_unit,
-    require_item,
-)
+from coopnode.modules.formats.importers import line_items
 from coopnode.modules.formats.readers.xml_reader import XmlRecord, XmlSource, find_text
 from coopnode.protocol.catalog.listings import ListingRecord
 
 REQUIRED_FIELDS = ("IncludedSupplyChainTradeLineItem", "SpecifiedTradeProduct", "Name", "SellerAssignedID")
-_ITEM_PATHS = ItemPaths(
+_ITEM_PATHS = line_items.ItemPaths(
     sku="SellerAssignedID",
     gtin="GlobalID",
     brands=("BrandName",),
@@ -49,37 +33,39 @@ def matches_format(names: frozenset[str]) -> bool:
     return not {"CrossIndustryInvoice", "CrossIndustryDocument", "SCRDMCCBDACIOMessageStructure"}.isdisjoint(names)
 
 
-def read_listings(source: XmlSource, context: ReadContext) -> Iterator[RowResult]:
+def read_listings(source: XmlSource, context: models.ReadContext) -> Iterator[models.RowResult]:
     """Yield a listing for each line item."""
     currency = context.currency
     for record in source.iter_records("InvoiceCurrencyCode", "OrderCurrencyCode"):
-        if not isinstance(record, BadRow):
+        if not isinstance(record, models.BadRow):
             currency = find_text(record.element).upper() or currency
     lines = source.iter_records("IncludedSupplyChainTradeLineItem")
-    yield from parse_rows(lines, lambda record: _parse_listing(record, currency))
+    yield from models.parse_rows(lines, lambda record: _parse_listing(record, currency))
 
 
-def _parse_listing(record: XmlRecord, currency: str) -> ImportedListing:
-    sku, listing = parse_item(require_item(record.element, "SpecifiedTradeProduct"), _ITEM_PATHS)
+def _parse_listing(record: XmlRecord, currency: str) -> models.ImportedListing:
+    sku, listing = line_items.parse_item(line_items.require_item(record.element, "SpecifiedTradeProduct"), _ITEM_PATHS)
     listing |= _parse_pricing(record.element, currency)
-    return record.to_listing(sku, listing, (), None, PRICE_FIELDS if "price_minor" in listing else frozenset())
+    return record.to_listing(sku, listing, (), None, models.PRICE_FIELDS if "price_minor" in listing else frozenset())
 
 
 def _parse_pricing(line: Element, currency: str) -> ListingRecord:
     price = next(line.iter("NetPriceProductTradePrice"), None)
-    prices = [(Decimal(1), parse_factor(price, "ChargeAmount"))] if find_text(price, "ChargeAmount") else []
+    prices = [(Decimal(1), line_items.parse_factor(price, "ChargeAmount"))] if find_text(price, "ChargeAmount") else []
     quantities = (element for element in line.iter() if element.tag in ("BilledQuantity", "RequestedQuantity"))
     unit = next((quantity.get("unitCode", "") for quantity in quantities), "")
     basis = None if price is None else price.find("BasisQuantity")
     price_unit = "" if basis is None else basis.get("unitCode", "")
-    base_quantity = convert_base_quantity(Fraction(parse_factor(price, "BasisQuantity")), price_unit, unit)
+    base_quantity = line_items.convert_base_quantity(
+        Fraction(line_items.parse_factor(price, "BasisQuantity")), price_unit, unit
+    )
     rate = find_text(line, ".//RateApplicablePercent") or find_text(line, ".//ApplicablePercent")
-    tax = parse_tax(rate, find_text(line, ".//ApplicableTradeTax/CategoryCode"))
+    tax = line_items.parse_tax(rate, find_text(line, ".//ApplicableTradeTax/CategoryCode"))
     pricing = build_pricing(prices, currency, base_quantity=base_quantity, tax_included=False, tax_bp=tax.get("tax_bp"))
-    return pricing | parse_unit(unit) | tax
+    return pricing | line_items.parse_unit(unit) | tax
 
 
-FORMAT = ImportFormat(
+FORMAT = models.ImportFormat(
     "invoice",
     Message("electronic invoice (ZUGFeRD, Factur-X, XRechnung)"),
     REQUIRED_FIELDS,

@@ -18,17 +18,8 @@ from msgspec import Struct
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number
-from coopnode.inventory.importers import fields
+from coopnode.inventory.importers import fields, models
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.models import (
-    PRICE_FIELDS,
-    BadRow,
-    ImportedListing,
-    ImportFormat,
-    ReadContext,
-    RowResult,
-    parse_rows,
-)
 from coopnode.inventory.importers.price_tiers import build_pricing, describe_unread_terms
 from coopnode.inventory.importers.unsupported_formats import describe_unsupported
 from coopnode.modules.formats.readers.record_files import LineRecord, RecordSource
@@ -74,7 +65,7 @@ class _Catalog:
 
     version: str
     currency: str
-    context: ReadContext
+    context: models.ReadContext
     texts: defaultdict[tuple[str, str], list[str]] = field(default_factory=lambda: defaultdict(list))
     """(record type, key) -> lines."""
     gtins: dict[str, str] = field(default_factory=dict)
@@ -108,7 +99,7 @@ class _Catalog:
             self.prices[sku] = price
 
 
-def read_listings(source: RecordSource, context: ReadContext) -> Iterator[RowResult]:
+def read_listings(source: RecordSource, context: models.ReadContext) -> Iterator[models.RowResult]:
     """Yield the articles, and price updates for SKUs without an article record. Raises UnreadableFileError."""
     header = next(source.iter_lines(_ENCODING))
     line = ";".join(header.fields).rstrip("\n")
@@ -125,24 +116,24 @@ def read_listings(source: RecordSource, context: ReadContext) -> Iterator[RowRes
     return _iter_listings(source, catalog)
 
 
-def _iter_listings(source: RecordSource, catalog: _Catalog) -> Iterator[RowResult]:
+def _iter_listings(source: RecordSource, catalog: _Catalog) -> Iterator[models.RowResult]:
     articles = (
         record
         for record in source.iter_lines(_ENCODING)
         if record[0] == "A" or (record[0] == "B" and record[1] in ("L", "X") and catalog.version != "04")
     )
-    yield from parse_rows(articles, lambda record: _parse_article(record, catalog))
+    yield from models.parse_rows(articles, lambda record: _parse_article(record, catalog))
     for sku, price in catalog.prices.items():
         try:
             pricing = _parse_price(sku, price, catalog)
-            yield ImportedListing(sku, pricing, row=price.line, complete_fields=_get_complete_fields(price))
+            yield models.ImportedListing(sku, pricing, row=price.line, complete_fields=_get_complete_fields(price))
         except ParseError as error:
-            yield BadRow(price.line, error.message)
+            yield models.BadRow(price.line, error.message)
     if catalog.tiers:  # for articles without a price
         catalog.context.report_doubt("Z", describe_unread_terms("Z"))
 
 
-def _parse_article(record: LineRecord, catalog: _Catalog) -> RowResult:
+def _parse_article(record: LineRecord, catalog: _Catalog) -> models.RowResult:
     sku, layout, is_v4 = record[2], _LAYOUTS[catalog.version], catalog.version == "04"
     if not sku:
         raise ParseError("has no SKU")
@@ -193,9 +184,9 @@ def _parse_price(sku: str, price: _Price, catalog: _Catalog) -> ListingRecord:
 
 
 def _get_complete_fields(price: _Price) -> frozenset[str]:
-    return PRICE_FIELDS - {"base_quantity"} if price.base_quantity is None else PRICE_FIELDS
+    return models.PRICE_FIELDS - {"base_quantity"} if price.base_quantity is None else models.PRICE_FIELDS
 
 
-FORMAT = ImportFormat(
+FORMAT = models.ImportFormat(
     "datanorm", Message("DATANORM file"), ("V", "A"), RecordSource, lambda names: "datanorm" in names, read_listings
 )

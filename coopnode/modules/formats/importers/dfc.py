@@ -15,17 +15,8 @@ from coopnode.common import units
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number, parse_quantity
-from coopnode.inventory.importers import fields
+from coopnode.inventory.importers import fields, models
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.models import (
-    PRICE_FIELDS,
-    BadRow,
-    ImportedListing,
-    ImportedStockLevel,
-    ImportFormat,
-    ReadContext,
-    RowResult,
-)
 from coopnode.inventory.importers.price_tiers import build_pricing, prices_include_tax
 from coopnode.modules.formats.readers.json_reader import JsonSource
 from coopnode.protocol.catalog.listings import ListingRecord
@@ -54,14 +45,14 @@ def matches_format(names: frozenset[str]) -> bool:
     return "@context" in names or "@graph" in names
 
 
-def read_listings(source: JsonSource, context: ReadContext) -> Iterator[RowResult]:
+def read_listings(source: JsonSource, context: models.ReadContext) -> Iterator[models.RowResult]:
     """Yield a listing for each `SuppliedProduct` in the file."""
     graph = _Graph(source.content)
     for number, product in enumerate(graph.nodes_of_type("SuppliedProduct"), 1):
         try:
             yield _parse_listing(number, product, graph, context.currency)
         except ParseError as error:
-            yield BadRow(number, error.message)
+            yield models.BadRow(number, error.message)
 
 
 class _Graph:
@@ -118,7 +109,7 @@ class _Graph:
         )
 
 
-def _parse_listing(number: int, product: GraphNode, graph: _Graph, currency: str) -> ImportedListing:
+def _parse_listing(number: int, product: GraphNode, graph: _Graph, currency: str) -> models.ImportedListing:
     items = [*graph.resolve_links(product, "referencedBy"), *graph.find_referrers("CatalogItem", "references", product)]
     item = next(filter(None, items), {})
     offers = [
@@ -145,16 +136,18 @@ def _parse_listing(number: int, product: GraphNode, graph: _Graph, currency: str
     }
     if url := fields.filter_urls([_as_text(product.get("URL")) or _get_id(product.get("URL"))]):
         listing["url"] = url[0]
-    complete_fields = PRICE_FIELDS if "price_minor" in listing else frozenset[str]()
+    complete_fields = models.PRICE_FIELDS if "price_minor" in listing else frozenset[str]()
     stock = (_parse_stock(item, offer),) if item or offer else ()
-    return ImportedListing(sku, listing, stock, number, complete_fields=complete_fields)
+    return models.ImportedListing(sku, listing, stock, number, complete_fields=complete_fields)
 
 
-def _parse_stock(item: GraphNode, offer: GraphNode) -> ImportedStockLevel:
+def _parse_stock(item: GraphNode, offer: GraphNode) -> models.ImportedStockLevel:
     """Return the lower of the item's and the offer's stock limit. A negative or missing limit means unlimited."""
     texts = (_as_text(node.get("stockLimitation")) for node in (item, offer))
     limits = [parse_quantity(text, decimal=".") for text in texts if text and not text.startswith("-")]
-    return ImportedStockLevel(quantity_milli=min(limits)) if limits else ImportedStockLevel(available=True)
+    return (
+        models.ImportedStockLevel(quantity_milli=min(limits)) if limits else models.ImportedStockLevel(available=True)
+    )
 
 
 def _parse_unit(product: GraphNode, graph: _Graph) -> ListingRecord:
@@ -228,6 +221,6 @@ def _custom_prefixes(content: Any) -> Iterator[str]:
                     yield f"{name}:"
 
 
-FORMAT = ImportFormat(
+FORMAT = models.ImportFormat(
     "dfc", Message("Data Food Consortium catalog (JSON-LD)"), REQUIRED_FIELDS, JsonSource, matches_format, read_listings
 )

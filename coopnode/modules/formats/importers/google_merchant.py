@@ -14,18 +14,8 @@ from xml.etree.ElementTree import Element
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_price, parse_quantity
-from coopnode.inventory.importers import fields
+from coopnode.inventory.importers import fields, models
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.models import (
-    PRICE_FIELDS,
-    DatedPrice,
-    ImportedListing,
-    ImportedStockLevel,
-    ImportFormat,
-    ReadContext,
-    RowResult,
-    parse_rows,
-)
 from coopnode.inventory.importers.price_tiers import PricePeriod, prices_include_tax, split_periods
 from coopnode.inventory.importers.sizes import parse_size
 from coopnode.inventory.importers.tables import TableRow, TableSource
@@ -66,11 +56,11 @@ def matches_format(names: frozenset[str]) -> bool:
     return {"id", "title", "price"} <= normalized and not {"availability", "image_link"}.isdisjoint(normalized)
 
 
-def read_listings(source: TableSource | XmlSource, context: ReadContext) -> Iterator[RowResult]:
+def read_listings(source: TableSource | XmlSource, context: models.ReadContext) -> Iterator[models.RowResult]:
     """Yield the feed's listings."""
     if isinstance(source, TableSource):
-        return parse_rows(source.iter_rows(), lambda row: _parse_listing(row, _fields_from_row(row), context))
-    return parse_rows(
+        return models.parse_rows(source.iter_rows(), lambda row: _parse_listing(row, _fields_from_row(row), context))
+    return models.parse_rows(
         source.iter_records("item", "entry"),
         lambda record: _parse_listing(record, _fields_from_element(record.element), context),
     )
@@ -100,7 +90,9 @@ def _fields_from_element(element: Element) -> FeedItemFields:
     return general | google
 
 
-def _parse_listing(origin: TableRow | XmlRecord, item: FeedItemFields, context: ReadContext) -> ImportedListing:
+def _parse_listing(
+    origin: TableRow | XmlRecord, item: FeedItemFields, context: models.ReadContext
+) -> models.ImportedListing:
     def first_value(*names: str) -> str:
         return next((item[name][0] for name in names if name in item), "")
 
@@ -132,14 +124,14 @@ def _parse_listing(origin: TableRow | XmlRecord, item: FeedItemFields, context: 
         listing |= parse_size(measure, replace(context, country="US"))  # Google defines gallons and pints as US units
     fields.apply_barcode(first_value("gtin", "upc", "ean"), listing)
     stock = _parse_stock(first_value("availability"), first_value("quantity", "sell_on_google_quantity"))
-    row = origin.to_listing(sku, listing, stock, dated_prices, PRICE_FIELDS if pricing else frozenset())
+    row = origin.to_listing(sku, listing, stock, dated_prices, models.PRICE_FIELDS if pricing else frozenset())
     row.replaced_price = replaced_price
     return row
 
 
 def _parse_prices(
     item: FeedItemFields, currency: str
-) -> tuple[ListingRecord, tuple[DatedPrice, ...], ListingRecord | None]:
+) -> tuple[ListingRecord, tuple[models.DatedPrice, ...], ListingRecord | None]:
     """Return the price and tax fields, the sale if it has dates, and otherwise the price that it replaces."""
     regular, sale = (_parse_price(item.get(name, [""])[0], currency) for name in ("price", "sale_price"))
     start, _, end = item.get("sale_price_effective_date", [""])[0].partition("/")
@@ -180,15 +172,15 @@ def _parse_attributes(item: FeedItemFields, condition: str) -> dict[str, str]:
     return fields.build_attributes([*pairs, *((name.rpartition(":")[2], value) for name, _, value in details)])
 
 
-def _parse_stock(availability: str, quantity: str) -> tuple[ImportedStockLevel, ...]:
+def _parse_stock(availability: str, quantity: str) -> tuple[models.ImportedStockLevel, ...]:
     status = availability.replace("_", " ").strip().casefold()
     is_available = status in _AVAILABLE_VALUES
     if quantity and (is_available or not status):
-        return (ImportedStockLevel(quantity_milli=parse_quantity(quantity, decimal=".")),)
-    return (ImportedStockLevel(available=is_available),) if status else ()
+        return (models.ImportedStockLevel(quantity_milli=parse_quantity(quantity, decimal=".")),)
+    return (models.ImportedStockLevel(available=is_available),) if status else ()
 
 
-FORMAT = ImportFormat(
+FORMAT = models.ImportFormat(
     "google",
     Message("Google Merchant product feed"),
     REQUIRED_FIELDS,

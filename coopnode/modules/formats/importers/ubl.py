@@ -15,33 +15,15 @@ from xml.etree.ElementTree import Element
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number
-from coopnode.inventory.importers import fields
-from coopnode.inventory.importers.models import (
-    PRICE_FIELDS,
-    BadRow,
-    DatedPrice,
-    ImportedStockLevel,
-    ImportFormat,
-    ReadContext,
-    RowResult,
-    parse_rows,
-)
+from coopnode.inventory.importers import fields, models
 from coopnode.inventory.importers.price_tiers import PricePeriod, build_order_limits, build_pricing, split_periods
-from coopnode.modules.formats.importers.line_items import (
-    ItemPaths,
-    convert_base_quantity,
-    parse_factor,
-    parse_item,
-    parse_tax,
-    parse_unit,
-    require_item,
-)
+from coopnode.modules.formats.importers import line_items
 from coopnode.modules.formats.readers.xml_reader import XmlRecord, XmlSource, find_all_texts, find_text
 from coopnode.protocol.catalog.listings import ListingRecord
 
 REQUIRED_FIELDS = ("CatalogueLine or OrderLine", "Item", "Name", "SellersItemIdentification")
 _LINE_TAGS = ("CatalogueLine", "LineItem", "InvoiceLine", "CreditNoteLine")
-_ITEM_PATHS = ItemPaths(
+_ITEM_PATHS = line_items.ItemPaths(
     sku="SellersItemIdentification/ID",
     gtin="StandardItemIdentification/ID",
     brands=("BrandName", "ManufacturerParty/PartyName/Name"),
@@ -57,30 +39,32 @@ def matches_format(names: frozenset[str]) -> bool:
     return not {"Catalogue", "Order", "OrderResponse", "Invoice", "CreditNote"}.isdisjoint(names) and "ID" in names
 
 
-def read_listings(source: XmlSource, context: ReadContext) -> Iterator[RowResult]:
+def read_listings(source: XmlSource, context: models.ReadContext) -> Iterator[models.RowResult]:
     """Yield a listing for each line item."""
     catalog_action, validity = "", None
     for record in source.iter_records("ActionCode", "ValidityPeriod", *_LINE_TAGS):
-        if isinstance(record, BadRow) or record.element.tag in _LINE_TAGS:
+        if isinstance(record, models.BadRow) or record.element.tag in _LINE_TAGS:
             break
         if record.element.tag == "ActionCode":
             catalog_action = find_text(record.element)
         elif "Catalogue" in source.root and validity is None:
             validity = record.element
     records = source.iter_records(*_LINE_TAGS)
-    return parse_rows(records, lambda record: _parse_listing(record, catalog_action, validity, context))
+    return models.parse_rows(records, lambda record: _parse_listing(record, catalog_action, validity, context))
 
 
-def _parse_listing(record: XmlRecord, catalog_action: str, validity: Element | None, context: ReadContext) -> RowResult:
+def _parse_listing(
+    record: XmlRecord, catalog_action: str, validity: Element | None, context: models.ReadContext
+) -> models.RowResult:
     line = record.element
     if {find_text(line, "ActionCode").casefold(), catalog_action.casefold()} & {"delete", "deleted", "2"}:
         sku = find_text(line, f"Item/{_ITEM_PATHS.sku}") or find_text(line, f"Item/{_ITEM_PATHS.gtin}")
         return record.to_withdrawn_row(sku, Message("marked as deleted in the catalog"))
-    item = require_item(line, "Item")
+    item = line_items.require_item(line, "Item")
     pricing, dated_prices = _parse_pricing(line, validity, context)
     documents = [_parse_attachment(element) for element in item.findall("ItemSpecificationDocumentReference")]
     category, codes = _parse_classification(item)
-    sku, listing = parse_item(item, _ITEM_PATHS, codes)
+    sku, listing = line_items.parse_item(item, _ITEM_PATHS, codes)
     listing |= pricing | fields.drop_empty(
         {
             "mpn": find_text(item, "ManufacturersItemIdentification/ID"),
@@ -91,18 +75,18 @@ def _parse_listing(record: XmlRecord, catalog_action: str, validity: Element | N
         }
     )
     orderable = find_text(line, "OrderableIndicator").casefold()
-    stock = (ImportedStockLevel(available=orderable not in ("false", "0")),) if orderable else ()
-    complete_fields = PRICE_FIELDS | {"pack_milli"} if "price_minor" in pricing else frozenset[str]()
+    stock = (models.ImportedStockLevel(available=orderable not in ("false", "0")),) if orderable else ()
+    complete_fields = models.PRICE_FIELDS | {"pack_milli"} if "price_minor" in pricing else frozenset[str]()
     return record.to_listing(
         sku, listing, stock, dated_prices if line.tag == "CatalogueLine" else None, complete_fields
     )
 
 
 def _parse_pricing(
-    line: Element, validity: Element | None, context: ReadContext
-) -> tuple[ListingRecord, tuple[DatedPrice, ...]]:
+    line: Element, validity: Element | None, context: models.ReadContext
+) -> tuple[ListingRecord, tuple[models.DatedPrice, ...]]:
     """Return the price, tax and unit fields and the dated prices. UBL prices exclude tax."""
-    tax = parse_tax(
+    tax = line_items.parse_tax(
         find_text(line, "Item/ClassifiedTaxCategory/Percent"), find_text(line, "Item/ClassifiedTaxCategory/ID")
     )
     tiers_by_period: dict[tuple[date | None, ...], list[tuple[Decimal, Element]]] = {}
@@ -112,22 +96,22 @@ def _parse_pricing(
             periods = (price.find("ValidityPeriod"), line.find("LineValidityPeriod"), validity)
             period = next((period for period in periods if period is not None), None)
             dates = tuple(fields.parse_date(find_text(period, name)[:10]) for name in ("StartDate", "EndDate"))
-            minimum = Decimal(1) if terms is line else parse_factor(terms, "MinimumQuantity")
+            minimum = Decimal(1) if terms is line else line_items.parse_factor(terms, "MinimumQuantity")
             tiers_by_period.setdefault(dates, []).append((minimum, price))
     pricing, dated_prices = split_periods(
         PricePeriod(_build_pricing(line, tiers, tax.get("tax_bp"), context), start, end)
         for (start, end), tiers in tiers_by_period.items()
     )
-    step = parse_factor(line, "OrderQuantityIncrementNumeric")
-    pricing |= build_order_limits(pricing, parse_factor(line, "MinimumOrderQuantity"), step)
+    step = line_items.parse_factor(line, "OrderQuantityIncrementNumeric")
+    pricing |= build_order_limits(pricing, line_items.parse_factor(line, "MinimumOrderQuantity"), step)
     content_unit, content = _find_content(line)
     if content != 1:
         pricing["pack_milli"] = round(content * 1_000)
-    return pricing | parse_unit(content_unit or _find_order_unit(line)) | tax, dated_prices
+    return pricing | line_items.parse_unit(content_unit or _find_order_unit(line)) | tax, dated_prices
 
 
 def _build_pricing(
-    line: Element, tiers: list[tuple[Decimal, Element]], tax_bp: int | str | None, context: ReadContext
+    line: Element, tiers: list[tuple[Decimal, Element]], tax_bp: int | str | None, context: models.ReadContext
 ) -> ListingRecord:
     """Return the price fields for the tiers in the seller's currency, or else in the first one."""
     currencies = [_get_attribute(price, "PriceAmount", "currencyID").upper() or context.currency for _, price in tiers]
@@ -137,7 +121,7 @@ def _build_pricing(
     if not all(bases):
         raise ParseError("the price has a base quantity of 0")
     amounts = (
-        (minimum, Fraction(parse_factor(price, "PriceAmount")) * bases[0] / base)
+        (minimum, Fraction(line_items.parse_factor(price, "PriceAmount")) * bases[0] / base)
         for (minimum, price), base in zip(tiers, bases, strict=True)
     )
     return build_pricing(amounts, currency, base_quantity=bases[0], tax_included=False, tax_bp=tax_bp)
@@ -145,11 +129,11 @@ def _build_pricing(
 
 def _find_base_quantity(line: Element, price: Element) -> Fraction:
     """Return how many orderable units a price is for: 1/8 if it is per square meter and a roll has eight."""
-    quantity = Fraction(parse_factor(price, "BaseQuantity"))
+    quantity = Fraction(line_items.parse_factor(price, "BaseQuantity"))
     if factor := parse_number(find_text(price, "OrderableUnitFactorRate") or "0", decimal="."):
         return quantity / Fraction(factor)
     price_unit = _get_attribute(price, "BaseQuantity", "unitCode")
-    return convert_base_quantity(quantity, price_unit, _find_order_unit(line), *_find_content(line))
+    return line_items.convert_base_quantity(quantity, price_unit, _find_order_unit(line), *_find_content(line))
 
 
 def _find_order_unit(line: Element) -> str:
@@ -159,7 +143,7 @@ def _find_order_unit(line: Element) -> str:
 
 def _find_content(line: Element) -> tuple[str, Decimal]:
     """Return the unit and the amount of what one orderable unit contains."""
-    return _get_attribute(line, "ContentUnitQuantity", "unitCode"), parse_factor(
+    return _get_attribute(line, "ContentUnitQuantity", "unitCode"), line_items.parse_factor(
         line, "ContentUnitQuantity"
     ) or Decimal(1)
 
@@ -193,6 +177,6 @@ def _parse_attachment(document: Element) -> tuple[bool, str]:
     return "IMAGE" in kind.upper() or url.casefold().endswith((".jpg", ".jpeg", ".png", ".webp")), url
 
 
-FORMAT = ImportFormat(
+FORMAT = models.ImportFormat(
     "ubl", Message("UBL catalog, order or invoice"), REQUIRED_FIELDS, XmlSource, matches_format, read_listings
 )

@@ -7,14 +7,7 @@ from collections.abc import Collection, Iterator
 
 from coopnode.common.i18n import Message
 from coopnode.common.money import find_currencies
-from coopnode.inventory.importers.column_mapping import (
-    FIELD_LABELS,
-    IGNORED,
-    SIZE_PRICE_FIELD,
-    ColumnMapping,
-    LayoutAdviser,
-    sample_columns,
-)
+from coopnode.inventory.importers import column_mapping
 from coopnode.inventory.importers.column_names import (
     NOT_SELLING_PRICE,
     PriceColumn,
@@ -23,16 +16,7 @@ from coopnode.inventory.importers.column_names import (
 )
 from coopnode.inventory.importers.models import ReadContext
 from coopnode.inventory.importers.tables import TableSource
-from coopnode.modules.formats.layouts.evidence import (
-    PREFERRED_NAMES,
-    find_ratios,
-    is_number,
-    is_size,
-    is_unit,
-    matching_fraction,
-    may_hold,
-    score_name,
-)
+from coopnode.modules.formats.layouts import evidence
 from coopnode.modules.formats.layouts.proposals import assign_fields, number_columns
 
 _TAX_PHRASE = re.compile(
@@ -55,18 +39,18 @@ def read_note(note: str, default_currency: str) -> PriceColumn:
     return PriceColumn(describe_price_column(phrases).tax_included, currency)
 
 
-def find_doubts(table: TableSource, mapping: ColumnMapping, context: ReadContext) -> Iterator[Message]:
+def find_doubts(table: TableSource, mapping: column_mapping.ColumnMapping, context: ReadContext) -> Iterator[Message]:
     """Yield what a mapping assumes or leaves out about the price, currency, tax, unit and stock."""
-    cells = dict(zip(table.header, sample_columns(table), strict=True))
-    names = {mapping.get(name.casefold(), IGNORED): name for name in table.header if any(cells[name])}
-    price = names.get("price") or names.get(SIZE_PRICE_FIELD, "")
+    cells = dict(zip(table.header, column_mapping.sample_columns(table), strict=True))
+    names = {mapping.get(name.casefold(), column_mapping.IGNORED): name for name in table.header if any(cells[name])}
+    price = names.get("price") or names.get(column_mapping.SIZE_PRICE_FIELD, "")
     if price:
         yield from _doubt_price(price, cells[price], names, context)
-    if (stock := names.get("quantity")) and not PREFERRED_NAMES["quantity"].search(normalize_name(stock)):
+    if (stock := names.get("quantity")) and not evidence.PREFERRED_NAMES["quantity"].search(normalize_name(stock)):
         yield Message("'{column}' is read as the stock, but may be a pack size or a quantity sold.", column=stock)
     if price and (size := names.get("pack") or names.get("unit")):
-        is_named = "unit" in score_name(normalize_name(size))
-        examples = [cell[:30] for cell in cells[size] if cell and not (is_named and is_unit(cell))]
+        is_named = "unit" in evidence.score_name(normalize_name(size))
+        examples = [cell[:30] for cell in cells[size] if cell and not (is_named and evidence.is_unit(cell))]
         for example in examples[:1]:
             yield Message(
                 "Prices are read as for one whole '{column}', such as '{example}'.", column=size, example=example
@@ -78,7 +62,7 @@ def find_doubts(table: TableSource, mapping: ColumnMapping, context: ReadContext
         if not mapping.get(name.casefold()) and (field := _guess_field(name, column, cells.get(price), names)):
             rivals.setdefault(field, []).append(name[:40])
     for field, columns in rivals.items():
-        label = Message(FIELD_LABELS[field])
+        label = Message(column_mapping.FIELD_LABELS[field])
         yield Message(
             "'{field}' may be in a column that is not read: {columns}.", field=label, columns=", ".join(columns[:20])
         )
@@ -86,9 +70,9 @@ def find_doubts(table: TableSource, mapping: ColumnMapping, context: ReadContext
 
 def _doubt_price(name: str, cells: list[str], fields: Collection[str], context: ReadContext) -> Iterator[Message]:
     words, column = normalize_name(name), describe_price_column(name)
-    if "price" not in score_name(words) or not may_hold("price", words):
+    if "price" not in evidence.score_name(words) or not evidence.may_hold("price", words):
         yield Message("'{column}' is read as the selling price, but its name does not say so.", column=name)
-    bare = next((cell for cell in cells if is_number(cell) and not find_currencies(cell)), "")
+    bare = next((cell for cell in cells if evidence.is_number(cell) and not find_currencies(cell)), "")
     if bare and not (column.currency or context.noted_currency or "currency" in fields):
         yield Message(
             "No currency was recognized for prices such as {price}. They are read as {currency}.",
@@ -104,23 +88,23 @@ def _doubt_price(name: str, cells: list[str], fields: Collection[str], context: 
 def _guess_field(name: str, cells: list[str], prices: list[str] | None, fields: Collection[str]) -> str:
     """Return the term of sale that an unread column may hold, or ""."""
     words, values = normalize_name(name), [cell for cell in cells if cell.strip("0.,- ")]
-    named, is_numeric = score_name(words), matching_fraction(values, is_number) > 0.5
+    named, is_numeric = evidence.score_name(words), evidence.matching_fraction(values, evidence.is_number) > 0.5
     if not values or cells == prices or (prices and NOT_SELLING_PRICE.search(words)):
         return ""
     if field := next((field for field in ("price", *_TERMS) if field in named), ""):
-        return "" if field == "quantity" and not may_hold(field, words) else field
-    if matching_fraction(values, lambda cell: is_unit(cell) or is_size(cell)) > 0.5:
+        return "" if field == "quantity" and not evidence.may_hold(field, words) else field
+    if evidence.matching_fraction(values, lambda cell: evidence.is_unit(cell) or evidence.is_size(cell)) > 0.5:
         return "unit"
-    if matching_fraction(values, lambda cell: len(cell) in (2, 3, 4) and cell.islower()) > 0.9 and not named:
+    if evidence.matching_fraction(values, lambda cell: len(cell) in (2, 3, 4) and cell.islower()) > 0.9 and not named:
         return "unit"  # abbreviations in another language
     if not is_numeric or named:
         return ""
     if "%" in name + values[-1]:
         return "discount_percent" if "tax_percent" in fields else "tax_percent"
-    ratios = find_ratios(cells, prices or cells)
+    ratios = evidence.find_ratios(cells, prices or cells)
     if sum(0.5 <= ratio <= 2 for ratio in ratios) > 0.8 * len(ratios):  # it rises and falls with the price
         return "price"
     return "quantity" if "quantity" not in fields and all(map(str.isdigit, values)) else ""
 
 
-ADVISER = LayoutAdviser(number_columns, assign_fields, read_note, find_doubts)
+ADVISER = column_mapping.LayoutAdviser(number_columns, assign_fields, read_note, find_doubts)

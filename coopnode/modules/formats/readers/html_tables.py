@@ -12,17 +12,10 @@ from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
 
+from coopnode.inventory.importers import tables
 from coopnode.inventory.importers.encodings import detect_encoding
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.models import BadRow
-from coopnode.inventory.importers.tables import (
-    MAX_HEADER_ROW,
-    HeaderPredicate,
-    RawRow,
-    TableSource,
-    UnreadableFileError,
-    find_header,
-)
 
 MAX_BYTES = 64 * 1024 * 1024
 MAX_ROW_CHARS = 2 * 1024 * 1024
@@ -42,27 +35,27 @@ _COLSPAN = re.compile(r"""\bcolspan=["']?(\d{1,3})\b""", re.IGNORECASE)
 
 
 @dataclass(frozen=True)
-class HtmlTable(TableSource):
+class HtmlTable(tables.TableSource):
     """An HTML or SpreadsheetML table."""
 
     encoding: str
 
-    def iter_raw_rows(self) -> Iterator[RawRow | BadRow]:
+    def iter_raw_rows(self) -> Iterator[tables.RawRow | BadRow]:
         for number, cells in _iter_rows(self.path, self.encoding):
             # Trailing empty cells may be omitted.
-            yield RawRow(number, number, number, cells + [""] * (len(self.columns) - len(cells)))
+            yield tables.RawRow(number, number, number, cells + [""] * (len(self.columns) - len(cells)))
 
 
-def open_html_table(path: Path, head: bytes, is_known_header: HeaderPredicate) -> HtmlTable | None:
+def open_html_table(path: Path, head: bytes, is_known_header: tables.HeaderPredicate) -> HtmlTable | None:
     """Open an HTML or SpreadsheetML table with a recognized or wide header, or return None."""
     if not _SIGNATURE.search(head[:_SIGNATURE_BYTES].replace(b"\0", b"")):
         return None
     if path.stat().st_size > MAX_BYTES:
-        raise UnreadableFileError(
+        raise tables.UnreadableFileError(
             "{name} is too large for a spreadsheet import. Save it as CSV, which has no size limit.", name=path.name
         )
     encoding = detect_encoding(path, head)
-    header = find_header(list(islice(_iter_rows(path, encoding), MAX_HEADER_ROW)), is_known_header)
+    header = tables.find_header(list(islice(_iter_rows(path, encoding), tables.MAX_HEADER_ROW)), is_known_header)
     if header is None or not (
         is_known_header(frozenset(header.columns)) or len(header.columns) >= _MIN_UNKNOWN_COLUMNS
     ):
@@ -82,7 +75,7 @@ def _split_rows(path: Path, encoding: str) -> Iterator[str]:
             *rows, rest = _ROW.split(rest + text)
             yield from rows
             if len(rest) > MAX_ROW_CHARS:
-                raise UnreadableFileError(
+                raise tables.UnreadableFileError(
                     "{name} has a value of several megabytes. Export it without embedded images.", name=path.name
                 )
     yield rest
