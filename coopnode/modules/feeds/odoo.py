@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import json
 import re
+from contextlib import suppress
 from decimal import Decimal, InvalidOperation
 from http import HTTPStatus
 from typing import Any, cast
@@ -35,7 +36,6 @@ from coopnode.modules.feeds.connector_protocol import (
 from coopnode.modules.feeds.models import FeedConfig
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI, MAX_TEXT_BYTES
-from coopnode.protocol.orders.totals import BP_SCALE
 
 PAGE_SIZE = 500
 _PRODUCT_FIELDS = (
@@ -262,9 +262,10 @@ def _parse_tax(taxes: list[Json]) -> ListingRecord:
     if not taxes:
         return {}
     tax_fields: ListingRecord = {} if all(tax["price_include"] for tax in taxes) else {"tax_included": False}
-    rate = sum(Decimal(str(tax["amount"])) for tax in taxes) * 100
-    is_percentage = all(tax["amount_type"] == "percent" for tax in taxes)
-    return tax_fields | ({"tax_bp": int(rate)} if is_percentage and rate == int(rate) and 0 <= rate <= BP_SCALE else {})
+    if all(tax["amount_type"] == "percent" for tax in taxes):
+        with suppress(ParseError):  # such as a negative withholding tax
+            tax_fields["tax_bp"] = fields.parse_tax_bp(str(sum(Decimal(str(tax["amount"])) for tax in taxes)))
+    return tax_fields
 
 
 def _get_option_ids(record: Json) -> list[int]:

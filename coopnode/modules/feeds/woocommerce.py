@@ -12,7 +12,7 @@ import json
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
-from decimal import Decimal, InvalidOperation
+from decimal import Decimal
 from html import unescape
 from http import HTTPStatus
 from typing import Any
@@ -20,7 +20,9 @@ from urllib.parse import urlencode
 
 from msgspec import Struct
 
+from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
+from coopnode.common.money import format_tax_rate, parse_tax_rate
 from coopnode.common.schemas import Json
 from coopnode.inventory.importers.models import RowResult
 from coopnode.inventory.importers.tables import TableRow
@@ -40,7 +42,7 @@ from coopnode.modules.feeds.credentials import build_auth_headers
 from coopnode.modules.feeds.models import FeedConfig
 from coopnode.modules.formats.importers.woocommerce import WooCommerceRowParser
 from coopnode.p2p.address_policy import AddressKind, classify_url
-from coopnode.protocol.orders.totals import BP_SCALE
+from coopnode.protocol.decimals import ExactNumber
 
 PAGE_SIZE = 100
 """Results per page; the API's maximum."""
@@ -305,7 +307,7 @@ class _PriceSettings:
     currency: str
     has_taxes: bool = False
     prices_exclude_tax: bool = False
-    rates: dict[str, int] = field(default_factory=dict)
+    rates: dict[str, ExactNumber] = field(default_factory=dict)
     """Tax class -> rate in basis points, for classes with exactly one rate."""
 
     def get_tax_cells(self, item: Json) -> dict[str, str]:
@@ -315,24 +317,20 @@ class _PriceSettings:
         if item.get("tax_status", "taxable") != "taxable":
             return {"tax_percent": "0"}
         rate = self.rates.get(item.get("tax_class") or "standard")
-        cells = {} if rate is None else {"tax_percent": f"{Decimal(rate) / 100:f}"}
+        cells = {} if rate is None else {"tax_percent": format_tax_rate(rate)}
         return cells | ({"tax_included": "no"} if self.prices_exclude_tax else {})
 
 
-def _select_rates(rates: list[Json], region: str) -> dict[str, int]:
+def _select_rates(rates: list[Json], region: str) -> dict[str, ExactNumber]:
     """Return the tax rates that apply throughout the shop's country or state, such as "DE" or "US:CA"."""
     country, _, state = region.partition(":")
-    rates_by_class: dict[str, set[int]] = {}
+    rates_by_class: dict[str, set[ExactNumber]] = {}
     for item in rates:
         applies = item.get("country") in ("", country) and item.get("state") in ("", state)
         if applies and not (item.get("postcodes") or item.get("cities")):
-            with suppress(InvalidOperation):
-                rates_by_class.setdefault(str(item.get("class")), set()).add(int(Decimal(str(item.get("rate"))) * 100))
-    return {
-        name: min(class_rates)
-        for name, class_rates in rates_by_class.items()
-        if len(class_rates) == 1 and 0 <= min(class_rates) <= BP_SCALE
-    }
+            with suppress(ParseError):
+                rates_by_class.setdefault(str(item.get("class")), set()).add(parse_tax_rate(str(item.get("rate"))))
+    return {name: min(class_rates) for name, class_rates in rates_by_class.items() if len(class_rates) == 1}
 
 
 def _build_category_paths(categories: list[Json]) -> dict[int, str]:

@@ -134,7 +134,7 @@ class FeedHarness:
     def is_degraded(self, name: str) -> bool:
         return self.context.database.read(get_feed_log, self.context, GetFeedLog(name)).is_degraded
 
-    def taxes(self) -> dict[str, tuple[int | None, bool | None]]:
+    def taxes(self) -> dict[str, tuple[int | str | None, bool | None]]:
         """Return the tax rate in basis points and the tax-included flag of each SKU, where set."""
         listings = (
             self.context.database.read(rpc(GetInventoryItem), self.context, sku=sku)["listing"] for sku in self.stock()

@@ -127,6 +127,15 @@ async def test_taxes_are_imported(member: FeedHarness) -> None:
     assert member.taxes() == {"O1": (1_900, False), "O2": (700, None), "O3": (None, False), "O4": (None, None)}
 
 
+async def test_tax_rate_keeps_a_fraction_of_a_basis_point(member: FeedHarness) -> None:
+    tax = {"active": True, "type_tax_use": "sale", "amount_type": "percent", "price_include": False}
+    quebec = [tax | {"id": 1, "amount": 5.0}, tax | {"id": 2, "amount": 9.975}]
+    async with serve_http(FakeOdoo([make_product(1, taxes_id=[1, 2])], taxes=quebec).handle) as url:
+        member.add_feed(url, name="erp", kind="odoo", secret=KEY)
+        await member.run_feed("erp")
+    assert member.taxes() == {"O1": ("1497.5", False)}
+
+
 async def test_units_weights_and_prices_keep_their_meaning(member: FeedHarness) -> None:
     shop = FakeOdoo(
         [

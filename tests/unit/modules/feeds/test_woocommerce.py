@@ -344,6 +344,7 @@ async def test_taxes_are_imported(member: FeedHarness) -> None:
             make_product(2, tax_class="reduced-rate"),
             make_product(3, tax_status="none"),
             make_product(4, tax_class="zero-rate"),
+            make_product(5, tax_class="new-york"),
         ],
         settings={
             "woocommerce_calc_taxes": "yes",
@@ -355,12 +356,14 @@ async def test_taxes_are_imported(member: FeedHarness) -> None:
             make_rate(2, "20.0000", country="AT"),
             make_rate(3, "7.0000", **{"class": "reduced-rate"}),
             make_rate(4, "0.0000", **{"class": "zero-rate"}),
+            make_rate(5, "8.8750", **{"class": "new-york"}),
         ],
     )
     async with serve_http(shop.handle) as url:
         member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS)
         await member.run_feed("shop")
         taxes = member.taxes()
+        assert taxes.pop("W5") == ("887.5", False)
         assert taxes == {"W1": (1_900, False), "W2": (700, False), "W3": (0, None), "W4": (0, False)}
         shop.settings["woocommerce_prices_include_tax"] = "yes"
         await member.run_feed("shop")
