@@ -8,21 +8,13 @@ from __future__ import annotations
 
 import re
 from functools import partial
-from typing import Annotated, ClassVar, Generic, TypeVar
+from typing import Annotated, Generic, TypeVar, get_args
 
 import msgspec
 from msgspec import Meta
 from msgspec.structs import replace
 
-from coopnode.catalog.models import (
-    ListingHits,
-    OfferHit,
-    ProductCode,
-    SearchFacet,
-    SearchLocation,
-    SearchQuery,
-    SearchResults,
-)
+from coopnode.catalog import models
 from coopnode.catalog.search.facets import MAX_FACET_ATTRIBUTES, MAX_FACET_VALUES
 from coopnode.common.schemas import MAX_OFFSET
 from coopnode.p2p import remote_catalogs
@@ -46,31 +38,26 @@ _ProductId = Annotated[int, Meta(ge=0)]
 
 
 class ForwardedSearch(msgspec.Struct, Generic[T], frozen=True, omit_defaults=True, tag_field="kind"):
-    """A search whose answer has the type `answer_type`."""
-
-    answer_type: ClassVar[object]
+    """A search whose answer has the type `T`."""
 
 
-class ProductSearch(ForwardedSearch[SearchResults], tag="products", frozen=True):
+class ProductSearch(ForwardedSearch[models.SearchResults], tag="products", frozen=True):
     """One page of products."""
 
-    answer_type = SearchResults
-    query: SearchQuery
+    query: models.SearchQuery
     merge_equivalent: bool
 
 
-class OfferSearch(ForwardedSearch[tuple[OfferHit, ...]], tag="offers", frozen=True):
+class OfferSearch(ForwardedSearch[tuple[models.OfferHit, ...]], tag="offers", frozen=True):
     """The offers that have one product ID."""
 
-    answer_type = tuple[OfferHit, ...]
-    query: SearchQuery
+    query: models.SearchQuery
     product_id: _ProductId
 
 
-class ListingSearch(ForwardedSearch[ListingHits], tag="listings", frozen=True):
+class ListingSearch(ForwardedSearch[models.ListingHits], tag="listings", frozen=True):
     """One page of listings, not grouped by product."""
 
-    answer_type = ListingHits
     text: str
     limit: _Limit
     offset: Annotated[int, Meta(ge=0, le=MAX_OFFSET)]
@@ -79,7 +66,6 @@ class ListingSearch(ForwardedSearch[ListingHits], tag="listings", frozen=True):
 class SuggestionSearch(ForwardedSearch[list[str]], tag="suggestions", frozen=True):
     """Completions of a search text."""
 
-    answer_type = list[str]
     text: str
     limit: _Limit
 
@@ -87,21 +73,17 @@ class SuggestionSearch(ForwardedSearch[list[str]], tag="suggestions", frozen=Tru
 class VariantSearch(ForwardedSearch[list[str]], tag="variants", frozen=True):
     """The SKUs in a family of variants."""
 
-    answer_type = list[str]
     family_id: _ProductId
 
 
 class CodeSearch(ForwardedSearch[list[list[tuple[bytes, str]]]], tag="codes", frozen=True):
     """The (seller, SKU) pairs of the listings for each of several product codes."""
 
-    answer_type = list[list[tuple[bytes, str]]]
-    codes: Annotated[tuple[ProductCode, ...], Meta(max_length=MAX_SEARCH_CODES)]
+    codes: Annotated[tuple[models.ProductCode, ...], Meta(max_length=MAX_SEARCH_CODES)]
 
 
 class CategoryCount(ForwardedSearch[dict[str, int]], tag="categories", frozen=True):
     """The number of offers by category ID."""
-
-    answer_type = dict[str, int]
 
 
 AnySearch = ProductSearch | OfferSearch | ListingSearch | SuggestionSearch | VariantSearch | CodeSearch | CategoryCount
@@ -135,8 +117,9 @@ def forward_search(search: ForwardedSearch[T], hidden: frozenset[ModerationTarge
 
 def _decode_answer(search: ForwardedSearch[T], data: bytes) -> T:
     """Decode an answer. Raises msgspec.DecodeError, also if it holds values that pages cannot show."""
-    answer: T = msgspec.msgpack.decode(data, type=search.answer_type)
-    if isinstance(answer, SearchResults) and not (
+    (answer_type,) = get_args(type(search).__orig_bases__[0])  # type: ignore[attr-defined]
+    answer: T = msgspec.msgpack.decode(data, type=answer_type)
+    if isinstance(answer, models.SearchResults) and not (
         re.fullmatch("([A-Za-z]{3})?", answer.currency)
         and (answer.currency or not any(facet.name == "price" and facet.counts for facet in answer.facets))
         and len(answer.facets) <= len(_FACET_VALUES)
@@ -147,13 +130,13 @@ def _decode_answer(search: ForwardedSearch[T], data: bytes) -> T:
     return answer
 
 
-def _is_valid_facet(facet: SearchFacet) -> bool:
+def _is_valid_facet(facet: models.SearchFacet) -> bool:
     if facet.name not in _FACET_VALUES or len(facet.counts) > _MAX_COUNTS.get(facet.name, MAX_FACET_VALUES):
         return False
     return all(re.fullmatch(_FACET_VALUES[facet.name], entry.value) for entry in facet.counts)
 
 
-def blur_location(query: SearchQuery) -> SearchQuery:
+def blur_location(query: models.SearchQuery) -> models.SearchQuery:
     """Return *query* with its location rounded to `LOCATION_GRID_E7`."""
     if query.near is None:
         return query
@@ -161,4 +144,4 @@ def blur_location(query: SearchQuery) -> SearchQuery:
         (value + LOCATION_GRID_E7 // 2) // LOCATION_GRID_E7 * LOCATION_GRID_E7
         for value in (query.near.lat_e7, query.near.lon_e7)
     )
-    return replace(query, near=SearchLocation(lat_e7, lon_e7, query.near.within_m))
+    return replace(query, near=models.SearchLocation(lat_e7, lon_e7, query.near.within_m))

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import json
 import re
+from contextlib import suppress
 from decimal import Decimal, InvalidOperation
 from http import HTTPStatus
 from typing import Any, cast
@@ -17,16 +18,8 @@ from typing import Any, cast
 from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
-from coopnode.inventory.importers import fields
+from coopnode.inventory.importers import fields, models
 from coopnode.inventory.importers.html_to_text import truncate_utf8
-from coopnode.inventory.importers.models import (
-    BadRow,
-    ImportedListing,
-    ImportedStockLevel,
-    ReadContext,
-    RowResult,
-    SkippedRow,
-)
 from coopnode.inventory.importers.row_prices import round_price
 from coopnode.inventory.importers.sizes import parse_size
 from coopnode.modules.feeds import checkpoints
@@ -43,7 +36,6 @@ from coopnode.modules.feeds.connector_protocol import (
 from coopnode.modules.feeds.models import FeedConfig
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.limits import MAX_QUANTITY_MILLI, MAX_TEXT_BYTES
-from coopnode.protocol.orders.totals import BP_SCALE
 
 PAGE_SIZE = 500
 _PRODUCT_FIELDS = (
@@ -217,18 +209,18 @@ class OdooConnector:
         assert response is not None
         return response
 
-    def _parse_product(self, record: Json, default_currency: str) -> RowResult:
+    def _parse_product(self, record: Json, default_currency: str) -> models.RowResult:
         product_id, code = record["id"], _get_text(record, "default_code")
         if not (record.get("sale_ok", True) and record.get("active", True)):
-            return SkippedRow(product_id, Message("not for sale"))
+            return models.SkippedRow(product_id, Message("not for sale"))
         try:
             title = fields.parse_title(_get_text(record, "display_name").removeprefix(f"[{code}] "))
             listing = self._parse_fields(record, title, default_currency)
         except ParseError as error:
-            return BadRow(product_id, error.message)
+            return models.BadRow(product_id, error.message)
         if not listing.get("price_minor") and not code:
-            return SkippedRow(product_id, Message("has no price and no internal reference"))
-        return ImportedListing(code or f"odoo-{product_id}", listing, _parse_stock(record), product_id)
+            return models.SkippedRow(product_id, Message("has no price and no internal reference"))
+        return models.ImportedListing(code or f"odoo-{product_id}", listing, _parse_stock(record), product_id)
 
     def _parse_fields(self, record: Json, title: str, default_currency: str) -> ListingRecord:
         currency = self._currency or _get_related_name(record, "currency_id") or default_currency
@@ -256,7 +248,7 @@ class OdooConnector:
             listing["variant_of"] = f"odoo-template-{record['product_tmpl_id'][0]}"
         if unit := _get_related_name(record, "uom_id"):
             try:
-                listing |= parse_size(_to_size(unit), ReadContext(currency))
+                listing |= parse_size(_to_size(unit), models.ReadContext(currency))
             except ParseError:
                 attributes["Sold by"] = truncate_utf8(unit, 500)
         if attributes:
@@ -270,9 +262,10 @@ def _parse_tax(taxes: list[Json]) -> ListingRecord:
     if not taxes:
         return {}
     tax_fields: ListingRecord = {} if all(tax["price_include"] for tax in taxes) else {"tax_included": False}
-    rate = sum(Decimal(str(tax["amount"])) for tax in taxes) * 100
-    is_percentage = all(tax["amount_type"] == "percent" for tax in taxes)
-    return tax_fields | ({"tax_bp": int(rate)} if is_percentage and rate == int(rate) and 0 <= rate <= BP_SCALE else {})
+    if all(tax["amount_type"] == "percent" for tax in taxes):
+        with suppress(ParseError):  # such as a negative withholding tax
+            tax_fields["tax_bp"] = fields.parse_tax_bp(str(sum(Decimal(str(tax["amount"])) for tax in taxes)))
+    return tax_fields
 
 
 def _get_option_ids(record: Json) -> list[int]:
@@ -296,12 +289,12 @@ def _get_related_name(record: Json, name: str) -> str:
     return str(value[1]).strip() if isinstance(value, list) and len(value) == 2 else ""
 
 
-def _parse_stock(record: Json) -> tuple[ImportedStockLevel, ...]:
+def _parse_stock(record: Json) -> tuple[models.ImportedStockLevel, ...]:
     """Return a product's unreserved stock quantity, or "available" if its stock is not tracked."""
     if "free_qty" not in record or record.get("is_storable") is False:
-        return (ImportedStockLevel(available=True),)
+        return (models.ImportedStockLevel(available=True),)
     milli = int(Decimal(_format_decimal(record["free_qty"])).scaleb(3))
-    return (ImportedStockLevel(quantity_milli=min(max(0, milli), MAX_QUANTITY_MILLI)),)
+    return (models.ImportedStockLevel(quantity_milli=min(max(0, milli), MAX_QUANTITY_MILLI)),)
 
 
 def _format_decimal(value: Any) -> str:
