@@ -15,6 +15,7 @@ MODULE = Module(
         "licenses": ["storefront"],
         "operations": ["storefront"],
         "sections": ["storefront"],
+        "embeds": ["storefront"],
         "earnings": ["storefront"],
     },
     commands={

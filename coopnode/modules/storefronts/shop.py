@@ -23,7 +23,7 @@ from coopnode.common.i18n import Message, _
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import parse_member_id
-from coopnode.modules.storefronts import views
+from coopnode.modules.storefronts import section_text, views
 from coopnode.modules.storefronts.rpc_schemas import StorefrontItemView, StorefrontSectionView
 from coopnode.node.https import addresses
 from coopnode.node.runtime import NodeRuntime
@@ -141,7 +141,7 @@ def _prepare(node: NodeRuntime, request: web.Request) -> ContextBuilder:
             "referral": referral,
             "is_embed": False,
             "to_card": partial(_to_card, catalog),
-            "build_guide": views.build_guide,
+            "build_guide": section_text.build_guide,
             "all_sections": sections,
             "search_text": text,
             "category": category,
