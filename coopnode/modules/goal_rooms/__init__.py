@@ -26,7 +26,7 @@ MODULE = Module(
     commands={
         "room": Command("cli.rooms:room", "Buying", "Plan a project with sellers and experts in a goal room."),
         "testimonial": Command(
-            "cli.rooms:testimonial_group", "Buying", "Publish or hide testimonials from your buyers."
+            "cli.testimonials:testimonial_group", "Buying", "Publish or hide testimonials from your buyers."
         ),
     },
     messages={"handlers": ["room"]},

@@ -14,8 +14,8 @@ from msgspec import Struct
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_money
-from coopnode.modules.goal_rooms import notifications, parsing, what_if_tables
-from coopnode.modules.goal_rooms.notifications import get_pending_handovers, get_pending_proposals, is_unanswered_by
+from coopnode.modules.goal_rooms import open_items, parsing, what_if_tables
+from coopnode.modules.goal_rooms.open_items import get_pending_proposals, is_unanswered_by
 from coopnode.modules.goal_rooms.parsing import ActionInput, get_line, get_text, require_text, resolve_item
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
@@ -240,7 +240,7 @@ def hand_over(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 def acknowledge_handover(actor: RoomActor, _: ActionInput) -> list[ChangeDict]:
     """Acknowledge the latest hand-over to the actor, and take over its author's open tasks and promises."""
-    pending = get_pending_handovers(actor.room, actor.party)
+    pending = open_items.get_pending_handovers(actor.room, actor.party)
     if not pending:
         raise InvalidInputError("No hand-over is waiting for you.")
     acknowledgment = {"type": ChangeKind.ACKNOWLEDGE, "handover": pending[-1]}
@@ -249,7 +249,7 @@ def acknowledge_handover(actor: RoomActor, _: ActionInput) -> list[ChangeDict]:
 
 def _take_over_items(actor: RoomActor, party: bytes) -> Iterator[ChangeDict]:
     """Yield the changes that assign another participant's unfinished tasks and commitments to the actor."""
-    for item in notifications.iter_unfinished(actor.room):
+    for item in open_items.iter_unfinished(actor.room):
         if item.get("assignee") == party and actor.room.outcome is None:
             yield edit_item(item, assignee=actor.party)
             if _is_accepted(item):

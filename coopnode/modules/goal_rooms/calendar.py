@@ -19,7 +19,7 @@ from coopnode.core.rpc import mutation
 from coopnode.governance import calendar
 from coopnode.governance.views import GovernanceView
 from coopnode.inventory.exporters.operations import get_seller_info
-from coopnode.modules.goal_rooms import notifications, seats, service
+from coopnode.modules.goal_rooms import open_items, seats, service
 from coopnode.modules.goal_rooms.parsing import get_item_label
 from coopnode.modules.goal_rooms.rpc_schemas import CalendarUrl, GetCalendarUrl
 from coopnode.modules.goal_rooms.service import MEMBER_SEAT
@@ -86,7 +86,7 @@ def _iter_events(room: GoalRoom, party: bytes, now_ms: int) -> Iterator[Event]:
 
     if room.get_active_participant(party) is None or room.outcome is not None:
         return
-    for item in notifications.iter_unfinished(room):
+    for item in open_items.iter_unfinished(room):
         if (due_ms := item.get("due_ms")) is not None:
             title = get_item_label(item).partition("\n")[0]
             yield from build(f"{item.kind}-{item.key.hex()}", due_ms, title, item.get("assignee"))

@@ -13,7 +13,8 @@ from typing import Any
 
 from coopnode.common import i18n
 from coopnode.common.schemas import Json
-from coopnode.modules.goal_rooms.notifications import PendingRoomAction, RoomNotificationKind
+from coopnode.modules.goal_rooms.notifications import RoomNotificationKind
+from coopnode.modules.goal_rooms.open_items import PendingRoomAction
 from coopnode.modules.goal_rooms.schemas import RoomParticipantSchema, RoomScenarioSchema, TrackedMetricSchema
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.goal_rooms.changes import GoalResult, RoomRole

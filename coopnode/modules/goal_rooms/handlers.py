@@ -11,12 +11,13 @@ import logging
 from collections.abc import Iterable, Sequence
 
 from coopnode.modules.goal_rooms import (
+    erasure,
     files,
-    guests,
     incoming_entry_limits,
     key_announcements,
     notifications,
     offers,
+    reminders,
     service,
 )
 from coopnode.modules.goal_rooms.incoming_entry_limits import RoomMembership, get_room_membership
@@ -73,7 +74,7 @@ def handle_new_entries(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]
     notifications.update_summaries(mailbox, loaded, applied, was_removed=is_removed and not was_removed)
     offers.withdraw_lapsed_offers(mailbox.tx, loaded)
     rooms.delete_file_parts(room_id, rooms.get_file_part_ids(room_id).difference(files.list_part_ids(loaded.room)))
-    notifications.schedule_reminders(mailbox, loaded)
+    reminders.schedule_reminders(mailbox, loaded)
     if is_removed:
         rooms.set_delivery_pending(room_id, is_pending=False)
         if not was_removed:
@@ -227,7 +228,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
         if sender != mailbox.context.member_id and "want" in message.body and mailbox.can_send:
             _serve_entry_request(mailbox, room_id, sender, message.body["want"], message.body.get("have", ()))
     for (room_id, sender), entry_ids in new.items():
-        guests.apply_erasure_request(mailbox, room_id)
+        erasure.apply_erasure_request(mailbox, room_id)
         if rooms.is_erased(room_id):
             continue
         if entry_ids:
@@ -305,8 +306,8 @@ def _run_maintenance(mailbox: MessageBox) -> None:
     """Run periodic goal room tasks: post updates and reminders, send unsent log entries, request missing ones."""
     for task in (
         offers.post_order_updates,
-        notifications.send_due_reminders,
-        guests.erase_expired_guests,
+        reminders.send_due_reminders,
+        erasure.erase_expired_guests,
         key_announcements.announce_key_rotation,
     ):
         with mailbox.isolate(ROOM_ENTRY_KIND, part=task.__name__):

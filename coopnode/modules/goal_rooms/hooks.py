@@ -5,7 +5,7 @@ from __future__ import annotations
 from coopnode.common.i18n import Message
 from coopnode.core import hooks as core_hooks
 from coopnode.core.context import NodeContext
-from coopnode.modules.goal_rooms.guests import erase_guest
+from coopnode.modules.goal_rooms.erasure import erase_guest
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.guests import hooks as guest_hooks

@@ -189,9 +189,6 @@ def create_guest_room(
     return OpenRoomResponse(**fields, access_token=token, url=f"{site_url}/room/{token}")
 
 
-# The table of goal room actions that web forms, the CLI and the API can request by name.
-
-
 class RoomAction(NamedTuple):
     """A goal room action's handler and the input fields that it accepts."""
 
@@ -226,6 +223,7 @@ ROOM_ACTIONS: Mapping[str, RoomAction] = {
     "remove_item": RoomAction(_remove_item, ("key",)),
     "close": RoomAction(actions.close_goal, ("result", "reason")),
 }
+"""The actions that web forms, the CLI and the API can request by name."""
 
 
 # Helpers

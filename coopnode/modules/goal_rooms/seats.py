@@ -1,9 +1,10 @@
 """The people who take part in a goal room through this node: guests and staff.
 
-Private links let non-members take part in a goal room from a browser.
+Guests are non-members who take part from a browser. The token of their private link is their only credential. The node
+stores its hash for lookup and an encrypted copy for emails and sharing, so reading the database grants no access.
 
-The link's token is the guest's only credential. The node stores its hash for lookup and an encrypted copy for emails
-and sharing, so reading the database grants no access.
+Staff are a member's users, who take part as its colleagues under their usernames. Only the room's log records who has
+which seat, so that a restore loses nothing.
 """
 
 from __future__ import annotations
@@ -93,11 +94,6 @@ def _hash_token(token: str) -> bytes:
 
 def _get_encryption_context(room_id: bytes, seat: int) -> str:
     return f"link of room {room_id.hex()} seat {seat}"
-
-
-# Staff in goal rooms: a member's users, who take part as its colleagues under their usernames.
-#
-# Only the room's log records who has which seat, so that a restore loses nothing.
 
 
 def find_party(room: GoalRoom, lead: bytes, user: str) -> bytes:

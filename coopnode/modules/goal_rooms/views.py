@@ -16,7 +16,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.i18n import translate_message
 from coopnode.core.context import NodeContext
-from coopnode.modules.goal_rooms import notifications, offers, schemas, seats, what_if_tables
+from coopnode.modules.goal_rooms import offers, open_items, schemas, seats, what_if_tables
 from coopnode.modules.goal_rooms.rpc_schemas import RoomSummary
 from coopnode.modules.goal_rooms.tables import RoomSummaryRow
 from coopnode.protocol.durations import DAY_MS
@@ -63,11 +63,11 @@ def serialize_room(
     person = seats.find_party(room, viewer, user)
     serializer = _RoomSerializer(tx, context, room, viewer, person)
     participant = room.participants[viewer]
-    pending_actions = notifications.get_pending_actions(room, viewer) if participant.is_active else []
+    pending_actions = open_items.get_pending_actions(room, viewer) if participant.is_active else []
     declined = [
         proposal
         for proposal in room.proposals.values()
-        if not proposal.is_adopted and notifications.is_declined(room, proposal)
+        if not proposal.is_adopted and open_items.is_declined(room, proposal)
     ]
     rejected = [record for record in room.history if record.reason is not None]
     unreachable = {pending.member_id for pending in tx.messages.list_unacknowledged() if pending.attempts}
@@ -83,11 +83,11 @@ def serialize_room(
         is_buyer=viewer == room.buyer,
         status="left" if not participant.is_active else "closed" if room.outcome else "open",
         pending_actions=tuple(action.value for action in pending_actions),
-        due_ms=min(notifications.iter_due_times(room, viewer), default=None),
+        due_ms=min(open_items.iter_due_times(room, viewer), default=None),
         participants=tuple(map(serializer.serialize_participant, room.participants.values())),
         terms=None if room.adopted_proposal is None else serializer.serialize_proposal(room.adopted_proposal),
         proposals=tuple(
-            map(serializer.serialize_proposal, reversed(notifications.get_pending_proposals(room)[-MAX_PROPOSALS:]))
+            map(serializer.serialize_proposal, reversed(open_items.get_pending_proposals(room)[-MAX_PROPOSALS:]))
         ),
         declined_proposals=tuple(map(serializer.serialize_proposal, declined[-MAX_PROPOSALS:])),
         scenarios=tuple(serializer.serialize_scenarios()),
@@ -167,7 +167,7 @@ class _RoomSerializer:
     def serialize_proposal(self, proposal: GoalProposal) -> schemas.RoomTermsSchema:
         """Serialize a proposed goal with the participants who signed it."""
         terms = proposal.terms
-        pending_signers = [party for party in self._room.signers if notifications.is_unanswered_by(proposal, party)]
+        pending_signers = [party for party in self._room.signers if open_items.is_unanswered_by(proposal, party)]
         return schemas.RoomTermsSchema(
             proposal=proposal.proposal_id.hex(),
             author=self.get_name(proposal.author),
@@ -208,7 +208,7 @@ class _RoomSerializer:
             text=item.get("text"),
             due_ms=due_ms,
             status=item.get("status", "open"),
-            is_overdue=due_ms is not None and not notifications.is_finished(item) and due_ms + DAY_MS <= self._now_ms,
+            is_overdue=due_ms is not None and not open_items.is_finished(item) and due_ms + DAY_MS <= self._now_ms,
         )
 
     def serialize_commitment(self, item: RoomItem) -> schemas.RoomCommitmentSchema:
@@ -227,7 +227,7 @@ class _RoomSerializer:
 
     def serialize_handovers(self) -> Iterator[schemas.RoomHandoverSchema]:
         """Yield the latest hand-overs, newest first."""
-        pending = notifications.get_pending_handovers(self._room, self._person)
+        pending = open_items.get_pending_handovers(self._room, self._person)
         for entry_id, handover in list(reversed(self._room.handovers.items()))[:MAX_PROPOSALS]:
             yield schemas.RoomHandoverSchema(
                 author=self.get_name(handover.author),
@@ -243,7 +243,7 @@ class _RoomSerializer:
 
     def serialize_scenarios(self) -> Iterator[schemas.RoomScenarioSchema]:
         """Yield the scenarios with their results, compared with the agreed goal or else the latest proposal."""
-        goal = self._room.adopted_proposal or next(reversed(notifications.get_pending_proposals(self._room)), None)
+        goal = self._room.adopted_proposal or next(reversed(open_items.get_pending_proposals(self._room)), None)
         metrics = [] if goal is None else list(map(_serialize_metric, goal.terms["metrics"]))
         steps_left = what_if_tables.MAX_ROOM_STEPS
         for item in self._room.iter_items(SCENARIO):

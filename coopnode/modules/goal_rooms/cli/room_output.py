@@ -5,7 +5,9 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Iterable, Sequence
 
+from coopnode.catalog.schemas import TestimonialSchema
 from coopnode.cli import output
+from coopnode.modules.goal_rooms.rpc_schemas import WrittenTestimonial
 from coopnode.modules.goal_rooms.schemas import (
     GoalMetricSchema,
     RoomCommitmentSchema,
@@ -176,3 +178,13 @@ def _print_text(name: str, text: str) -> None:
     """Print multi-line user text, if any, indented so that it cannot pass for program output."""
     if text:
         output.print_line(f"{name}: {textwrap.indent(text, '      ').lstrip()}", multiline=True)
+
+
+def print_written_testimonial(response: WrittenTestimonial) -> None:
+    """Print who can publish a testimonial that was just written."""
+    output.print_line(f"{response.participant} can now publish: {format_testimonial(response.testimonial)}")
+
+
+def format_testimonial(testimonial: TestimonialSchema) -> str:
+    """Return a testimonial's goal and result."""
+    return f"'{testimonial.goal}' {testimonial.result.replace('_', ' ')}"

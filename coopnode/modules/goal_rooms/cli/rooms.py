@@ -10,14 +10,13 @@ from typing import Any
 
 import click
 
-from coopnode.catalog.schemas import TestimonialSchema
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.modules.goal_rooms import rpc_schemas as schemas
-from coopnode.modules.goal_rooms.cli import room_actions
+from coopnode.modules.goal_rooms.cli import room_actions, room_output
 from coopnode.modules.goal_rooms.cli.room_actions import drop_unset_options, goal_options
-from coopnode.modules.goal_rooms.cli.room_output import KEY_LENGTH, format_day, print_participants, print_room
+from coopnode.modules.goal_rooms.cli.room_output import KEY_LENGTH, format_day
 from coopnode.protocol.limits import MAX_FILE_BYTES
 
 _PENDING_LABELS = {"sign": "your signature", "commitment": "commitment confirmation", "handover": "hand-over"}
@@ -70,7 +69,7 @@ def show_room(state: CliContext, room: str, messages: int) -> None:
         response = client.execute(schemas.GetRoom(room, is_complete=output.wants_json()))
         output.exit_if_json(response)
         client.execute(schemas.MarkRoomSeen(response.room))
-    print_room(response, messages)
+    room_output.print_room(response, messages)
 
 
 @room.group("file")
@@ -120,7 +119,7 @@ def invite_participant(state: CliContext, /, role: str | None, **fields: Any) ->
     """Invite MEMBER, one of your users or a guest to your side of ROOM. Only the buyer can invite sellers."""
     response = state.execute_and_broadcast(schemas.InviteToRoom(role=role or "", **fields))
     output.exit_if_json(response)
-    print_participants(response)
+    room_output.print_participants(response)
     if response.access_token:
         _print_link(state, response.access_token)
 
@@ -217,61 +216,9 @@ add_operation(
     "coopnode room guest erase energy 'Rosa Lind'",
 )
 add_operation(room, schemas.RemoveRoom, "The room was deleted from your node.", "energy")
-
-
-# The `coopnode testimonial` and `coopnode room testimonial` commands: buyer testimonials.
-
-
-@click.group("testimonial")
-@with_examples("coopnode testimonial list", "coopnode testimonial publish 7be2")
-def testimonial_group() -> None:
-    """Publish or hide testimonials from your buyers."""
-
-
-@add_command(testimonial_group, "list", "", "'Valley Solar'")
-@click.argument("member", default="")
-def list_testimonials(state: CliContext, member: str) -> None:
-    """List your testimonials, or those published by MEMBER."""
-    response = state.execute(schemas.ListTestimonials(member))
-    output.exit_if_json(response)
-    rows = [
-        (
-            testimonial.key,
-            testimonial.goal,
-            testimonial.result.replace("_", " "),
-            f"a guest of {testimonial.buyer_name}" if testimonial.is_guest else testimonial.buyer_name,
-            output.format_age(testimonial.age_s),
-            *(() if member else ("everybody" if testimonial.is_published else "only you",)),
-        )
-        for testimonial in response.testimonials
-    ]
-    if rows:
-        columns = ("key", "goal", "result", "buyer", "age", *(() if member else ("visible to",)))
-        output.print_table(columns, rows)
-    output.print_line(f"{output.pluralize(len(rows), 'testimonial')} for {response.name}.")
-
-
-@add_command(testimonial_group, "publish", "7be2")
-@click.argument("key")
-def publish_testimonial(state: CliContext, key: str) -> None:
-    """Publish a testimonial. KEY is a key or prefix from `list`."""
-    response = state.execute(schemas.PublishTestimonial(key))
-    output.print_published(
-        response,
-        f"Published the testimonial from {response.testimonial.buyer_name}: {_format_summary(response.testimonial)}",
-    )
-
-
-def _print_written(response: schemas.WrittenTestimonial) -> None:
-    output.print_line(f"{response.participant} can now publish: {_format_summary(response.testimonial)}")
-
-
-def _format_summary(testimonial: TestimonialSchema) -> str:
-    return f"'{testimonial.goal}' {testimonial.result.replace('_', ' ')}"
-
-
-add_operation(testimonial_group, schemas.HideTestimonial, "Testimonial {result.key} is now hidden.", "7be2")
-
 add_operation(
-    room, schemas.WriteTestimonial, _print_written, "Energy 'Valley Solar' --text 'Quick, clean, and it works'"
+    room,
+    schemas.WriteTestimonial,
+    room_output.print_written_testimonial,
+    "Energy 'Valley Solar' --text 'Quick, clean, and it works'",
 )

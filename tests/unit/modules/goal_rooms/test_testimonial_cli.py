@@ -15,6 +15,7 @@ from coopnode.cli import main
 from coopnode.cli.context import CliContext
 from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.modules.goal_rooms.cli import rooms as room_commands
+from coopnode.modules.goal_rooms.cli import testimonials
 from coopnode.node.registry import get_operation
 from tests.unit.modules.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 
@@ -29,7 +30,7 @@ def room_env(tmp_path: Path) -> Iterator[RoomEnvironment]:
 def invoke_as(room_env: RoomEnvironment, name: str, *args: str) -> Result:
     """Run a command against an in-memory node and deliver its messages."""
     room = click.Group("room", commands=[room_commands.room.commands["testimonial"]])
-    group = click.Group("coopnode", commands={"room": room, "testimonial": room_commands.testimonial_group})
+    group = click.Group("coopnode", commands={"room": room, "testimonial": testimonials.testimonial_group})
 
     def execute(_: CliContext, request: RpcRequest[Any]) -> Any:
         return room_env.post.execute(name, get_operation(get_operation_name(type(request))).run, request=request)
