@@ -7,12 +7,14 @@ MODULE = Module(
     __name__,
     title=Message("Guides and brands"),
     description=Message("Write the co-op's guides and manage its shared brands."),
-    operations={"brands": ["brand"], "operations": ["guide"]},
+    operations={"brands.operations": ["brand"], "operations": ["guide"]},
     commands={
         "guide": Command("cli:guide", "Governance", "Read co-op guides, or write them as an elected editor."),
-        "brand": Command("cli:brand", "Governance", "List the co-op's shared brands, or manage them if elected to."),
+        "brand": Command(
+            "brands.cli:brand", "Governance", "List the co-op's shared brands, or manage them if elected to."
+        ),
     },
-    admin_routes={"admin": ["/admin/guides", "/admin/brands"]},
+    admin_routes={"admin": ["/admin/guides"], "brands.admin": ["/admin/brands"]},
     menu=[
         MenuEntry("coop", Message("Guides"), "/admin/guides", "governance:vote"),
         MenuEntry("coop", Message("Co-op brands"), "/admin/brands", "governance:read"),

@@ -8,18 +8,14 @@ from urllib.parse import quote
 
 from aiohttp import web
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.common.schemas import Json
-from coopnode.modules.guides import brands
 from coopnode.modules.guides import rpc_schemas as schemas
-from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.middleware.redirects import see_other
-from coopnode.web.rendering.flash import REMOVED, SAVED
+from coopnode.web.rendering.flash import REMOVED
 
 PATH = "/admin/guides"
 TEXT_FIELDS = ("title", "text", "name", "language", "note")
@@ -77,38 +73,3 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.route(schemas.SetGuide)
     yield page.action("/remove", schemas.RemoveGuide, REMOVED, refill=False)
     yield admin.form_route(PATH, save_guide, schemas.SetGuide)
-    yield from _create_brand_routes(admin)
-
-
-# Admin page for the co-op's brands, which elected stewards manage.
-
-BRAND_FIELDS = ("name", "description", "guide", "logo_url")
-
-
-def _create_brand_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
-    """Return the routes for managing brands and their licenses."""
-    node = admin.node
-
-    async def load(request: web.Request, form: Form) -> PageValues:
-        """List the brands and their licenses. A steward can add a brand or edit the one given by `brand`."""
-        views = (await admin.execute(request, schemas.ListBrands())).brands
-        if not form:
-            edited = next((view for view in views if view.key == request.query.get("brand")), None)
-            form = {} if edited is None else {name: getattr(edited, name) for name in BRAND_FIELDS}
-
-        def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            return {
-                "brands": views,
-                "form": form,
-                "members": [(member["member"], member["name"]) for member in catalog.list_members()],
-                "is_steward": brands.is_steward(tx, node.context),
-            }
-
-        return build
-
-    page = AdminPage(admin, "/admin/brands", "admin/brands.html", load)
-    yield page.route(schemas.ListBrands)
-    yield page.action("/save", schemas.SetBrand, SAVED)
-    yield page.action("/remove", schemas.RemoveBrand, SAVED)
-    yield page.action("/grant", schemas.GrantBrandLicense, SAVED)
-    yield page.action("/revoke", schemas.RevokeBrandLicense, SAVED)

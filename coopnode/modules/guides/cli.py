@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -86,61 +85,3 @@ def _print_guides(result: schemas.GuideList) -> None:
 add_operation(guide, schemas.ListGuides, _print_guides, "--language de")
 add_operation(guide, schemas.RemoveGuide, "Removed '{name}'.", "opening-a-shop", broadcast=True)
 add_operation(guide, schemas.GetGuide, _print_guide, "opening-a-shop", "opening-a-shop --version 1")
-
-
-# The `coopnode brand` commands: co-op brands and their licenses.
-
-
-@click.group()
-@with_examples("coopnode brand list", "coopnode brand grant 'Valley Bread' 'The Mill' --until 2027-12-31")
-def brand() -> None:
-    """List the co-op's shared brands, or manage them if elected to.
-
-    A steward is a member elected to create the co-op's brands and decide who may use them.
-    """
-
-
-def _print_brands(result: schemas.BrandList) -> None:
-    for entry in result.brands:
-        output.print_line(entry.name)
-        output.print_table(
-            ("licensed to", "for"), [(grant.member_name, _format_scope(grant)) for grant in entry.licenses]
-        )
-        output.print_line()
-    if not result.brands:
-        output.print_line(
-            "The co-op has no brands. Stewards create them; elect one with `coopnode vote propose --elect steward`."
-        )
-
-
-def _format_scope(grant: schemas.BrandLicense) -> str:
-    parts = [" > ".join(grant.category), grant.tag, ", ".join(grant.skus)]
-    if grant.until_ms:
-        day = datetime.fromtimestamp(grant.until_ms / 1_000, UTC).strftime("%Y-%m-%d")
-        parts.append(f"until {day}{' (expired)' if grant.is_expired else ''}")
-    return ", ".join(filter(None, parts)) or "everything"
-
-
-add_operation(brand, schemas.ListBrands, _print_brands)
-add_operation(
-    brand,
-    schemas.SetBrand,
-    "Saved brand '{name}'.",
-    "'Valley Bread' --description 'Baked here, from grain grown here' --guide valley-bread",
-    broadcast=True,
-)
-add_operation(brand, schemas.RemoveBrand, "Removed '{brand}'.", "'Valley Bread'", broadcast=True)
-add_operation(
-    brand,
-    schemas.GrantBrandLicense,
-    "Licensed '{brand}' to {member}.",
-    "'Valley Bread' 'The Mill' --category 'Food > Bread' --until 2027-12-31",
-    broadcast=True,
-)
-add_operation(
-    brand,
-    schemas.RevokeBrandLicense,
-    "Revoked the license of {member} for '{brand}'.",
-    "'Valley Bread' 'The Mill'",
-    broadcast=True,
-)

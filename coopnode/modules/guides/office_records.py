@@ -20,6 +20,12 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import Transaction
 
 
+def holds_office(tx: Transaction, context: NodeContext, office: str) -> bool:
+    """Return whether this member currently holds an elected office, such as that of an editor."""
+    terms = offices.get_terms(tx, context.require_membership(), office)
+    return offices.is_office_holder(terms, context.member_id, context.env.now_ms())
+
+
 def load_office_records(
     tx: Transaction, context: NodeContext, office: str, collections: Iterable[str]
 ) -> dict[str, tuple[OfficeRecord, ...]]:

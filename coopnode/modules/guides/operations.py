@@ -20,7 +20,7 @@ from coopnode.common.i18n import ENGLISH
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
-from coopnode.governance import guide_markup, offices
+from coopnode.governance import guide_markup
 from coopnode.modules.guides import office_records
 from coopnode.modules.guides.rpc_schemas import (
     GetGuide,
@@ -63,7 +63,7 @@ def list_guides(tx: Transaction, context: NodeContext, request: ListGuides, *, i
         versions = languages[selected_language]
         summaries.append(_build_version(name, selected_language, len(versions), versions[0], catalog))
     summaries.sort(key=lambda summary: (summary.title.casefold(), summary.name))
-    return GuideList(summaries, is_member and is_editor(tx, context))
+    return GuideList(summaries, is_member and office_records.holds_office(tx, context, EDITOR))
 
 
 def get_guide(tx: Transaction, context: NodeContext, request: GetGuide, *, is_member: bool = True) -> GuideView:
@@ -94,13 +94,6 @@ def find_guide_image_url(tx: Transaction, context: NodeContext, name: str, image
             if url := guide_markup.extract_images(version.fields["text"]).get(image_name):
                 return url
     return None
-
-
-def is_editor(tx: Transaction, context: NodeContext) -> bool:
-    """Return whether this member is currently an elected editor of the co-op's guides."""
-    return offices.is_office_holder(
-        offices.get_terms(tx, context.require_membership(), EDITOR), context.member_id, context.env.now_ms()
-    )
 
 
 # Editing
@@ -157,7 +150,7 @@ def remove_guide(tx: Transaction, context: NodeContext, request: RemoveGuide) ->
 
 
 def _require_editor(tx: Transaction, context: NodeContext) -> None:
-    if not is_editor(tx, context):
+    if not office_records.holds_office(tx, context, EDITOR):
         raise NodeError("Only an editor can write guides. To elect one: `coopnode vote propose --elect editor`.")
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from coopnode.common.schemas import Json
-from coopnode.modules.guides.brands import get_listing_brand
+from coopnode.modules.guides.brands.operations import get_listing_brand
 from coopnode.web.rendering.panels import PanelPage
 
 

@@ -14,8 +14,10 @@ from coopnode.common.errors import NotFoundError
 from coopnode.common.image_processing import LARGE_SIZE_PX, THUMBNAIL_SIZE_PX
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
-from coopnode.modules.guides import brands, operations
+from coopnode.modules.guides import office_records, operations
+from coopnode.modules.guides.brands import operations as brands
 from coopnode.modules.guides.rpc_schemas import GetGuide, ListGuides
+from coopnode.protocol.catalog.office_records import EDITOR
 from coopnode.protocol.durations import HOUR_S
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
@@ -53,7 +55,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
             guide = operations.get_guide(tx, node.context, GetGuide(name, language, version), is_member=is_member)
             return {
                 "guide": guide,
-                "is_editor": is_member and operations.is_editor(tx, node.context),
+                "is_editor": is_member and office_records.holds_office(tx, node.context, EDITOR),
             }
 
         return await render_page(node, request, "shop/guide.html", build, cacheable=not is_member)

@@ -25,9 +25,9 @@ from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.core.rpc import mutation, query
-from coopnode.governance import offices
 from coopnode.governance.guide_markup import get_image_name
-from coopnode.modules.guides import office_records, rpc_schemas
+from coopnode.modules.guides import office_records
+from coopnode.modules.guides.brands import rpc_schemas
 from coopnode.protocol.catalog import office_records as catalog_office_records
 from coopnode.protocol.catalog.office_records import BRAND, BRAND_LICENSE, STEWARD
 from coopnode.storage import Transaction
@@ -189,14 +189,8 @@ def revoke_brand_license(
 # Helpers
 
 
-def is_steward(tx: Transaction, context: NodeContext) -> bool:
-    """Return whether this member may manage the co-op's brands now."""
-    terms = offices.get_terms(tx, context.require_membership(), STEWARD)
-    return offices.is_office_holder(terms, context.member_id, context.env.now_ms())
-
-
 def _require_steward(tx: Transaction, context: NodeContext) -> None:
-    if not is_steward(tx, context):
+    if not office_records.holds_office(tx, context, STEWARD):
         raise NodeError(
             "Only a steward can manage the co-op's brands. To elect one: `coopnode vote propose --elect steward`."
         )

@@ -9,8 +9,8 @@ import pytest
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.modules.guides import brands
-from coopnode.modules.guides.rpc_schemas import (
+from coopnode.modules.guides.brands import operations as brands
+from coopnode.modules.guides.brands.rpc_schemas import (
     GrantBrandLicense,
     ListBrands,
     RemoveBrand,

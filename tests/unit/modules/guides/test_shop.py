@@ -10,7 +10,7 @@ import pytest
 
 from coopnode.common.image_processing import LARGE_SIZE_PX, THUMBNAIL_SIZE_PX
 from coopnode.inventory.rpc_schemas import AddListing
-from coopnode.modules.guides.rpc_schemas import GrantBrandLicense, SetBrand
+from coopnode.modules.guides.brands.rpc_schemas import GrantBrandLicense, SetBrand
 from coopnode.storage.image_store import ImageStore
 from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin

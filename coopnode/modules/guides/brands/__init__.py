@@ -1,0 +1,1 @@
+"""Brands that the co-op owns and licenses to its members."""

@@ -1,0 +1,48 @@
+"""Admin page for the co-op's brands, which elected stewards manage."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.schemas import Json
+from coopnode.modules.guides import office_records
+from coopnode.modules.guides.brands import rpc_schemas as schemas
+from coopnode.protocol.catalog.office_records import STEWARD
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.pages import AdminPage, PageValues
+from coopnode.web.rendering.flash import SAVED
+
+BRAND_FIELDS = ("name", "description", "guide", "logo_url")
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the routes for managing brands and their licenses."""
+    node = admin.node
+
+    async def load(request: web.Request, form: Form) -> PageValues:
+        """List the brands and their licenses. A steward can add a brand or edit the one given by `brand`."""
+        views = (await admin.execute(request, schemas.ListBrands())).brands
+        if not form:
+            edited = next((view for view in views if view.key == request.query.get("brand")), None)
+            form = {} if edited is None else {name: getattr(edited, name) for name in BRAND_FIELDS}
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            return {
+                "brands": views,
+                "form": form,
+                "members": [(member["member"], member["name"]) for member in catalog.list_members()],
+                "is_steward": office_records.holds_office(tx, node.context, STEWARD),
+            }
+
+        return build
+
+    page = AdminPage(admin, "/admin/brands", "admin/brands.html", load)
+    yield page.route(schemas.ListBrands)
+    yield page.action("/save", schemas.SetBrand, SAVED)
+    yield page.action("/remove", schemas.RemoveBrand, SAVED)
+    yield page.action("/grant", schemas.GrantBrandLicense, SAVED)
+    yield page.action("/revoke", schemas.RevokeBrandLicense, SAVED)
