@@ -1,7 +1,7 @@
 """Company accounts: buyer accounts with several users, roles, spending limits and approval.
 
 A company has a buyer account of its own, whose addresses (delivery sites) and lists its users share. Every order leaves
-through `purchases.submit_purchase`. The company signs it with its own key, so that sellers recognize it on any node.
+through `service.submit_purchase`. The company signs it with its own key, so that sellers recognize it on any node.
 """
 
 from coopnode.common.features import Module

@@ -16,7 +16,7 @@ from coopnode.modules.companies.company_keys import load_credentials
 from coopnode.modules.companies.notifications import notify_administrators
 from coopnode.modules.companies.tables import CompanyRole, CompanyRow, CompanyTable
 from coopnode.modules.trade_accounts import accounts, operations
-from coopnode.modules.trade_accounts.accounts import LocalCompany
+from coopnode.modules.trade_accounts.local_companies import LocalCompany
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.trade_accounts import AccountStatus, TradeMessageType

@@ -1,7 +1,7 @@
 """Requests for quotation (RFQs), which a buyer either posts for all members or sends to chosen sellers.
 
 A posted request (`postings`) is a public catalog record; its private `responses` can lead to a goal room. A sent one
-(`requests`, `company_requests`) is an order thread with each seller, whose quotes can be compared and ordered.
+(`service`, `company_requests`) is an order thread with each seller, whose quotes can be compared and ordered.
 """
 
 from coopnode.common.features import Command, MenuEntry, Module

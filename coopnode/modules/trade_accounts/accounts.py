@@ -7,13 +7,11 @@ the other side. See protocol/spec/trade-accounts.md.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import Any
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.features import Providers
-from coopnode.common.i18n import Message
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto.keys import derive_public_key
@@ -35,11 +33,6 @@ class CompanyCredentials:
     sequence: int
     """How often the company has moved."""
     transfer_seed: bytes
-
-
-def is_local_customer(mailbox: MessageBox, customer_id: bytes) -> bool:
-    """Return whether a customer is this node's member or one of its companies."""
-    return customer_id == mailbox.context.member_id or find_local_company(mailbox, customer_id) is not None
 
 
 def send_application(
@@ -144,34 +137,3 @@ def _send_to_seller(
             body[name] = sign_company_message(context.require_membership().origin_id, thread_id, body, seed)
     seat = int(company is not None)
     mailbox.send(TRADE_ACCOUNT, body, thread_id=thread_id, to=[make_party_id(seller)], seat=seat, private=private)
-
-
-# The companies whose home this node is. Another module keeps their accounts.
-
-
-class LocalCompany(Protocol):
-    """A company on this node, for the duration of a transaction."""
-
-    @property
-    def transfer_key(self) -> bytes:
-        """Its current public transfer key."""
-
-    def announce_key(self, seller: bytes) -> None:
-        """Tell a seller that key. Raises NodeError."""
-
-    def report_import(self, site_name: str) -> None:
-        """Tell its administrators that a current export was imported on another site."""
-
-    def report_move(self, subject: Message) -> None:
-        """Tell its administrators of a requested or completed move."""
-
-    def report_terms(self, subject: Message) -> None:
-        """Tell those who pay its invoices what has become of a trade account."""
-
-
-_DIRECTORIES = Providers[Callable[[MessageBox, bytes], LocalCompany | None]]("local_companies")
-
-
-def find_local_company(mailbox: MessageBox, customer_id: bytes) -> LocalCompany | None:
-    """Return the company with this key, or None if this is not its home node."""
-    return next(filter(None, (find(mailbox, customer_id) for find in _DIRECTORIES.load_all())), None)

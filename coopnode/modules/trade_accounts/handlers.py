@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import Any
 
 from coopnode.modules.trade_accounts import accounts, balances, monthly_invoices, moves
+from coopnode.modules.trade_accounts.local_companies import is_local_customer
 from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_customer, notify_seller
 from coopnode.modules.trade_accounts.price_lists import handlers as delivery
 from coopnode.modules.trade_accounts.privacy import DECLINED_RETENTION_DAYS
@@ -53,7 +54,7 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     elif body["type"] in CUSTOMER_TYPES:
         if is_seller:
             _apply_notice(mailbox, message, previous)
-    elif not is_seller and previous is None and not accounts.is_local_customer(mailbox, body["customer"]):
+    elif not is_seller and previous is None and not is_local_customer(mailbox, body["customer"]):
         mailbox.tx.messages.delete_thread(thread_id)
     elif body["type"] == TradeMessageType.HOME:
         moves.apply_home(mailbox, message, account)

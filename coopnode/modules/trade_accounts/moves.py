@@ -12,7 +12,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.modules.trade_accounts import accounts, balances
-from coopnode.modules.trade_accounts.accounts import find_local_company
+from coopnode.modules.trade_accounts.local_companies import find_local_company
 from coopnode.modules.trade_accounts.notifications import TradeEvent, notify_seller
 from coopnode.modules.trade_accounts.price_lists import handlers as delivery
 from coopnode.modules.trade_accounts.tables import TradeAccountRow, TradeAccountTable

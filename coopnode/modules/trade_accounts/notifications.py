@@ -1,4 +1,4 @@
-"""Queue notifications about trade accounts. `node.notifications.trade_accounts` puts them into words."""
+"""Queue notifications about trade accounts. `emails` puts them into words."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from enum import StrEnum
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.i18n import Message
-from coopnode.modules.trade_accounts.accounts import find_local_company
+from coopnode.modules.trade_accounts.local_companies import find_local_company
 from coopnode.modules.trade_accounts.tables import TradeAccountRow
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.guests.email_limits import EmailTopic, limit_email

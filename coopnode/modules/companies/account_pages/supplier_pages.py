@@ -68,11 +68,8 @@ def create_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
     yield page.form_route("", apply)
 
 
-# The page on which a company's users see and download its contract price lists.
-
-
 def create_price_routes(auth: BuyerAuth) -> Iterator[web.RouteDef]:
-    """Return the routes of the contract prices page."""
+    """Return the routes of the page on which a company's users see and download its contract price lists."""
     context = auth.node.context
 
     def build(tx: Transaction, _catalog: CatalogReader, access: CompanyAccess, _request: web.Request) -> Json:
