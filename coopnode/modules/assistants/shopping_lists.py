@@ -10,7 +10,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
 from coopnode.modules.assistants import permalinks
 from coopnode.modules.assistants.schemas import PlanShoppingList
-from coopnode.modules.shopping.api import ShoppingApi
+from coopnode.modules.shopping.api import match_for_guest
 from coopnode.modules.shopping.schemas import LinePreferenceInput, ListLineSchema, ListMatchRequest
 from coopnode.node.runtime import NodeRuntime
 from coopnode.sales.cart import estimate
@@ -22,8 +22,8 @@ from coopnode.web.api.catalog import get_site_url
 async def plan_list(node: NodeRuntime, request: PlanShoppingList) -> Json:
     """Return the state of each line, one order per seller, and the link. Raises NodeError."""
     preferences = {key: LinePreferenceInput(only=(product_id,)) for key, product_id in request.choices.items()}
-    matches = await ShoppingApi(node).match_for_guest(
-        ListMatchRequest(text=request.text, preferences=preferences, near=request.near)
+    matches = await match_for_guest(
+        node, ListMatchRequest(text=request.text, preferences=preferences, near=request.near)
     )
     lines, items = [], []
     for line in matches.lines:

@@ -1,5 +1,6 @@
-"""Shopping list API: match a list against the catalog and plan a trip.
+"""Shopping list matching and trip planning for the public API and the CLI. Failures raise NodeError.
 
+For the node's own member, saved preferences apply, their own products are excluded, and a location may be a town name.
 Submitted lists are not stored. The web pages use the same `ShoppingService`.
 """
 
@@ -38,105 +39,100 @@ from coopnode.web.services.locations import look_up_location, parse_location
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     """Return the shopping list API routes."""
-    api = ShoppingApi(services.node)
 
     async def handle_match(request: web.Request) -> web.Response:
         """Return the offers that match a shopping list."""
-        return no_store_json_response(await api.match_for_guest(await parse_json_body(request, ListMatchRequest)))
+        body = await parse_json_body(request, ListMatchRequest)
+        return no_store_json_response(await match_for_guest(services.node, body))
 
     async def handle_plan(request: web.Request) -> web.Response:
         """Plan a trip for a shopping list."""
-        return no_store_json_response(await api.plan_for_guest(await parse_json_body(request, TripPlanRequest)))
+        body = await parse_json_body(request, TripPlanRequest)
+        return no_store_json_response(await plan_for_guest(services.node, body))
 
     yield from bind_operation(SHOPPING_LIST_MATCH, handle_match)
     yield from bind_operation(SHOPPING_LIST_PLAN, handle_plan)
 
 
-class ShoppingApi:
-    """Shopping list matching and trip planning for the public API and the CLI. Methods raise NodeError.
+async def match_for_guest(node: NodeRuntime, request: ListMatchRequest) -> ListMatchResponse:
+    """Return the offers that match a guest's shopping list."""
+    catalog.require_coop(node)
+    query = SearchQuery(near=parse_location(request.near), criteria=request.criteria)
+    return await _match(node, _to_shopping_list(request), query)
 
-    For the node's own member, saved preferences apply, their own products are excluded, and a location may be a town
-    name.
-    """
 
-    def __init__(self, node: NodeRuntime) -> None:
-        self._node = node
-        self._cache = node.catalog_cache
+async def plan_for_guest(node: NodeRuntime, request: TripPlanRequest) -> TripPlanResponse:
+    """Return trip plans for a guest's shopping list."""
+    catalog.require_coop(node)
+    trip = _to_trip_options(request, parse_location(request.near), parse_location(request.end))
+    return await _plan(node, request, _to_shopping_list(request), trip, excluded_seller=None)
 
-    @property
-    def _shopping(self) -> ShoppingService:
-        return self._node.services.get(ShoppingService)  # on the event loop, unlike the creation of routes
 
-    async def match_for_guest(self, request: ListMatchRequest) -> ListMatchResponse:
-        """Return the offers that match a guest's shopping list."""
-        catalog.require_coop(self._node)
-        query = SearchQuery(near=parse_location(request.near), criteria=request.criteria)
-        return await self._match(_to_shopping_list(request), query)
+async def match_for_member(node: NodeRuntime, request: MatchShoppingList) -> ListMatchResponse:
+    """Return the other members' offers that match this member's shopping list."""
+    shopping_list = await _load_member_list(node, request.text)
+    query = SearchQuery(near=await _locate(node, request.near), excluded_seller=node.context.member_id)
+    return await _match(node, shopping_list, query)
 
-    async def plan_for_guest(self, request: TripPlanRequest) -> TripPlanResponse:
-        """Return trip plans for a guest's shopping list."""
-        catalog.require_coop(self._node)
-        trip = _to_trip_options(request, parse_location(request.near), parse_location(request.end))
-        return await self._plan(request, _to_shopping_list(request), trip, excluded_seller=None)
 
-    async def match_for_member(self, request: MatchShoppingList) -> ListMatchResponse:
-        """Return the other members' offers that match this member's shopping list."""
-        shopping_list = await self._load_member_list(request.text)
-        query = SearchQuery(near=await self._locate(request.near), excluded_seller=self._node.context.member_id)
-        return await self._match(shopping_list, query)
+async def plan_for_member(node: NodeRuntime, request: PlanShoppingTrip) -> TripPlanResponse:
+    """Return trip plans for buying this member's shopping list from the other members."""
+    shopping_list = await _load_member_list(node, request.text)
+    trip = _to_trip_options(request, await _locate(node, request.near), await _locate(node, request.end))
+    adopted = parameters.get_criteria(node.context.require_membership().roster.policy)
+    for name in request.criteria:
+        if name not in adopted:
+            raise InvalidInputError(
+                "'{name}' is not a criterion adopted by the members. Available: {available}.",
+                name=name[:60],
+                available=", ".join(adopted) or Message("none"),
+            )
+    return await _plan(node, request, shopping_list, trip, excluded_seller=node.context.member_id)
 
-    async def plan_for_member(self, request: PlanShoppingTrip) -> TripPlanResponse:
-        """Return trip plans for buying this member's shopping list from the other members."""
-        shopping_list = await self._load_member_list(request.text)
-        trip = _to_trip_options(request, await self._locate(request.near), await self._locate(request.end))
-        adopted = parameters.get_criteria(self._node.context.require_membership().roster.policy)
-        for name in request.criteria:
-            if name not in adopted:
-                raise InvalidInputError(
-                    "'{name}' is not a criterion adopted by the members. Available: {available}.",
-                    name=name[:60],
-                    available=", ".join(adopted) or Message("none"),
-                )
-        return await self._plan(request, shopping_list, trip, excluded_seller=self._node.context.member_id)
 
-    async def _match(self, shopping_list: ShoppingList, query: SearchQuery) -> ListMatchResponse:
-        matches = await self._shopping.match_list(shopping_list, query, customer_id=query.excluded_seller)
-        lines = tuple(map(views.serialize_line_match, matches))
-        coverage = await self._node.read(lambda tx: CatalogReader(tx, self._node.context, self._cache).get_coverage())
-        return ListMatchResponse(
-            lines=lines,
-            found=sum(line.found for line in lines),
-            coverage=msgspec.convert(coverage, CoverageSchema),
-            note=listing_lookup.get_outage_note(self._node),
-        )
+async def _match(node: NodeRuntime, shopping_list: ShoppingList, query: SearchQuery) -> ListMatchResponse:
+    shopping = node.services.get(ShoppingService)
+    matches = await shopping.match_list(shopping_list, query, customer_id=query.excluded_seller)
+    lines = tuple(map(views.serialize_line_match, matches))
+    coverage = await node.read(lambda tx: CatalogReader(tx, node.context, node.catalog_cache).get_coverage())
+    return ListMatchResponse(
+        lines=lines,
+        found=sum(line.found for line in lines),
+        coverage=msgspec.convert(coverage, CoverageSchema),
+        note=listing_lookup.get_outage_note(node),
+    )
 
-    async def _plan(
-        self,
-        request: TripPlanRequest | PlanShoppingTrip,
-        shopping_list: ShoppingList,
-        trip: TripOptions,
-        *,
-        excluded_seller: bytes | None,
-    ) -> TripPlanResponse:
-        query = SearchQuery(near=trip.start, criteria=request.criteria, excluded_seller=excluded_seller)
-        matches = await self._shopping.match_list(shopping_list, query, customer_id=excluded_seller)
-        selected_mode = PlanningMode(request.mode)
-        plans = await self._shopping.plan_trip(matches, trip, selected_mode, request.solver_time_s)
-        modes = sorted(PlanningMode, key=lambda mode: mode is not selected_mode)
-        return TripPlanResponse(
-            plans=tuple(views.serialize_trip(plans[mode]) for mode in modes),
-            note=listing_lookup.get_outage_note(self._node),
-        )
 
-    async def _load_member_list(self, text: str) -> ShoppingList:
-        if not await asyncio.to_thread(ShoppingList(text).parse_lines):
-            raise InvalidInputError("The shopping list is empty.")
-        self._node.context.require_membership()
-        return ShoppingList(text, await self._node.read(operations.load_preferences))
+async def _plan(
+    node: NodeRuntime,
+    request: TripPlanRequest | PlanShoppingTrip,
+    shopping_list: ShoppingList,
+    trip: TripOptions,
+    *,
+    excluded_seller: bytes | None,
+) -> TripPlanResponse:
+    query = SearchQuery(near=trip.start, criteria=request.criteria, excluded_seller=excluded_seller)
+    shopping = node.services.get(ShoppingService)
+    matches = await shopping.match_list(shopping_list, query, customer_id=excluded_seller)
+    selected_mode = PlanningMode(request.mode)
+    plans = await shopping.plan_trip(matches, trip, selected_mode, request.solver_time_s)
+    modes = sorted(PlanningMode, key=lambda mode: mode is not selected_mode)
+    return TripPlanResponse(
+        plans=tuple(views.serialize_trip(plans[mode]) for mode in modes),
+        note=listing_lookup.get_outage_note(node),
+    )
 
-    async def _locate(self, text: str) -> SearchLocation | None:
-        """Look up a location that the member entered. Returns None for "". Raises NodeError."""
-        return (await look_up_location(self._node, text, None)).require_location()
+
+async def _load_member_list(node: NodeRuntime, text: str) -> ShoppingList:
+    if not await asyncio.to_thread(ShoppingList(text).parse_lines):
+        raise InvalidInputError("The shopping list is empty.")
+    node.context.require_membership()
+    return ShoppingList(text, await node.read(operations.load_preferences))
+
+
+async def _locate(node: NodeRuntime, text: str) -> SearchLocation | None:
+    """Look up a location that the member entered. Returns None for "". Raises NodeError."""
+    return (await look_up_location(node, text, None)).require_location()
 
 
 def _to_shopping_list(request: ListMatchRequest) -> ShoppingList:
@@ -164,15 +160,7 @@ def _to_trip_options(
     )
 
 
-async def _match_shopping_list(node: NodeRuntime, request: MatchShoppingList) -> ListMatchResponse:
-    return await ShoppingApi(node).match_for_member(request)
-
-
-async def _plan_shopping_trip(node: NodeRuntime, request: PlanShoppingTrip) -> TripPlanResponse:
-    return await ShoppingApi(node).plan_for_member(request)
-
-
 OPERATIONS = (
-    node_operation(MatchShoppingList, _match_shopping_list, is_read_only=True),
-    node_operation(PlanShoppingTrip, _plan_shopping_trip, is_read_only=True),
+    node_operation(MatchShoppingList, match_for_member, is_read_only=True),
+    node_operation(PlanShoppingTrip, plan_for_member, is_read_only=True),
 )
