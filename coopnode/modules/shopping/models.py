@@ -111,9 +111,8 @@ def decode_list_link(text: str) -> ShoppingList:
     try:
         data = urlsafe_b64decode(text.encode("ascii") + b"=" * (-len(text) % 4))
         decompressor = zlib.decompressobj()
-        payload = parse_json(
-            decompressor.decompress(data, _MAX_DECOMPRESSED_BYTES), _MAX_LINK_VALUES
-        )  # The limit guards against decompression bombs.
+        # The limit guards against decompression bombs.
+        payload = parse_json(decompressor.decompress(data, _MAX_DECOMPRESSED_BYTES), _MAX_LINK_VALUES)
         list_text, preferences = payload
         if decompressor.unconsumed_tail or type(list_text) is not str:
             raise ValueError("not a shopping list")

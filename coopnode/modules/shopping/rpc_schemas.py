@@ -8,17 +8,7 @@ from msgspec import Meta, Struct
 
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
-from coopnode.modules.shopping.schemas import (
-    ListMatchResponse,
-    MaxBudgetMinor,
-    MaxDistanceM,
-    MaxMinutes,
-    MaxStops,
-    ProductNumbers,
-    TripModeName,
-    TripPlanResponse,
-    VehicleName,
-)
+from coopnode.modules.shopping import schemas
 
 MAX_MEMBER_SOLVER_S = 3_600
 """The node's own member may use more solver time than callers of the public API."""
@@ -95,11 +85,11 @@ class SetProductPreference(RpcRequest[ProductPreferenceView], tag="shopping_list
 
     permission = Permission.PURCHASING_WRITE
     line: str
-    only: ProductNumbers = ()
-    exclude: ProductNumbers = ()
+    only: schemas.ProductNumbers = ()
+    exclude: schemas.ProductNumbers = ()
 
 
-class MatchShoppingList(RpcRequest[ListMatchResponse], tag="shopping_list.match"):
+class MatchShoppingList(RpcRequest[schemas.ListMatchResponse], tag="shopping_list.match"):
     """Match a shopping list against the other members' products. Needs a running node."""
 
     permission = Permission.PURCHASING_READ
@@ -108,7 +98,7 @@ class MatchShoppingList(RpcRequest[ListMatchResponse], tag="shopping_list.match"
     """Coordinates, or a town with members."""
 
 
-class PlanShoppingTrip(RpcRequest[TripPlanResponse], tag="shopping_list.plan"):
+class PlanShoppingTrip(RpcRequest[schemas.TripPlanResponse], tag="shopping_list.plan"):
     """Plan a trip as `TripPlanRequest` does, but `near` and `end` may also be towns. Needs a running node."""
 
     permission = Permission.PURCHASING_READ
@@ -118,12 +108,12 @@ class PlanShoppingTrip(RpcRequest[TripPlanResponse], tag="shopping_list.plan"):
     near: str = ""
     end: str = ""
     departure: str = ""
-    vehicle: VehicleName = "car"
-    mode: TripModeName = "best"
-    max_stops: MaxStops | None = None
-    max_distance_m: MaxDistanceM | None = None
-    max_minutes: MaxMinutes | None = None
-    budget_minor: MaxBudgetMinor | None = None
+    vehicle: schemas.VehicleName = "car"
+    mode: schemas.TripModeName = "best"
+    max_stops: schemas.MaxStops | None = None
+    max_distance_m: schemas.MaxDistanceM | None = None
+    max_minutes: schemas.MaxMinutes | None = None
+    budget_minor: schemas.MaxBudgetMinor | None = None
     substitutes: bool = False
     criteria: tuple[str, ...] = ()
     solver_time_s: Annotated[int, Meta(ge=0, le=MAX_MEMBER_SOLVER_S)] = 0

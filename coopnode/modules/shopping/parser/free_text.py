@@ -223,9 +223,8 @@ def _iter_item_lines(lines: Sequence[_TextLine], *, lenient: bool = False) -> It
     If *lenient*, only prose that starts with one of the `SENTENCE_OPENERS` is skipped.
     """
     headings = [_parse_heading(line.text) for line in lines]
-    in_list = not any(
-        words is lexicon.LIST_HEADINGS for words, _ in headings
-    )  # Before a list heading, only marked lines count.
+    # Before a list heading, only marked lines count.
+    in_list = not any(words is lexicon.LIST_HEADINGS for words, _ in headings)
     outer_paragraphs = _find_title_and_closing(lines)
     in_instructions = is_street = False
     for line, (words, rest) in zip(lines, headings, strict=True):

@@ -217,9 +217,8 @@ class LineScanner:
             and self.tokens[number.end].text in lexicon.MULTIPACK_WORDS
             and number.value > 1
         ):
-            return self.consume_quantity(
-                number.end + 1, QuantityFactor(number.value, is_pack_size=True)
-            )  # In German, "2 Pack" means two packs.
+            # In German, "2 Pack" means two packs.
+            return self.consume_quantity(number.end + 1, QuantityFactor(number.value, is_pack_size=True))
         unit = self.parse_unit(number.end)
         if (
             unit is None

@@ -95,10 +95,8 @@ def _find_segment_spans(text: str) -> list[tuple[int, int]]:
     separators = list(_COMMA.finditer(text))
     last = _AND.search(text, separators[-1].end() if separators else 0)
     separators += [last] if last else []
-    starts, ends = (
-        [0, *(separator.end() for separator in separators)],
-        [*(separator.start() for separator in separators), len(text)],
-    )
+    starts = [0, *(separator.end() for separator in separators)]
+    ends = [*(separator.start() for separator in separators), len(text)]
     return [(start, end) for start, end in zip(starts, ends, strict=True) if text[start:end].strip()]
 
 

@@ -108,9 +108,8 @@ def _accepts_factors(scanner: LineScanner, factors: Sequence[QuantityFactor]) ->
         return all(factor.is_package or factor.is_multiplier for factor in scanner.factors)
     if len(factors) > 1 and factors[0].is_package:  # For example "AA batteries (pack of 8) x 2".
         return not any(factor.is_measured for factor in scanner.factors)
-    return (
-        not scanner.factors or not factors[0].is_package or factors[0].value > 1
-    )  # Excludes "400 ml of milk (1 can)".
+    # Excludes "400 ml of milk (1 can)".
+    return not scanner.factors or not factors[0].is_package or factors[0].value > 1
 
 
 def _build_line(text: str, scanner: LineScanner) -> ShoppingListLine:

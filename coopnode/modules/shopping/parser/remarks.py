@@ -65,10 +65,8 @@ def find_remark_end(tokens: Sequence[ListToken], keys: Sequence[str], pos: int) 
         and units.find_unit(keys[-1])
     ):
         return len(keys)  # "grass seed for 50 m²"
-    if (
-        keys[pos] in lexicon.OR and pos + 1 < len(keys) and quantities.parse_numeral(keys[pos + 1])
-    ):  # "3 small eggs or 2 large"
-        return len(keys)
+    if keys[pos] in lexicon.OR and pos + 1 < len(keys) and quantities.parse_numeral(keys[pos + 1]):
+        return len(keys)  # "3 small eggs or 2 large"
     if keys[pos] in lexicon.PREPARATION_PARTICIPLES and keys[pos].endswith("ed") and keys[0][0].isnumeric():
         is_note = pos + 1 == len(keys) or keys[pos + 1] in _AFTER_PARTICIPLE  # "4 carrots peeled and cut"
         if is_note and _names_product(keys[:pos]):

@@ -20,7 +20,7 @@ from coopnode.modules.shopping.planner.missing_item_penalties import compute_sea
 from coopnode.modules.shopping.planner.objective_weights import PlanningObjective
 from coopnode.modules.shopping.planner.region_rebuild import draw_region_size, rebuild_region
 from coopnode.modules.shopping.planner.route import FIRST_SELLER_NODE, ImprovementEffort, PurchaserTour, TourSnapshot
-from coopnode.modules.shopping.planner.seller_assignment import AllocationSnapshot as HeldCart
+from coopnode.modules.shopping.planner.seller_assignment import AllocationSnapshot
 from coopnode.modules.shopping.planner.shipping_costs import AllocationCost, estimate_best_fee, find_cheapest_shipping
 
 FIRST_ROUND_ITERATIONS = 250
@@ -58,7 +58,7 @@ class _SearchSnapshot(NamedTuple):
     """A saved search state."""
 
     relaxation: BudgetRelaxation
-    allocation: HeldCart
+    allocation: AllocationSnapshot
     route: TourSnapshot
     shippers: list[int]
     is_open: list[bool]

@@ -77,11 +77,9 @@ def compute_price_minor(offer: SupplyOffer, quantity: int) -> int:
 def build_objective(problem: PurchaserProblem, mode: PlanningMode) -> PlanningObjective:
     """Return the cost function that the planner minimizes for *problem* in the given planning *mode*."""
     costs = problem.costs
-    meter_weight, second_weight, stop_weight = (
-        costs.per_km_minor * 1800,
-        costs.per_hour_minor * 500,
-        costs.per_stop_minor * UNITS_PER_MINOR,
-    )
+    meter_weight = costs.per_km_minor * 1800
+    second_weight = costs.per_hour_minor * 500
+    stop_weight = costs.per_stop_minor * UNITS_PER_MINOR
     if mode is PlanningMode.CHEAPEST:
         # A hundredth of the weight, so that ties go to the faster plan.
         second_weight, stop_weight = second_weight // 100, stop_weight // 100
