@@ -6,10 +6,10 @@ They are stored as `rfq` catalog records. Lists omit expired requests. See proto
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator
+from itertools import islice
 
-from msgspec import Struct
+from msgspec import Struct, convert
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
@@ -43,20 +43,21 @@ class PublishedRfq(Struct, frozen=True):
     key: str
     """Unique among the member's requests."""
     title: str
-    text: str
-    quantity: LineQuantity | None
     updated_at_ms: int
-    expires_at_ms: int | None
+    text: str = ""
+    quantity_milli: int | None = None
+    unit: str = PIECES
+    until_ms: int | None = None
     kind: str = ""
     """`HELP_REQUEST`, `HELP_OFFER`, or "" for goods and services."""
     purpose: str = ""
     location: str = ""
-    budget: tuple[int, str] | None = None
-    """(minor units, currency)."""
+    budget_minor: int | None = None
+    currency: str = ""
 
     def is_expired(self, now_ms: int) -> bool:
         """Return whether the request for quotation has expired."""
-        return self.expires_at_ms is not None and self.expires_at_ms <= now_ms
+        return self.until_ms is not None and self.until_ms <= now_ms
 
 
 def derive_rfq_key(title: str) -> bytes:
@@ -75,7 +76,7 @@ def list_rfqs(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> 
 def iter_member_rfqs(tx: Transaction, catalog: CatalogReader, member_id: bytes, now_ms: int) -> Iterator[PublishedRfq]:
     """Yield one member's open requests for quotation."""
     rows = tx.catalogs.iter_records(StreamId(member_id, STREAM_PUBLIC), RFQ)
-    for (key, value), _ in zip(rows, range(_MAX_RFQS_PER_MEMBER), strict=False):
+    for key, value in islice(rows, _MAX_RFQS_PER_MEMBER):
         rfq = _decode_rfq(catalog, member_id, key, value, now_ms)
         if rfq is not None and not rfq.is_expired(now_ms):
             yield rfq
@@ -88,49 +89,33 @@ def find_rfq(tx: Transaction, catalog: CatalogReader, member_id: bytes, key: str
 
 
 def _decode_rfq(catalog: CatalogReader, member_id: bytes, key: bytes, value: bytes, now_ms: int) -> PublishedRfq | None:
+    """Build a request for quotation from its catalog record, capping a future timestamp at *now_ms*."""
     try:
         fields, name = records.decode_record(RFQ, key, value), key.decode("ascii")
     except (ProtocolError, UnicodeDecodeError):
         return None  # Treat invalid records as absent. Pages need an ASCII key.
-    return build_rfq(fields, member_id.hex(), catalog.get_member_name(member_id), name, now_ms)
-
-
-def build_rfq(fields: Mapping[str, Any], member: str, name: str, key: str, now_ms: int) -> PublishedRfq:
-    """Build a request for quotation from its catalog record's fields, capping a future timestamp at *now_ms*."""
-    quantity = fields.get("quantity_milli")
-    return PublishedRfq(
-        member,
-        name,
-        key,
-        fields["title"],
-        fields.get("text", ""),
-        None if quantity is None else LineQuantity(quantity, fields.get("unit", PIECES)),
-        min(fields["updated_at_ms"], now_ms),
-        fields.get("until_ms"),
-        fields.get("kind", ""),
-        fields.get("purpose", ""),
-        fields.get("location", ""),
-        (fields["budget_minor"], fields["currency"]) if "budget_minor" in fields else None,
-    )
+    origin = {"member": member_id.hex(), "member_name": catalog.get_member_name(member_id), "key": name}
+    return convert({**fields, **origin, "updated_at_ms": min(fields["updated_at_ms"], now_ms)}, PublishedRfq)
 
 
 def serialize_rfq(rfq: PublishedRfq, now_ms: int) -> RfqSchema:
     """Serialize a request for quotation."""
-    required = pack_counts.get_required_amount(ShoppingListLine("", "", rfq.quantity))
+    quantity = None if rfq.quantity_milli is None else LineQuantity(rfq.quantity_milli, rfq.unit)
+    required = pack_counts.get_required_amount(ShoppingListLine("", "", quantity))
     return RfqSchema(
         member=rfq.member,
         member_name=rfq.member_name,
         key=rfq.key,
         title=rfq.title,
         description=rfq.text,
-        amount="" if rfq.quantity is None else labels.format_required_amount(required),
+        amount="" if quantity is None else labels.format_required_amount(required),
         updated_at_ms=rfq.updated_at_ms,
         age_s=(now_ms - rfq.updated_at_ms) // 1_000,
-        expires_at_ms=rfq.expires_at_ms,
+        expires_at_ms=rfq.until_ms,
         kind=rfq.kind,
         purpose=rfq.purpose,
         location=rfq.location,
-        budget=None if rfq.budget is None else PriceSchema.from_minor(*rfq.budget),
+        budget=None if rfq.budget_minor is None else PriceSchema.from_minor(rfq.budget_minor, rfq.currency),
     )
 
 

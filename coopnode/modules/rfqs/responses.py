@@ -194,9 +194,8 @@ def _build_initial_goal(rfq: PublishedRfq) -> ActionInput | None:
     """Return the form fields that propose an RFQ's purpose as the room's goal, or None if it has no purpose."""
     if not rfq.purpose:
         return None
-    minor, currency = rfq.budget or (0, "")
     terms: dict[str, str] = {"goal": rfq.purpose, "problem": rfq.text, "constraints": rfq.location}
-    return terms | ({"budget": format_minor(minor, currency)} if currency else {})
+    return terms | ({} if rfq.budget_minor is None else {"budget": format_minor(rfq.budget_minor, rfq.currency)})
 
 
 def has_open_room(tx: Transaction, response: RfqResponseRow) -> bool:
