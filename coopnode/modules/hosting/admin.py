@@ -9,16 +9,8 @@ from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.permissions import Permission
+from coopnode.modules.hosting import rpc_schemas as schemas
 from coopnode.modules.hosting.operations import remove_moved, summarize_tenant
-from coopnode.modules.hosting.rpc_schemas import (
-    MAX_TENANT_LIMIT,
-    AddTenant,
-    CreateTenantLogin,
-    DecideHostingRequest,
-    ListHostingRequests,
-    StartTenant,
-    StopTenant,
-)
 from coopnode.modules.hosting.tenants import DEFAULT_MAX_DISK_MB, DEFAULT_MAX_LISTINGS, TenantRegistry
 from coopnode.web.admin import joining
 from coopnode.web.admin.auth import AdminAuth, Form
@@ -41,7 +33,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return {
             "tenants": summaries,
             "urls": {tenant.name: tenant.get_public_url("", config.tenant_url_pattern) for tenant in tenants},
-            "applications": (await admin.execute(request, ListHostingRequests())).requests,
+            "applications": (await admin.execute(request, schemas.ListHostingRequests())).requests,
             "is_member": node.context.is_member,
             "is_hosted": bool(config.hosting_url),
             "has_public_url": bool(config.public_url),
@@ -54,7 +46,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Create a hosted seller, and show their recovery key and login link this once."""
         errors = FormErrors()
         with errors.catch():
-            tenant = AddTenant(
+            tenant = schemas.AddTenant(
                 form.get("name", "").strip().lower(),
                 joining.parse_name(form, "shop_name"),
                 is_associate=bool(form.get("is_associate")),
@@ -66,7 +58,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         if errors:
             return await page.render(request, form, errors)
         try:
-            login = await admin.execute(request, CreateTenantLogin(added.seller, is_invitation=True))
+            login = await admin.execute(request, schemas.CreateTenantLogin(added.seller, is_invitation=True))
         except NodeError:  # the recovery key must be shown even so; a new link is one click away
             login = None
         return await page.render(request, added=added, login=login)
@@ -78,32 +70,34 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             case "start":
                 limits = _parse_limit(form, "listings"), _parse_limit(form, "disk_mb")
                 domains = tuple(form["domains"].replace(",", " ").split()) if "domains" in form else None
-                await admin.execute(request, StartTenant(name, None, *limits, domains))
+                await admin.execute(request, schemas.StartTenant(name, None, *limits, domains))
             case "stop":
-                await admin.execute(request, StopTenant(name))
+                await admin.execute(request, schemas.StopTenant(name))
             case "remove":
                 await remove_moved(node, name)
             case _:
-                login = await admin.execute(request, CreateTenantLogin(name, is_invitation=True))
+                login = await admin.execute(request, schemas.CreateTenantLogin(name, is_invitation=True))
                 return await page.render(request, login=login)
         return see_other(PATH)
 
     async def decide_application(request: web.Request, form: Form) -> web.StreamResponse:
         """Approve or decline an application to be hosted."""
         name = None if "decline" in form else form.get("name", "").strip().lower()
-        await admin.execute(request, DecideHostingRequest(form.get("id", ""), name))
+        await admin.execute(request, schemas.DecideHostingRequest(form.get("id", ""), name))
         return see_other(PATH)
 
     page = AdminPage(admin, PATH, "admin/tenants.html", load)
     yield page.route(Permission.SECURITY_WRITE)
-    yield page.form("/{action:start|stop|remove|login}", manage_tenant, StopTenant, refill=False)
-    yield page.form("/decide", decide_application, DecideHostingRequest, refill=False)
-    yield admin.form_route(PATH, add_tenant, AddTenant)
+    yield page.form("/{action:start|stop|remove|login}", manage_tenant, schemas.StopTenant, refill=False)
+    yield page.form("/decide", decide_application, schemas.DecideHostingRequest, refill=False)
+    yield admin.form_route(PATH, add_tenant, schemas.AddTenant)
 
 
 def _parse_limit(form: Form, field: str) -> int | None:
     text = form.get(field, "").strip()
-    if text and not (text.isascii() and text.isdigit() and len(text) < 12 and 0 < int(text) <= MAX_TENANT_LIMIT):
-        error = InvalidInputError("Enter a whole number from 1 to {limit}.", limit=MAX_TENANT_LIMIT)
+    if text and not (
+        text.isascii() and text.isdigit() and len(text) < 12 and 0 < int(text) <= schemas.MAX_TENANT_LIMIT
+    ):
+        error = InvalidInputError("Enter a whole number from 1 to {limit}.", limit=schemas.MAX_TENANT_LIMIT)
         raise error.for_field(field)
     return int(text) if text else None

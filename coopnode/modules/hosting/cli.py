@@ -15,14 +15,7 @@ from coopnode.cli.commands.init import get_new_passphrase, print_recovery_key
 from coopnode.cli.commands.run import wait_until_unlocked
 from coopnode.cli.context import CliContext, add_command, get_key_passphrase, with_examples
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.modules.hosting.rpc_schemas import (
-    AddTenant,
-    CreateTenantLogin,
-    DecideHostingRequest,
-    ListHostingRequests,
-    StartTenant,
-    StopTenant,
-)
+from coopnode.modules.hosting import rpc_schemas as schemas
 from coopnode.modules.hosting.tenants import (
     DEFAULT_MAX_DISK_MB,
     DEFAULT_MAX_LISTINGS,
@@ -78,7 +71,7 @@ def add_tenant(
     Prints a login link to the seller's dashboard at /at/SELLER.
     """
     client, key_passphrase = _require_running_node(state), get_new_passphrase() if encrypt else None
-    added = client.execute(AddTenant(seller, name or "", associate, key_passphrase, max_listings, max_disk_mb))
+    added = client.execute(schemas.AddTenant(seller, name or "", associate, key_passphrase, max_listings, max_disk_mb))
     if not output.wants_json():
         output.print_line(f"Created a node for '{name or seller}'. Member: {added.member}")
         if added.admission == "vote":
@@ -114,7 +107,7 @@ def list_tenants(state: CliContext) -> None:
 @add_command(host, "requests", "")
 def list_requests(state: CliContext) -> None:
     """List invited people's requests to be hosted."""
-    result = _require_running_node(state).execute(ListHostingRequests())
+    result = _require_running_node(state).execute(schemas.ListHostingRequests())
     output.exit_if_json(result)
     if rows := [(entry.code, entry.name, entry.email, entry.seller) for entry in result.requests]:
         output.print_table(("code", "shop", "email", "approved as"), rows)
@@ -129,7 +122,7 @@ def approve_request(state: CliContext, code: str, seller: str) -> None:
 
     Anyone who has seen your invitation can ask, so have them tell you the CODE on their page.
     """
-    _require_running_node(state).execute(DecideHostingRequest(code, seller))
+    _require_running_node(state).execute(schemas.DecideHostingRequest(code, seller))
     _print_result("Approved. Tell them to continue on the page that they bookmarked.", {"code": code, "seller": seller})
 
 
@@ -137,7 +130,7 @@ def approve_request(state: CliContext, code: str, seller: str) -> None:
 @click.argument("code")
 def decline_request(state: CliContext, code: str) -> None:
     """Decline a request to be hosted, or take back an approval."""
-    _require_running_node(state).execute(DecideHostingRequest(code, None))
+    _require_running_node(state).execute(schemas.DecideHostingRequest(code, None))
     _print_result("Declined.", {"code": code, "seller": None})
 
 
@@ -166,7 +159,7 @@ def start_tenant(
     """
     tenant, client = _load_tenants(state).get_unless_moved(seller), _require_running_node(state)
     allowed = None if domains is None else tuple(domains.replace(",", " ").split())
-    client.execute(StartTenant(seller, get_key_passphrase(tenant.data_dir), max_listings, max_disk_mb, allowed))
+    client.execute(schemas.StartTenant(seller, get_key_passphrase(tenant.data_dir), max_listings, max_disk_mb, allowed))
     _wait_for_tenant(tenant)
     _print_result(f"The node of '{seller}' is running.", {"seller": seller, "status": "active"})
 
@@ -256,7 +249,7 @@ def import_tenant(
     except BaseException:
         tenants.delete(seller)  # safe to discard: the archive still has everything
         raise
-    client.execute(StartTenant(seller, key_passphrase))
+    client.execute(schemas.StartTenant(seller, key_passphrase))
     response = {"seller": seller, "member": member, **_create_login_link(state, seller)}
     output.exit_if_json(response)
     output.print_line(f"Imported '{seller}' with the same member ID: {member}")
@@ -287,7 +280,6 @@ def remove_tenant(state: CliContext, seller: str, *, force: bool) -> None:
 
 
 def _load_tenants(state: CliContext) -> TenantRegistry:
-
     state.data_dir.check_exists()
     return TenantRegistry(state.data_dir)
 
@@ -303,7 +295,7 @@ def _stop_tenant(state: CliContext, tenant: HostedTenant) -> None:
     """Stop a tenant's node and wait until its data directory is unlocked."""
     client = SocketRpcClient.find(state.data_dir)
     if client is not None:
-        client.execute(StopTenant(tenant.name))
+        client.execute(schemas.StopTenant(tenant.name))
     if tenant.data_dir.path.exists():
         wait_until_unlocked(tenant.data_dir)
 
@@ -323,7 +315,7 @@ def _wait_for_tenant(tenant: HostedTenant) -> SocketRpcClient:
 
 def _create_login_link(state: CliContext, seller: str, username: str = "") -> dict[str, Any]:
     _load_tenants(state).get_unless_moved(seller)
-    link = _require_running_node(state).execute(CreateTenantLogin(seller, username))
+    link = _require_running_node(state).execute(schemas.CreateTenantLogin(seller, username))
     return {"url": link.urls[0], "expires_in_minutes": link.expires_in_minutes}
 
 

@@ -38,10 +38,8 @@ async def add_tenant(node: NodeRuntime, request: rpc_schemas.AddTenant) -> rpc_s
     supervisor = node.services.get(HostingService).supervisor
     async with supervisor.lock:
         supervisor.tenants.check_name_available(name)
-        data_dir, settings = (
-            supervisor.tenants.get_data_dir(name),
-            {key: getattr(node.context.config, key) for key in ("currency", "time_zone")},
-        )
+        data_dir = supervisor.tenants.get_data_dir(name)
+        settings = {key: getattr(node.context.config, key) for key in ("currency", "time_zone")}
         created = await asyncio.to_thread(
             new_node.create_node, data_dir, request.passphrase, name=request.shop_name or name, **settings
         )

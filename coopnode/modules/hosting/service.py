@@ -168,9 +168,8 @@ class HostingService(ModuleService[NodeRuntime]):
             return see_other(f"{prefix}/")
         from coopnode.node.archives import archive_encryption
 
-        async with supervisor.export_tenant(
-            tenant.name, archive_encryption.parse_code(command.partition(" ")[2])
-        ) as file:
+        code = archive_encryption.parse_code(command.partition(" ")[2])
+        async with supervisor.export_tenant(tenant.name, code) as file:
             return await _send_archive(request, file)
 
     async def _unlock(

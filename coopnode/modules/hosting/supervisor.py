@@ -153,10 +153,8 @@ class TenantSupervisor:
             tenant = self.tenants.get(name)
             if tenant.status is TenantStatus.MOVED:
                 raise NodeError("This shop has moved to another address.", status=410, code="moved")
-            if (
-                not self._url and tenant.status is TenantStatus.ACTIVE
-            ):  # the host accepts requests shortly before `start` is called
-                raise self._starting_error()
+            if not self._url and tenant.status is TenantStatus.ACTIVE:
+                raise self._starting_error()  # the host accepts requests shortly before `start` is called
             raise NodeError("This shop is currently closed.", status=503, code="closed")
         run_info = read_runtime_info(supervised.tenant.data_dir)
         if supervised.process is None or run_info is None or run_info.pid != supervised.process.pid:
@@ -190,7 +188,7 @@ class TenantSupervisor:
         try:
             while True:
                 started_ms = self._env.monotonic_ms()
-                supervised.process = await self._launch(supervised)
+                supervised.process = await self._launch(supervised.tenant, supervised.passphrase)
                 with waiting():
                     code = await supervised.process.wait()
                 if self._env.monotonic_ms() - started_ms > MAX_BACKOFF_S * 1_000:
@@ -203,26 +201,17 @@ class TenantSupervisor:
             if supervised.process is not None:
                 await _terminate(supervised.process)
 
-    async def _launch(self, supervised: TenantProcess) -> Process:
-        path = self.tenants.get_log_path(supervised.tenant.name)
+    async def _launch(self, tenant: HostedTenant, passphrase: str | None) -> Process:
+        path = self.tenants.get_log_path(tenant.name)
         mode = "wb" if path.exists() and path.stat().st_size > MAX_LOG_BYTES else "ab"
+        command = sys.executable, "-m", "coopnode", "--home", str(tenant.data_dir.path), "run", "--with-stdin"
         with path.open(mode) as log_file:
             return await asyncio.create_subprocess_exec(
-                *(
-                    sys.executable,
-                    "-m",
-                    "coopnode",
-                    "--home",
-                    str(supervised.tenant.data_dir.path),
-                    "run",
-                    "--with-stdin",
-                ),
+                *command,
                 stdin=PIPE,
                 stdout=log_file,
                 stderr=log_file,
-                env=build_tenant_environment(
-                    supervised.tenant, self._url, supervised.passphrase, self._tenant_url_pattern, self._local_url
-                ),
+                env=build_tenant_environment(tenant, self._url, passphrase, self._tenant_url_pattern, self._local_url),
                 start_new_session=True,  # Ctrl-C goes to the host, which then stops the tenant
             )
 
