@@ -25,6 +25,7 @@ from coopnode.modules.goal_rooms.service import LoadedRoom
 from coopnode.modules.goal_rooms.tables import GoalRoomTable
 from coopnode.p2p.messaging.send_receive import MessageBox, MessageHandler
 from coopnode.protocol import validation
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import entry, visibility
 from coopnode.protocol.goal_rooms.causal_order import CausalOrder
@@ -35,7 +36,7 @@ from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, make_party_id
 
 log = logging.getLogger(__name__)
-THREAD_PERIOD_MS = 24 * 3600 * 1000
+THREAD_PERIOD_MS = DAY_MS
 """A new message thread starts after this period, because writing a message reads its whole thread."""
 UNJOINED_ROOM_TTL_MS = 30 * THREAD_PERIOD_MS
 MAX_MESSAGES_PER_PERIOD = 500

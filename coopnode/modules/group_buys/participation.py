@@ -18,6 +18,7 @@ from coopnode.modules.group_buys.queries import GroupBuyEntry, Pieces
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.records import SUPPLIER_PURCHASES
 from coopnode.protocol.decimals import Quantity, encode_decimal
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.limits import MAX_GROUP_BUY_PRODUCTS
 from coopnode.protocol.messaging.messages import get_party_member_id
 from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
@@ -37,7 +38,7 @@ from coopnode.sales.orders.operations import load_order
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderRow
 
-COMMITMENT_MS = 14 * 24 * 3600 * 1000
+COMMITMENT_MS = 14 * DAY_MS
 """How long after closing a participant stays committed without receiving a quote."""
 MAX_REQUESTS = 50
 """Leaves room in the order for its other messages."""

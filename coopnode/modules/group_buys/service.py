@@ -38,6 +38,7 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.catalog import records
 from coopnode.protocol.decimals import Quantity, encode_decimal
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance.parameters import get_int_parameter
 from coopnode.protocol.limits import MAX_GROUP_BUY_PRODUCTS, MAX_GROUP_BUY_SHARES, MAX_ORDER_LINES
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
@@ -101,10 +102,10 @@ MAX_SHARES_PER_MEMBER = 3
 """A node joins once, or again after it was restored from a backup."""
 CLOSING_GRACE_MS = 10 * 60 * 1000
 """Extra wait after the deadline for join requests that were sent in time but have not arrived yet."""
-SUPPLIER_TIMEOUT_MS = 7 * 24 * 3600 * 1000
+SUPPLIER_TIMEOUT_MS = 7 * DAY_MS
 """How long to wait for the supplier's response."""
-SHARE_QUOTE_TTL_MS = 30 * 24 * 3600 * 1000
-RETENTION_MS = 90 * 24 * 3600 * 1000
+SHARE_QUOTE_TTL_MS = 30 * DAY_MS
+RETENTION_MS = 90 * DAY_MS
 """How long a finished group buy stays visible."""
 
 _PENDING_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED)

@@ -85,8 +85,7 @@ def set_terms(tx: Transaction, context: NodeContext, request: schemas.SetCustome
         updated = updated._replace(**defaults, credit_limit_minor=0, payment_days=DEFAULT_PAYMENT_DAYS)
     else:
         updated = _apply_changes(tx, updated, request)
-    mailbox = MessageBox(tx, context)
-    accounts.send_terms(mailbox, updated)
+    accounts.send_terms(MessageBox(tx, context), updated)
     return get_customer(tx, context, schemas.GetCustomer(account.customer_id.hex()))
 
 
@@ -112,7 +111,7 @@ def decide_move(tx: Transaction, context: NodeContext, request: schemas.DecideCu
     """Let a company's terms follow it to the named site, or refuse that. Raises NotFoundError or InvalidInputError."""
     require_synced(context)
     account, mailbox = find_customer(tx, context, request.customer), MessageBox(tx, context)
-    site = member_names.resolve_member(request.site, _list_members(tx, context), "coopnode coop roster")
+    site = member_names.resolve_current_member(tx, context, request.site)
     if site != account.candidate:
         raise InvalidInputError("There is no open request to move to this site. Nothing was changed.")
     moves.decide_move(mailbox, account, is_confirmed=request.is_confirmed)
@@ -220,7 +219,7 @@ def find_customer(tx: Transaction, context: NodeContext, text: str) -> TradeAcco
 
 def _start_member_account(tx: Transaction, context: NodeContext, text: str, error: NotFoundError) -> TradeAccountRow:
     try:
-        member_id = member_names.resolve_member(text, _list_members(tx, context), "coopnode coop roster")
+        member_id = member_names.resolve_current_member(tx, context, text)
     except NotFoundError:
         raise error from None
     if member_id == context.member_id:

@@ -121,20 +121,15 @@ def _describe_offer(offer_proof: VerifiedOffer) -> VerifiedClaim:
     """Describe a listing with its price and stock, given the listing's verified proof."""
     from coopnode.common.money import format_milli, format_minor
     from coopnode.protocol.catalog import records
-    from coopnode.protocol.errors import ProtocolError
 
     def parse_record(collection: str, key: bytes, value: bytes | None) -> dict[str, Any]:
-        try:
-            return {} if value is None else records.decode_record(collection, key, value)
-        except ProtocolError:
-            return {}  # an invalid record counts as absent
+        return records.try_decode_record(collection, key, value) or {}  # an invalid record counts as absent
 
     key, member_id = offer_proof.sku.encode(), offer_proof.seller.member_id.hex()
     listing = parse_record(records.LISTING, key, offer_proof.listing)
     stock = parse_record(records.STOCK, key + b"\0", offer_proof.stock)
-    name = parse_record(records.PROFILE, records.PROFILE_KEY, offer_proof.profile).get(
-        "name", f"Member {member_id[:12]}"
-    )
+    profile = parse_record(records.PROFILE, records.PROFILE_KEY, offer_proof.profile)
+    name = profile.get("name", f"Member {member_id[:12]}")
     fields = {
         "kind": "listing",
         "name": f"{member_id}/{offer_proof.sku}",
