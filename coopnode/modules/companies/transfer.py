@@ -28,19 +28,11 @@ from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
-from coopnode.modules.companies import company_keys, registration, service, spend, suppliers, users
+from coopnode.modules.companies import company_keys, registration, service, spend, suppliers, tables, users
 from coopnode.modules.companies.notifications import notify_administrators
 from coopnode.modules.companies.registration import CompanyDetails
 from coopnode.modules.companies.service import PurchaseRequest
 from coopnode.modules.companies.spend import Amount, CompanyOrder
-from coopnode.modules.companies.tables import (
-    CompanyRole,
-    CompanyRow,
-    CompanyTable,
-    CompanyUserRow,
-    PurchaseRow,
-    PurchaseStatus,
-)
 from coopnode.modules.companies.users import MAX_USERS
 from coopnode.modules.trade_accounts.accounts import announce_import
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -103,7 +95,7 @@ class ArchivedPurchase(Struct, frozen=True):
     """The fields of a `PurchaseRow` that do not depend on the node."""
 
     number: Annotated[int, Meta(ge=1, le=10**8)]
-    status: PurchaseStatus
+    status: tables.PurchaseStatus
     requester: _Text
     purchase_order_number: _Text
     cost_center: _Text
@@ -140,9 +132,9 @@ def export_company(
     tx: Transaction, context: NodeContext, user_id: int, *, with_invoices: bool = True, with_history: bool = True
 ) -> bytes:
     """Return an administrator's company as an unencrypted archive, for `encrypt_archive`. Raises NodeError."""
-    company = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR).company
+    company = users.require_access(tx, user_id, tables.CompanyRole.ADMINISTRATOR).company
     mailbox, account_id = MessageBox(tx, context), company.account_id
-    rows = tx.table(CompanyTable).list_purchases(account_id) if with_history else []
+    rows = tx.table(tables.CompanyTable).list_purchases(account_id) if with_history else []
     archive = CompanyArchive(
         coop_id=context.require_membership().origin_id,
         seed=company_keys.load_company_seed(context, company),
@@ -151,10 +143,10 @@ def export_company(
         home_sequence=company.home_sequence,
         details=registration.get_details(company),
         sites=list(saved_details.list_addresses(tx, account_id).values()),
-        cost_centers=tx.table(CompanyTable).list_cost_centers(account_id),
+        cost_centers=tx.table(tables.CompanyTable).list_cost_centers(account_id),
         users=[
             ArchivedUser(user.email, int(user.roles), user.order_limit_minor, user.monthly_limit_minor)
-            for user in tx.table(CompanyTable).list_users(account_id)
+            for user in tx.table(tables.CompanyTable).list_users(account_id)
         ],
         lists={name: text for lists in ACCOUNT_LISTS.load_all() for name, text in lists.load(tx, account_id).items()},
         suppliers=suppliers.list_supplier_ids(tx, company),
@@ -184,7 +176,7 @@ def export_company(
 
 def report_export(tx: Transaction, context: NodeContext, user_id: int) -> None:
     """Tell all administrators of an export. Call it before handing out the file. Raises NodeError."""
-    access = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR)
+    access = users.require_access(tx, user_id, tables.CompanyRole.ADMINISTRATOR)
     subject = Message("{email} has exported your company account", email=access.user.email)
     text = Message("The file holds the company's key, orders and invoices. To revoke it, replace the key:")
     notify_administrators(tx, context, access.company.account_id, subject, text)
@@ -192,10 +184,10 @@ def report_export(tx: Transaction, context: NodeContext, user_id: int) -> None:
 
 def replace_key(tx: Transaction, context: NodeContext, user_id: int) -> None:
     """Replace the transfer key, so that suppliers refuse all earlier exports and open moves. Raises NodeError."""
-    access, mailbox = users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR), MessageBox(tx, context)
+    access, mailbox = users.require_access(tx, user_id, tables.CompanyRole.ADMINISTRATOR), MessageBox(tx, context)
     sequence = max(access.company.home_sequence + 1, context.env.now_ms())
     company = replace(company_keys.set_transfer_key(context, access.company), home_sequence=sequence)
-    tx.table(CompanyTable).save(company)
+    tx.table(tables.CompanyTable).save(company)
     suppliers.announce_home(mailbox, company, ())
     text = Message(
         "{email} has revoked all earlier exports. Export the account again to have a backup:", email=access.user.email
@@ -263,7 +255,7 @@ def _is_within_limits(archive: CompanyArchive) -> bool:
     )
 
 
-def import_company(tx: Transaction, context: NodeContext, user_id: int, archive: CompanyArchive) -> CompanyRow:
+def import_company(tx: Transaction, context: NodeContext, user_id: int, archive: CompanyArchive) -> tables.CompanyRow:
     """Make this node a company's home, with the user as an administrator. Its other users are invited again.
 
     Its trade accounts follow once the previous home or each seller confirms.
@@ -276,7 +268,7 @@ def import_company(tx: Transaction, context: NodeContext, user_id: int, archive:
         raise InvalidInputError(
             "This site does not offer standing orders. End yours and export again, or choose another site."
         )
-    mailbox, company = MessageBox(tx, context), tx.table(CompanyTable).find(keys.derive_public_key(archive.seed))
+    mailbox, company = MessageBox(tx, context), tx.table(tables.CompanyTable).find(keys.derive_public_key(archive.seed))
     if company is None:
         company = _create_company(tx, context, user_id, archive)
     elif (access := users.find_access(tx, user_id)) is None or access.company != company:
@@ -284,18 +276,18 @@ def import_company(tx: Transaction, context: NodeContext, user_id: int, archive:
             "This company already has an account on this site. Ask its administrator to invite you."
         )
     else:
-        users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR)
+        users.require_access(tx, user_id, tables.CompanyRole.ADMINISTRATOR)
     company = replace(
         company_keys.set_transfer_key(context, company, _choose_transfer_seed(context, company, archive)),
         encrypted_seed=company_keys.encrypt_company_seed(context, archive.seed),
         home_sequence=max(company.home_sequence, archive.home_sequence + 1, context.env.now_ms()),
     )
-    tx.table(CompanyTable).save(company)
+    tx.table(tables.CompanyTable).save(company)
     suppliers.announce_home(mailbox, company, archive.suppliers)
     if archive.home != context.member_id and context.require_membership().roster.is_member(archive.home):
         announce_import(mailbox, archive.home, company_keys.load_credentials(context, company))
     _import_history(tx, context, company.account_id, archive)
-    if tx.table(CompanyTable).measure_imports() > MAX_IMPORTED_BYTES:
+    if tx.table(tables.CompanyTable).measure_imports() > MAX_IMPORTED_BYTES:
         raise InvalidInputError(
             "This site has no room for more imported invoices. Export without them, or choose another site."
         )
@@ -304,10 +296,10 @@ def import_company(tx: Transaction, context: NodeContext, user_id: int, archive:
 
 def close_company(tx: Transaction, context: NodeContext, user_id: int) -> None:
     """Delete an administrator's company from this node. Raises NodeError."""
-    delete_company(tx, context, users.require_access(tx, user_id, CompanyRole.ADMINISTRATOR).company)
+    delete_company(tx, context, users.require_access(tx, user_id, tables.CompanyRole.ADMINISTRATOR).company)
 
 
-def delete_company(tx: Transaction, context: NodeContext, company: CompanyRow) -> None:
+def delete_company(tx: Transaction, context: NodeContext, company: tables.CompanyRow) -> None:
     """Delete a company from this node. Its users keep their personal accounts. Raises NodeError.
 
     Placed orders continue under their links as guest orders, and are deleted when those would be. Quotes are canceled,
@@ -317,13 +309,13 @@ def delete_company(tx: Transaction, context: NodeContext, company: CompanyRow) -
     emails = {user.email for user in users.list_active_users(tx, account_id)}
     quotes: list[OrderRow] = []
     unlinked: list[OrderRow] = []
-    for purchase in tx.table(CompanyTable).list_purchases(account_id):
+    for purchase in tx.table(tables.CompanyTable).list_purchases(account_id):
         rows = tx.orders.list_by_cart(purchase.cart_id)
         unplaced = [row for row in rows if row.status in service.UNPLACED_STATUSES]
         quotes += unplaced
         unlinked += unplaced if purchase.requester in emails else rows  # a former user's links must not work again
     suppliers.close_accounts(mailbox, company)
-    tx.table(CompanyTable).delete(account_id)
+    tx.table(tables.CompanyTable).delete(account_id)
     guest_retention.erase_records(mailbox, Erasure([account_id]))
     abandon_orders(mailbox, quotes, unlinked)
 
@@ -339,7 +331,7 @@ def abandon_orders(mailbox: MessageBox, quotes: Sequence[OrderRow], unlinked: Se
     tx.notifications.delete_orphaned_tokens()
 
 
-def _choose_transfer_seed(context: NodeContext, company: CompanyRow, archive: CompanyArchive) -> bytes | None:
+def _choose_transfer_seed(context: NodeContext, company: tables.CompanyRow, archive: CompanyArchive) -> bytes | None:
     """Return the newer of the two transfer keys, so that an old export never brings back its own; None if lost."""
     if archive.home_sequence >= company.home_sequence:
         return archive.transfer_seed
@@ -353,8 +345,8 @@ def _import_history(tx: Transaction, context: NodeContext, account_id: int, arch
 
     After a move both nodes go on numbering, so a purchase is recognized by its content and may get another number.
     """
-    rows = tx.table(CompanyTable).list_purchases(account_id)
-    known: defaultdict[tuple[object, ...], list[PurchaseRow]] = defaultdict(list)
+    rows = tx.table(tables.CompanyTable).list_purchases(account_id)
+    known: defaultdict[tuple[object, ...], list[tables.PurchaseRow]] = defaultdict(list)
     for row in rows:
         known[_identify(row)].append(row)
     taken, numbers = {row.number for row in rows}, dict[int, int]()
@@ -366,28 +358,28 @@ def _import_history(tx: Transaction, context: NodeContext, account_id: int, arch
         number = previous.number if previous else next(unused) if purchase.number in taken else purchase.number
         numbers[purchase.number] = number
         taken.add(number)
-        if previous is not None and purchase.status is not PurchaseStatus.ORDERED:
+        if previous is not None and purchase.status is not tables.PurchaseStatus.ORDERED:
             continue  # the file may be older than what is here
         cart_id = hashlib.sha256(b"imported purchase\xff%d %d" % (account_id, number)).digest()
         fields = msgspec.structs.asdict(purchase) | {"number": number}
-        row = PurchaseRow(cart_id, account_id, **fields, encrypted_token=b"")
-        if row.status is PurchaseStatus.PENDING:  # it could otherwise be approved on both nodes
-            row = replace(row, status=PurchaseStatus.WITHDRAWN, decided_at_ms=context.env.now_ms())
-        tx.table(CompanyTable).save_purchase(row)
+        row = tables.PurchaseRow(cart_id, account_id, **fields, encrypted_token=b"")
+        if row.status is tables.PurchaseStatus.PENDING:  # it could otherwise be approved on both nodes
+            row = replace(row, status=tables.PurchaseStatus.WITHDRAWN, decided_at_ms=context.env.now_ms())
+        tx.table(tables.CompanyTable).save_purchase(row)
     for order, documents in archive.orders:
         if order.purchase in numbers:
             imported = msgspec.structs.replace(order, purchase=numbers[order.purchase], is_imported=True)
             stored = spend.load_documents(MessageBox(tx, context), account_id, imported)  # an export may omit them
-            tx.table(CompanyTable).save_past_order(
+            tx.table(tables.CompanyTable).save_past_order(
                 account_id, order.thread_id, msgspec.json.encode(imported), msgspec.msgpack.encode(stored | documents)
             )
 
 
-def _identify(purchase: PurchaseRow | ArchivedPurchase) -> tuple[object, ...]:
+def _identify(purchase: tables.PurchaseRow | ArchivedPurchase) -> tuple[object, ...]:
     return purchase.created_at_ms, purchase.requester, purchase.purchase_order_number, purchase.content
 
 
-def _create_company(tx: Transaction, context: NodeContext, user_id: int, archive: CompanyArchive) -> CompanyRow:
+def _create_company(tx: Transaction, context: NodeContext, user_id: int, archive: CompanyArchive) -> tables.CompanyRow:
     company = registration.register_company(tx, context, user_id, archive.details, archive.seed)
     access, account_id = users.require_access(tx, user_id), company.account_id
     for site in archive.sites:
@@ -398,10 +390,10 @@ def _create_company(tx: Transaction, context: NodeContext, user_id: int, archive
         for name, encoded in archive.lists.items():
             lists.save(tx, account_id, name, encoded, context.env.now_ms())
     for user in archive.users:
-        roles = CompanyRole(user.roles)
+        roles = tables.CompanyRole(user.roles)
         if user.email.strip().lower() == access.user.email:
-            roles |= CompanyRole.ADMINISTRATOR
-        entered = CompanyUserRow(account_id, user.email, roles, user.order_limit_minor, user.monthly_limit_minor)
+            roles |= tables.CompanyRole.ADMINISTRATOR
+        entered = tables.CompanyUserRow(account_id, user.email, roles, user.order_limit_minor, user.monthly_limit_minor)
         users.save_user(tx, context, access, entered, can_wait=True)
     for section in _STANDING_ORDERS.load_all():
         for content in archive.standing_orders:

@@ -12,16 +12,8 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.core.rpc import mutation, query
+from coopnode.modules.pickup_routes import rpc_schemas as schemas
 from coopnode.modules.pickup_routes.route_tracking import is_route
-from coopnode.modules.pickup_routes.rpc_schemas import (
-    ListPickupRoutes,
-    ListRouteDeliveries,
-    PickupRouteList,
-    PickupRouteTermsView,
-    RemovePickupRoute,
-    RouteDeliveryList,
-    SetPickupRoute,
-)
 from coopnode.modules.pickup_routes.service import PICKUP_ROUTE_KIND
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
@@ -36,7 +28,7 @@ from coopnode.storage.tables.orders import OrderFilter
 _KEY_PREFIX = b"pickup-route/"
 
 
-def set_pickup_route(tx: Transaction, context: NodeContext, request: SetPickupRoute) -> PublishResult:
+def set_pickup_route(tx: Transaction, context: NodeContext, request: schemas.SetPickupRoute) -> PublishResult:
     """Create or replace the terms of a pickup route."""
     name = " ".join(request.name.split())
     if not name:
@@ -48,7 +40,7 @@ def set_pickup_route(tx: Transaction, context: NodeContext, request: SetPickupRo
     return PublishResult(get_publication_status(tx, context))
 
 
-def remove_pickup_route(tx: Transaction, context: NodeContext, request: RemovePickupRoute) -> PublishResult:
+def remove_pickup_route(tx: Transaction, context: NodeContext, request: schemas.RemovePickupRoute) -> PublishResult:
     """Stop offering a pickup route."""
     key = _make_key(request.name)
     if own_records.get_own_record(tx, context, POLICY, key) is None:
@@ -57,27 +49,31 @@ def remove_pickup_route(tx: Transaction, context: NodeContext, request: RemovePi
     return PublishResult(get_publication_status(tx, context))
 
 
-def list_pickup_routes(tx: Transaction, context: NodeContext, request: ListPickupRoutes) -> PickupRouteList:
+def list_pickup_routes(
+    tx: Transaction, context: NodeContext, request: schemas.ListPickupRoutes
+) -> schemas.PickupRouteList:
     """Return the terms of this member's pickup routes."""
     policies = own_records.get_own_records(tx, context, POLICY)
     route_records = (
         records.decode_record(POLICY, key, value) for key, value in policies.items() if key.startswith(_KEY_PREFIX)
     )
-    defaults = asdict(SetPickupRoute("", 0, ""))
+    defaults = asdict(schemas.SetPickupRoute("", 0, ""))
     routes = [
-        convert(defaults | record, PickupRouteTermsView)
+        convert(defaults | record, schemas.PickupRouteTermsView)
         for record in route_records
         if record["kind"] == PICKUP_ROUTE_KIND and "fee_minor" in record
     ]
-    return PickupRouteList(get_publication_status(tx, context), routes)
+    return schemas.PickupRouteList(get_publication_status(tx, context), routes)
 
 
-def list_route_deliveries(tx: Transaction, context: NodeContext, _: ListRouteDeliveries) -> RouteDeliveryList:
+def list_route_deliveries(
+    tx: Transaction, context: NodeContext, _: schemas.ListRouteDeliveries
+) -> schemas.RouteDeliveryList:
     """Return the open sales that are consolidated deliveries."""
     mailbox = MessageBox(tx, context)
     order_filter = OrderFilter(OrderSide.SELLER, statuses=tuple(map(str, STATUS_FILTERS["open"])))
     rows = tx.orders.search(order_filter, MAX_ORDER_ROWS, sort="date")
-    return RouteDeliveryList(
+    return schemas.RouteDeliveryList(
         [load_order_view(mailbox, row.thread_id, OrderSide.SELLER) for row in rows if is_route(mailbox, row.thread_id)]
     )
 
@@ -87,8 +83,8 @@ def _make_key(name: str) -> bytes:
 
 
 OPERATIONS = (
-    mutation(SetPickupRoute, set_pickup_route),
-    mutation(RemovePickupRoute, remove_pickup_route),
-    query(ListPickupRoutes, list_pickup_routes),
-    query(ListRouteDeliveries, list_route_deliveries),
+    mutation(schemas.SetPickupRoute, set_pickup_route),
+    mutation(schemas.RemovePickupRoute, remove_pickup_route),
+    query(schemas.ListPickupRoutes, list_pickup_routes),
+    query(schemas.ListRouteDeliveries, list_route_deliveries),
 )

@@ -10,14 +10,7 @@ from decimal import Decimal
 from msgspec import Struct
 
 from coopnode.common.xml import escape_attribute, escape_text
-from coopnode.modules.punchout.models import (
-    CartLine,
-    Credential,
-    Envelope,
-    PunchOutItem,
-    PunchOutSession,
-    PurchaseOrder,
-)
+from coopnode.modules.punchout import models
 
 VERSION, CONTENT_TYPE = "1.2.063", "text/xml; charset=UTF-8"
 _STATUS_TEXTS = {
@@ -57,7 +50,7 @@ class DocumentStamp(Struct, frozen=True):
 class LineStatus(Struct, frozen=True):
     """A seller's answer to one line of a purchase order. What is not accepted is rejected."""
 
-    item: PunchOutItem
+    item: models.PunchOutItem
     accepted: Decimal | None
     """None while it is undecided."""
     unit_price: Decimal | None = None
@@ -91,8 +84,8 @@ def _document(stamp: DocumentStamp, *content: Xml, dtd: str = "cXML") -> str:
     return text.encode("ascii", "xmlcharrefreplace").decode()
 
 
-def _header(envelope: Envelope, secret: str = "") -> Xml:
-    def credential(party: Credential, *rest: str) -> Xml:
+def _header(envelope: models.Envelope, secret: str = "") -> Xml:
+    def credential(party: models.Credential, *rest: str) -> Xml:
         return _tag("Credential", _tag("Identity", party.identity), *rest, domain=party.domain or "NetworkId")
 
     sender = credential(envelope.supplier, _optional("SharedSecret", secret)), _tag("UserAgent", "coopnode")
@@ -127,7 +120,9 @@ def write_profile(stamp: DocumentStamp, url: str) -> Xml:
 # Cart transfer
 
 
-def write_cart(stamp: DocumentStamp, session: PunchOutSession, lines: Sequence[CartLine] | None, currency: str) -> str:
+def write_cart(
+    stamp: DocumentStamp, session: models.PunchOutSession, lines: Sequence[models.CartLine] | None, currency: str
+) -> str:
     """Return a PunchOutOrderMessage. *lines* None ends the session and leaves the buyer's requisition unchanged."""
     assert session.envelope is not None, "an OCI session has its own format"
     total, tax = (sum((getattr(line, name) for line in lines or ()), Decimal(0)) for name in ("amount", "tax"))
@@ -143,7 +138,7 @@ def write_cart(stamp: DocumentStamp, session: PunchOutSession, lines: Sequence[C
     return _document(stamp, _header(session.envelope), message)
 
 
-def _item_in(line: CartLine) -> Xml:
+def _item_in(line: models.CartLine) -> Xml:
     item = line.item
     detail = _tag(
         "ItemDetail",
@@ -160,20 +155,20 @@ def _item_in(line: CartLine) -> Xml:
     return _tag("ItemIn", _item_id(item), detail, quantity=item.quantity)
 
 
-def _item_id(item: PunchOutItem) -> Xml:
+def _item_id(item: models.PunchOutItem) -> Xml:
     return _tag("ItemID", _tag("SupplierPartID", item.part_id), _optional("SupplierPartAuxiliaryID", item.seller))
 
 
 # Requests to the procurement system
 
 
-def write_request(stamp: DocumentStamp, envelope: Envelope, secret: str, request: str) -> str:
+def write_request(stamp: DocumentStamp, envelope: models.Envelope, secret: str, request: str) -> str:
     """Return the whole document for the result of `write_confirmation` or `write_ship_notice`."""
     return _document(stamp, _header(envelope, secret), _tag("Request", Xml(request)), dtd="Fulfill")
 
 
 def write_confirmation(
-    order: PurchaseOrder,
+    order: models.PurchaseOrder,
     confirm_id: str,
     lines: Sequence[LineStatus],
     comment: str,
@@ -209,9 +204,9 @@ def _confirmation_item(line: LineStatus) -> Xml:
 
 
 def write_ship_notice(
-    order: PurchaseOrder,
+    order: models.PurchaseOrder,
     shipment_id: str,
-    items: Sequence[tuple[PunchOutItem, Decimal]],
+    items: Sequence[tuple[models.PunchOutItem, Decimal]],
     tracking: tuple[str, str],
     stamp: DocumentStamp,
     previous_id: str,
@@ -239,5 +234,5 @@ def _reference(payload_id: str) -> str:
     return payload_id and _tag("DocumentReference", payloadID=payload_id)
 
 
-def _order_reference(order: PurchaseOrder) -> Xml:
+def _order_reference(order: models.PurchaseOrder) -> Xml:
     return _tag("OrderReference", _reference(order.envelope.payload_id), orderID=order.order_id)

@@ -7,14 +7,8 @@ from collections.abc import Iterable, Sequence
 
 from coopnode.catalog.schemas import TestimonialSchema
 from coopnode.cli import output
+from coopnode.modules.goal_rooms import schemas
 from coopnode.modules.goal_rooms.rpc_schemas import WrittenTestimonial
-from coopnode.modules.goal_rooms.schemas import (
-    GoalMetricSchema,
-    RoomCommitmentSchema,
-    RoomResponse,
-    RoomTaskSchema,
-    RoomTermsSchema,
-)
 
 KEY_LENGTH = 8
 PENDING_MESSAGES = {
@@ -41,7 +35,7 @@ def format_day(at_ms: int | None) -> str:
         return "out of range"
 
 
-def print_room(room: RoomResponse, max_messages: int) -> None:
+def print_room(room: schemas.RoomResponse, max_messages: int) -> None:
     """Print the whole goal room."""
     output.print_line(f"{room.title} (room {room.room[:KEY_LENGTH]}), opened on {format_day(room.created_ms)}")
     for outcome in filter(None, (*room.earlier_outcomes, room.outcome)):
@@ -67,7 +61,7 @@ def print_room(room: RoomResponse, max_messages: int) -> None:
     _print_table("Rejected entries", ("author", "date", "reason"), rejected)
 
 
-def print_goal(room: RoomResponse) -> None:
+def print_goal(room: schemas.RoomResponse) -> None:
     """Print the agreed goal with its progress, and the pending proposals."""
     if room.terms is not None:
         _print_terms("Goal", room.terms)
@@ -81,7 +75,7 @@ def print_goal(room: RoomResponse) -> None:
         output.print_line(f"Still waiting for: {', '.join(proposal.pending_signers)}.")
 
 
-def print_scenarios(room: RoomResponse, key: str | None = None) -> None:
+def print_scenarios(room: schemas.RoomResponse, key: str | None = None) -> None:
     """Print the scenarios, or the one with *key*, and how each compares with the goal."""
     for scenario in (scenario for scenario in room.scenarios if key in (None, scenario.key)):
         _print_heading(f"Scenario {scenario.key[:KEY_LENGTH]}: {scenario.name}{' (chosen)' if scenario.chosen else ''}")
@@ -93,7 +87,7 @@ def print_scenarios(room: RoomResponse, key: str | None = None) -> None:
             output.print_line(f"{comparison.metric}: {_VERDICTS[comparison.verdict]} of {comparison.target}.")
 
 
-def print_plan(room: RoomResponse) -> None:
+def print_plan(room: schemas.RoomResponse) -> None:
     """Print the tasks and commitments."""
     rows = [_format_plan_row(task, task.title, "overdue" if task.is_overdue else task.status) for task in room.tasks]
     rows += [
@@ -102,11 +96,13 @@ def print_plan(room: RoomResponse) -> None:
     _print_table("Plan", ("key", "what", "assignee", "due", "status"), rows)
 
 
-def _format_plan_row(item: RoomTaskSchema | RoomCommitmentSchema, text: str, status: str) -> tuple[str, ...]:
+def _format_plan_row(
+    item: schemas.RoomTaskSchema | schemas.RoomCommitmentSchema, text: str, status: str
+) -> tuple[str, ...]:
     return item.key[:KEY_LENGTH], " ".join(text.split()), item.assignee, format_day(item.due_ms), status
 
 
-def print_offers(room: RoomResponse) -> None:
+def print_offers(room: schemas.RoomResponse) -> None:
     """Print the offers with their lines and the state of their orders."""
     for offer in room.offers:
         rows = [(line.quantity, line.title, line.total.text) for line in offer.lines]
@@ -124,7 +120,7 @@ def print_offers(room: RoomResponse) -> None:
         )
 
 
-def print_handovers(room: RoomResponse) -> None:
+def print_handovers(room: schemas.RoomResponse) -> None:
     """Print the hand-overs with what they carry."""
     for handover in room.handovers:
         state = "acknowledged" if handover.acknowledged_ms else "not acknowledged"
@@ -136,7 +132,7 @@ def print_handovers(room: RoomResponse) -> None:
         _print_text("Note", handover.text)
 
 
-def print_participants(room: RoomResponse) -> None:
+def print_participants(room: schemas.RoomResponse) -> None:
     """Print the participants by side."""
     names = {participant.party: participant.name for participant in room.participants}
     rows = []
@@ -146,7 +142,7 @@ def print_participants(room: RoomResponse) -> None:
     _print_table("Participants", ("name", "role", "side", "guest of"), rows)
 
 
-def _print_terms(heading: str, terms: RoomTermsSchema) -> None:
+def _print_terms(heading: str, terms: schemas.RoomTermsSchema) -> None:
     _print_heading(heading)
     _print_text("Goal", terms.goal)
     _print_text("Problem", terms.problem)
@@ -156,7 +152,7 @@ def _print_terms(heading: str, terms: RoomTermsSchema) -> None:
     output.print_line(f"Signed by {', '.join(signature.name for signature in terms.signatures) or 'nobody'}.")
 
 
-def _print_metrics(metrics: Iterable[GoalMetricSchema]) -> None:
+def _print_metrics(metrics: Iterable[schemas.GoalMetricSchema]) -> None:
     if rows := [
         (metric.name, metric.unit, metric.baseline, metric.target, format_day(metric.due_ms)) for metric in metrics
     ]:

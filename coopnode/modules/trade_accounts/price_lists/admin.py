@@ -113,9 +113,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     raise InvalidInputError("Choose a file first.")
                 return await import_file(request, form, file, None)
             if action == "customers":
-                await admin.execute(
-                    request, schemas.GetPriceList(name)
-                )  # or a list that was removed meanwhile would come back
+                await admin.execute(request, schemas.GetPriceList(name))  # or a list removed meanwhile would come back
                 await admin.execute(request, schemas.SetPriceListCustomers(name, form.get("customers", "").split()))
             elif action == "add":
                 await admin.execute(

@@ -22,14 +22,7 @@ from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, ParseError, truncate_input
 from coopnode.common.i18n import Message
 from coopnode.common.text import escape_csv_formula
-from coopnode.inventory.importers import fields
-from coopnode.inventory.importers.code_tables import (
-    PART_NUMBER_NAMES,
-    SKU_NAMES,
-    InvalidRowsError,
-    match_columns,
-    open_table,
-)
+from coopnode.inventory.importers import code_tables, fields
 from coopnode.inventory.importers.column_names import describe_price_column
 from coopnode.inventory.importers.models import BadRow
 from coopnode.inventory.importers.tables import TableRow, TableSource, format_columns
@@ -43,8 +36,8 @@ from coopnode.protocol.orders.price_lists import MAX_LINES_PER_SKU, MAX_PRICE_LI
 ALL_PRODUCTS = "*"
 """In the SKU column. An empty cell is an error, so that a slip cannot discount the whole catalog."""
 _COLUMN_NAMES = {
-    "sku": SKU_NAMES,
-    "part_number": PART_NUMBER_NAMES,
+    "sku": code_tables.SKU_NAMES,
+    "part_number": code_tables.PART_NUMBER_NAMES,
     "min_quantity": "(min |minimum |from |tier |break )?(quantity|qty)( from| break)?|(ab |mindest|staffel)?menge"
     "|staffel|quantite( min| minimum| minimale)?",
     "per": "per|price (unit|per)|base quantity|pe|preiseinheit",
@@ -81,7 +74,7 @@ class ParsedPriceList(Struct, frozen=True):
 
 def read_price_list(path: Path, currency: str) -> ParsedPriceList:
     """Read a price list. *currency* applies unless the file names one. Raises InvalidInputError."""
-    with open_table(path, lambda names: len(match_columns(names, _COLUMN_NAMES)) > 1) as table:
+    with code_tables.open_table(path, lambda names: len(code_tables.match_columns(names, _COLUMN_NAMES)) > 1) as table:
         columns, rows = _select_columns(table), list(islice(table.iter_rows(), MAX_PRICE_LINES + 1))
     price_column = describe_price_column(columns.get("price", ""), currency)
     if price_column.measure:
@@ -109,13 +102,13 @@ def read_price_list(path: Path, currency: str) -> ParsedPriceList:
         bad_rows += (BadRow(number, reason) for number in fractions)
     lines = _parse_rows(parser, cells, bad_rows)
     if bad_rows:
-        raise InvalidRowsError(sorted(bad_rows, key=lambda row: row.row))
+        raise code_tables.InvalidRowsError(sorted(bad_rows, key=lambda row: row.row))
     ignored = [name for name in table.header if name and name.casefold() not in columns.values()]
     return ParsedPriceList(lines, parser.currency, price_column.tax_included, ignored)
 
 
 def _select_columns(table: TableSource) -> dict[str, str]:
-    matches = match_columns(table.columns, _COLUMN_NAMES)
+    matches = code_tables.match_columns(table.columns, _COLUMN_NAMES)
     if "sku" not in matches or matches.keys().isdisjoint(("price", "discount_percent", "part_number")):
         raise InvalidInputError(
             "A price list needs the column sku, and price, discount_percent or part_number. Found: {columns}.",
