@@ -48,7 +48,8 @@ class LazyCommands(Mapping[str, click.Command]):
     """Maps names to top-level commands, importing each on access."""
 
     def __getitem__(self, name: str) -> click.Command:
-        owner = find_owners([name])[name]
+        candidates = (manifest for manifest in iter_manifests(f'"{name}": Command(') if name in manifest.commands)
+        owner = next(candidates, None) or find_owners([name])[name]
         command: click.Command = owner.load(owner.commands[name].target)
         _set_short_help(command)
         return command
@@ -58,6 +59,14 @@ class LazyCommands(Mapping[str, click.Command]):
 
     def __len__(self) -> int:
         return len(list_entries())
+
+
+def add_module_commands(group: click.Group) -> None:
+    """Add the subcommands that modules provide under the kind `GROUP_command`, importing no other module."""
+    kind = f"{group.name}_command"
+    for manifest in iter_manifests(kind):
+        for target in manifest.providers.get(kind, {}).values():
+            group.add_command(manifest.load(target))
 
 
 def _set_short_help(command: click.Command) -> None:

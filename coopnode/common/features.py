@@ -172,17 +172,30 @@ class Providers(Generic[T]):
 @cache
 def get_modules() -> Mapping[str, Module]:
     """Return the installed modules by name, in order of priority."""
-    paths = _ROOT.glob("modules/*/__init__.py")
-    modules: list[Module] = [import_module(f"coopnode.modules.{path.parent.name}").MODULE for path in paths]
-    return {module.name: module for module in sorted(modules, key=lambda module: (module.priority, module.name))}
+    return {module.name: module for module in _load_modules()}
 
 
-def iter_manifests() -> Iterator[Manifest]:
-    """Yield the manifests of the base, then those of the modules, importing each only when it is reached."""
-    for path in sorted(_ROOT.iterdir(), key=str):
-        if (path / "manifest.py").exists():
-            yield import_module(f"coopnode.{path.name}.manifest").MANIFEST
-    yield from get_modules().values()
+def iter_manifests(containing: str = "") -> Iterator[Manifest]:
+    """Yield the manifests of the base, then those of the modules, importing each only when it is reached.
+
+    Skips those whose source lacks the text *containing*. Searching a file is several times faster than importing it.
+    """
+    for name in _find_packages(_ROOT, "manifest.py", containing):
+        yield import_module(f"coopnode.{name}.manifest").MANIFEST
+    yield from _load_modules(containing) if containing else get_modules().values()
+
+
+def _load_modules(containing: str = "") -> list[Module]:
+    names = _find_packages(_ROOT / "modules", "__init__.py", containing)
+    modules: list[Module] = [import_module(f"coopnode.modules.{name}").MODULE for name in names]
+    return sorted(modules, key=lambda module: (module.priority, module.name))
+
+
+def _find_packages(parent: Path, file: str, containing: str) -> Iterator[str]:
+    for directory in sorted(parent.iterdir(), key=str) if parent.exists() else ():
+        path = directory / file
+        if path.exists() and (not containing or containing.encode() in path.read_bytes()):
+            yield directory.name
 
 
 @cache

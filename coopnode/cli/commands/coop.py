@@ -10,10 +10,10 @@ import msgspec
 from msgspec.structs import asdict
 
 from coopnode.cli import output
+from coopnode.cli.command_index import add_module_commands
 from coopnode.cli.context import CliContext, add_command, json_option, pass_state, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.common.errors import NodeError
-from coopnode.common.features import Providers
 from coopnode.governance import parsing as governance_parsing
 from coopnode.governance.members import rpc_schemas
 from coopnode.governance.procedure.rpc_schemas import ResignOffice
@@ -128,8 +128,7 @@ def _print_coop(result: rpc_schemas.CoopView) -> None:
     output.print_members(result.members)
 
 
-for command in Providers[click.Command]("coop_command").load_all():
-    coop.add_command(command)
+add_module_commands(coop)
 
 
 @add_command(coop, "roster")

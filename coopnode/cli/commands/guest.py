@@ -5,9 +5,9 @@ from __future__ import annotations
 import click
 
 from coopnode.cli import output
+from coopnode.cli.command_index import add_module_commands
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
-from coopnode.common.features import Providers
 from coopnode.sales.guests import rpc_schemas
 
 
@@ -51,8 +51,7 @@ def _print_settings(settings: rpc_schemas.GuestSettingsView) -> None:
     output.print_line(f"Blocked buyers: {blocked or 'none'}")
 
 
-for _command in Providers[click.Command]("guest_command").load_all():
-    guest.add_command(_command)
+add_module_commands(guest)
 
 
 add_operation(guest, rpc_schemas.GetGuestSettings, _print_settings)

@@ -9,10 +9,10 @@ from typing import Any
 import click
 
 from coopnode.cli import output
+from coopnode.cli.command_index import add_module_commands
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation, refuse_dropped_settings, replace_option
 from coopnode.cli.option_types import CURRENCY
-from coopnode.common.features import Providers
 from coopnode.sales.payments.rpc_schemas import (
     AddPaymentMethod,
     ListPaymentMethods,
@@ -94,5 +94,4 @@ def _format_row(method: PaymentMethodSettings) -> tuple[object, ...]:
 
 add_operation(payment, ListPaymentMethods, _print_payment_methods)
 add_operation(payment, RemovePaymentMethod, "Removed '{name}'.", "PayPal")
-for _command in Providers[click.Command]("payment_command").load_all():
-    payment.add_command(_command)
+add_module_commands(payment)

@@ -18,6 +18,7 @@ from click.testing import CliRunner
 from coopnode import __version__
 from coopnode.cli import main
 from coopnode.cli.command_index import list_entries, list_topics
+from coopnode.common.features import iter_manifests, list_manifests
 from tests.tools.reference_pages import render_cli
 
 
@@ -231,6 +232,24 @@ def test_help_imports_only_click() -> None:
     )
     result = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
     assert result.stdout.splitlines()[-1] == "['click', 'coopnode']"
+
+
+@pytest.mark.parametrize(("command", "module"), [("service", "systemd"), ("coop", "succession")])
+def test_command_imports_only_the_manifest_of_its_module(command: str, module: str) -> None:
+    script = (
+        "import sys\n"
+        "from coopnode.cli import main\n"
+        f"main.commands[{command!r}]\n"
+        "print(*{name.split('.')[2] for name in sys.modules if name.startswith('coopnode.modules.')})"
+    )
+    result = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
+    assert result.stdout.split() == [module]
+
+
+def test_searching_the_manifests_finds_every_command_and_provider() -> None:
+    for manifest in list_manifests():
+        for text in (*(f'"{name}": Command(' for name in manifest.commands), *manifest.providers):
+            assert manifest in iter_manifests(text), text
 
 
 def test_each_group_is_complete_when_loaded_alone() -> None:
