@@ -59,11 +59,11 @@ def wants_json() -> bool:
     return context is not None and context.meta.get(JSON_OUTPUT_KEY, False)
 
 
-def exit_if_json(result: object) -> None:
-    """With `--json`, print the command's result and end it successfully. What follows the call is for people."""
+def exit_if_json(result: object, *, has_failed: bool = False) -> None:
+    """With `--json`, print the command's result and exit with code 0 or 1. What follows the call is for people."""
     if wants_json():
         print_json(result)
-        raise click.exceptions.Exit
+        raise click.exceptions.Exit(int(has_failed))
 
 
 def _render_messages(value: Any) -> Any:

@@ -50,10 +50,8 @@ def doctor(state: CliContext, *, repair: bool, full: bool) -> None:
             repairs = _run_repairs(data_dir, key_passphrase)
     report, findings, is_disconnected = _run_checks(data_dir, os.environ.get(PASSPHRASE_ENV_VAR), timeout_s)
     is_healthy = report.is_healthy and not any(finding.status.value == "error" for finding in findings)
-    if output.wants_json():
-        output.print_json({"is_healthy": is_healthy, "repairs": repairs, "findings": findings})
-    else:
-        _print_findings(repairs, findings, is_healthy=is_healthy, is_disconnected=is_disconnected)
+    output.exit_if_json({"is_healthy": is_healthy, "repairs": repairs, "findings": findings}, has_failed=not is_healthy)
+    _print_findings(repairs, findings, is_healthy=is_healthy, is_disconnected=is_disconnected)
     if not is_healthy:
         raise click.exceptions.Exit(1)
 

@@ -60,14 +60,13 @@ def rotate_key(state: CliContext, *, recovery: bool, sheet: Path | None) -> None
         if result.recovery_key is not None and not output.wants_json():
             print_recovery_key(result.recovery_key, sheet)  # before waiting, which may be interrupted
         key_state = _wait_for_acceptance(client, ACCEPTANCE_TIMEOUT_S if recovery and client.is_running else 0)
-    if output.wants_json():
-        output.print_json({**msgspec.to_builtins(result), "state": key_state})
-    else:
-        output.print_line(f"New key, from epoch {result.epoch}: {result.key}")
-        output.print_line(KEY_STATE_MESSAGES[key_state])
-        if recovery:
-            output.print_line(_AFTER_RECOVERY)
-    if recovery and key_state != "valid":
+    has_failed = recovery and key_state != "valid"
+    output.exit_if_json({**msgspec.to_builtins(result), "state": key_state}, has_failed=has_failed)
+    output.print_line(f"New key, from epoch {result.epoch}: {result.key}")
+    output.print_line(KEY_STATE_MESSAGES[key_state])
+    if recovery:
+        output.print_line(_AFTER_RECOVERY)
+    if has_failed:
         raise click.exceptions.Exit(1)
 
 

@@ -86,11 +86,9 @@ def verify(state: CliContext) -> None:
     Exits with code 1 if a fault is found.
     """
     result = state.execute(VerifyMinutes())
-    if output.wants_json():
-        output.print_json(result)
-    else:
-        output.print_line(result.text)
-        for fault in result.faults:
-            output.print_line(f"Block {fault.block} is invalid: {fault.detail} ({fault.reason}).")
+    output.exit_if_json(result, has_failed=not result.is_valid)
+    output.print_line(result.text)
+    for fault in result.faults:
+        output.print_line(f"Block {fault.block} is invalid: {fault.detail} ({fault.reason}).")
     if not result.is_valid:
         raise click.exceptions.Exit(1)

@@ -18,7 +18,7 @@ from coopnode.common.errors import NodeError
 from coopnode.common.safe_text import sanitize_text
 from coopnode.node import rpc_schemas
 from coopnode.node.metric_definitions import NodeMetrics
-from coopnode.node.rpc_schemas import GetStatus, NodeStatus
+from coopnode.node.rpc_schemas import NodeStatus
 
 MEMBERSHIP_LABELS = {
     None: "not admitted yet",
@@ -49,7 +49,7 @@ def status(state: CliContext, *, is_live: bool) -> None:
     _print_status(node_status)
 
 
-def _print_status(node: rpc_schemas.NodeStatus) -> None:
+def _print_status(node: NodeStatus) -> None:
     for alert in node.alerts:
         click.secho(sanitize_text(f"!!! {alert.text}"), fg="red", bold=True)
         output.print_line()
@@ -117,10 +117,8 @@ def _print_fault(fault: AuthorFault) -> None:
 
 
 def _print_restrictions(restrictions: rpc_schemas.PeerRestrictions) -> None:
-    for member in restrictions.throttled:
-        output.print_line(member.text)
-    for peer in restrictions.banned:
-        output.print_line(peer.text)
+    output.print_lines(member.text for member in restrictions.throttled)
+    output.print_lines(peer.text for peer in restrictions.banned)
 
 
 @define_command("peers", "coopnode peers")
@@ -165,13 +163,13 @@ def takeover(state: CliContext) -> None:
 def notify(state: CliContext) -> None:
     """Send a test email."""
     report = state.execute(rpc_schemas.SendTestNotification())
-    if output.wants_json():
-        output.print_json(report)
-    elif not report.channels:
+    has_failed = any(channel.error for channel in report.channels)
+    output.exit_if_json(report, has_failed=has_failed)
+    if not report.channels:
         output.print_line("Email is not configured. Set 'email' and 'smtp_server', and restart the node.")
-    for channel in () if output.wants_json() else report.channels:
+    for channel in report.channels:
         output.print_line(f"{channel.channel}: {channel.error or 'sent'}.")
-    if any(channel.error for channel in report.channels):
+    if has_failed:
         raise click.exceptions.Exit(1)
 
 
@@ -198,7 +196,7 @@ def watch_status(client: RpcClient) -> None:
     previous, polled_at = None, 0.0
     with suppress(KeyboardInterrupt), _open_display() as draw:
         while True:
-            status, now = client.execute(GetStatus()), time.monotonic()
+            status, now = client.execute(rpc_schemas.GetStatus()), time.monotonic()
             assert status.runtime is not None
             draw(status, build_status_rows(status, previous, now - polled_at))
             previous, polled_at = status.runtime.metrics, now

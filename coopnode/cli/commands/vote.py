@@ -227,18 +227,15 @@ def remind(state: CliContext, ics: str | None) -> None:
         _write_calendar(state, ics)
         return
     awaiting = state.execute(rpc_schemas.ListProposals()).awaiting_ballot
-    if output.wants_json():
-        output.print_json({"awaiting_ballot": awaiting})
-    elif awaiting:
-        for entry in awaiting:
-            output.print_line(
-                f"'{entry.title}' is awaiting your ballot until {vote_output.format_deadline(entry, entry.closes_ms)}:"
-            )
-            output.print_line(f"  coopnode vote cast {entry.id[: vote_output.SHORT_ID_LENGTH]} ...")
-    elif sys.stdout.isatty():
-        output.print_line("No polls are awaiting your ballot.")
+    output.exit_if_json({"awaiting_ballot": awaiting}, has_failed=bool(awaiting))
+    for entry in awaiting:
+        deadline = vote_output.format_deadline(entry, entry.closes_ms)
+        output.print_line(f"'{entry.title}' is awaiting your ballot until {deadline}:")
+        output.print_line(f"  coopnode vote cast {entry.id[: vote_output.SHORT_ID_LENGTH]} ...")
     if awaiting:
         raise click.exceptions.Exit(1)
+    if sys.stdout.isatty():
+        output.print_line("No polls are awaiting your ballot.")
 
 
 def _print_proposals(result: rpc_schemas.ProposalList, *, include_finished: bool) -> None:
