@@ -129,14 +129,16 @@ class AuditPage(Struct):
 
 
 class ListAuditEntries(RpcRequest[AuditPage], tag="user.audit"):
-    """Search the audit log. Empty filters match everything."""
+    """Show who did what, newest first."""
 
     permission = Permission.AUDIT_READ
-    actor: str = ""
-    channel: str = ""
-    text: str = ""
-    since: str = ""
-    """A date such as 2026-12-31 (UTC)."""
-    only_sensitive: bool = False
-    limit: int = 50
-    offset: int = 0
+    # Empty filters match everything. The date is in UTC.
+    actor: Annotated[str, Option("Only this user or API token.", "--user")] = ""
+    channel: Annotated[str, Option("Only this channel.", choices=tuple(AuditChannel))] = ""
+    text: Annotated[str, Option("Only actions or targets that contain this text.", "--search")] = ""
+    since: Annotated[str, Option("Only from this day on, such as 2026-12-31.", metavar="DATE")] = ""
+    only_sensitive: Annotated[
+        bool, Option("Only changes to credentials, bank details, keys and users.", "--sensitive")
+    ] = False
+    limit: Annotated[int, Option("Number of entries.", limits=(1, 1_000), show_default=True)] = 50
+    offset: Annotated[int, Option("Number of entries to skip.", limits=(0, None))] = 0

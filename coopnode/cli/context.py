@@ -162,10 +162,15 @@ def read_passphrase_from_env() -> str | None:
     return os.environ.get(PASSPHRASE_ENV_VAR)
 
 
+def is_interactive() -> bool:
+    """Return whether standard input is a terminal, at which someone can answer a prompt."""
+    return sys.stdin is not None and sys.stdin.isatty()
+
+
 def prompt_passphrase() -> str | None:
     """Return a passphrase from the environment or a prompt, or None if there is no terminal."""
     passphrase = read_passphrase_from_env()
-    if passphrase is None and sys.stdin is not None and sys.stdin.isatty():
+    if passphrase is None and is_interactive():
         passphrase = str(click.prompt("Passphrase", hide_input=True, err=True))
     return passphrase
 

@@ -314,11 +314,8 @@ add_operation(coop, ResignOffice, "{result.text}", "", "treasurer", broadcast=Tr
 add_operation(coop, rpc_schemas.GetCoop, _print_coop)
 
 
-@coop.command("rewind")
+@add_command(coop, "rewind")
 @click.confirmation_option(prompt="Is this computer's clock right now? Minutes dated after it will be discarded.")
-@json_option
-@with_examples("coopnode coop rewind")
-@pass_state
 def rewind(state: CliContext) -> None:
     """Discard the minutes that were made while this computer's clock was ahead.
 

@@ -14,7 +14,7 @@ import click
 from msgspec.structs import asdict
 
 from coopnode.cli import output
-from coopnode.cli.context import CliContext, define_command
+from coopnode.cli.context import CliContext, define_command, is_interactive
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError, ParseError
@@ -86,7 +86,7 @@ def import_inventory(
                 for remark in () if yes else pending.report.remarks:  # Otherwise the summary has them.
                     output.print_note(str(remark))
                 _print_questions(pending)
-                return yes or (_can_prompt() and _prompt(pending))
+                return yes or (is_interactive() and _prompt(pending))
 
             outcome = runner.run_import(
                 client.execute, state.data_dir, file, options, confirm, advance, is_remote=client.is_running
@@ -141,10 +141,6 @@ def _estimate_row_count(file: Path) -> int | None:
     from coopnode.inventory.importers.file_type import estimate_row_count
 
     return estimate_row_count(file)
-
-
-def _can_prompt() -> bool:
-    return sys.stdin is not None and sys.stdin.isatty()
 
 
 def _prompt(outcome: ImportOutcome) -> bool:

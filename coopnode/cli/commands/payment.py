@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import os
-import sys
 from typing import Any
 
 import click
 
 from coopnode.cli import output
 from coopnode.cli.command_index import add_module_commands
-from coopnode.cli.context import CliContext, add_command, with_examples
+from coopnode.cli.context import CliContext, add_command, is_interactive, with_examples
 from coopnode.cli.operations import add_operation, refuse_dropped_settings, replace_option
 from coopnode.cli.option_types import CURRENCY
 from coopnode.sales.payments.rpc_schemas import (
@@ -82,7 +81,7 @@ def _print_payment_methods(result: PaymentMethodList) -> None:
 
 def _read_secret(variable: str, prompt: str) -> str:
     """Read a secret from the environment or the terminal. An option would expose it to other users and the history."""
-    if variable in os.environ or not (sys.stdin and sys.stdin.isatty()):
+    if variable in os.environ or not is_interactive():
         return os.environ.get(variable, "")
     return str(click.prompt(prompt, default="", show_default=False, hide_input=True, err=True))
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from coopnode.accounts import rpc_schemas
@@ -55,22 +53,7 @@ def reset_user(state: CliContext, username: str) -> None:
     _execute_and_invite(state, rpc_schemas.ResetUser(username))
 
 
-@add_command(user, "audit", "--user ben --since 2026-12-01", "--sensitive")
-@click.option("--user", "actor", default="", help="Only this user or API token.")
-@click.option(
-    "--channel", type=click.Choice([channel.value for channel in rpc_schemas.AuditChannel]), help="Only this channel."
-)
-@click.option("--search", "text", default="", help="Only actions or targets that contain this text.")
-@click.option("--since", default="", metavar="DATE", help="Only from this day on, such as 2026-12-31.")
-@click.option(
-    "--sensitive", "only_sensitive", is_flag=True, help="Only changes to credentials, bank details, keys and users."
-)
-@click.option("--limit", type=click.IntRange(1, 1_000), default=50, show_default=True, help="Number of entries.")
-@click.option("--offset", type=click.IntRange(0), default=0, help="Number of entries to skip.")
-def show_audit_log(state: CliContext, channel: str | None, **filters: Any) -> None:
-    """Show who did what, newest first."""
-    page = state.execute(rpc_schemas.ListAuditEntries(channel=channel or "", **filters))
-    output.exit_if_json(page)
+def _print_audit_log(page: rpc_schemas.AuditPage) -> None:
     rows = [
         (output.format_time(entry.at_ms), entry.actor or "-", entry.channel, entry.action, entry.target, entry.outcome)
         for entry in page.entries
@@ -118,6 +101,7 @@ def _format_row(view: rpc_schemas.UserView) -> tuple[str, ...]:
     )
 
 
+add_operation(user, rpc_schemas.ListAuditEntries, _print_audit_log, "--user ben --since 2026-12-01", "--sensitive")
 add_operation(user, rpc_schemas.ListUsers, _print_users)
 add_operation(user, rpc_schemas.SetUser, _print_changed_user, "ben --role manager --vote", "ben --disable")
 add_operation(user, rpc_schemas.RemoveUser, "Removed {result.username}.", "ben")

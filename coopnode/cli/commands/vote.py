@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from coopnode.cli import output
 from coopnode.cli.commands import vote_output
 from coopnode.cli.commands.vote_propose import ProposeCommand, propose
-from coopnode.cli.context import CliContext, add_command, define_command, with_examples
+from coopnode.cli.context import CliContext, add_command, define_command, is_interactive, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.common.errors import InvalidInputError
 from coopnode.governance import parsing as governance_parsing
@@ -150,7 +150,7 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
     Unless the vote is secret, all members see your ballot; the public sees only totals, unless the charter chooses full
     publicity. The command waits a few seconds for the tellers to confirm yours.
     """
-    if _is_interactive():
+    if is_interactive():
         secrecy = state.execute(rpc_schemas.GetProposal(proposal)).secrecy
         if secrecy.text and not secrecy.is_secret:
             click.confirm(f"{secrecy.text}\nCast an open ballot?", abort=True, err=True)
@@ -173,10 +173,6 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
         f"The poll is open until {vote_output.format_deadline(result, result.closes_ms)}. {result.tally.turnout}."
     )
     vote_output.print_warnings(state, result)
-
-
-def _is_interactive() -> bool:
-    return sys.stdin is not None and sys.stdin.isatty()
 
 
 @add_command(vote, "export", "3f2a91c0", "3f2a91c0 --dir fee-vote")

@@ -135,7 +135,7 @@ def test_implausible_import_is_confirmed_and_undone(member: NodeCli, monkeypatch
     member.invoke("stock", "import", member.write_file(VALID_CSV))
     path = member.write_file("sku,title,price,shelf\nA1,Bread,420,B4\n")
     assert "add --yes" in member.run_failing("stock", "import", path)
-    monkeypatch.setattr(inventory_import, "_can_prompt", lambda: True)
+    monkeypatch.setattr(inventory_import, "is_interactive", lambda: True)
     assert "Nothing was changed" in member.run_failing("stock", "import", path, stdin="n\n")
     result = member.invoke("stock", "import", path, "--complete", stdin="y\n")
     assert "A1 (from 4.20 EUR to 420.00 EUR)" in result.stderr
@@ -323,7 +323,7 @@ def test_invalid_currency_is_rejected(member: NodeCli) -> None:
 
 def test_skipped_rows_are_named_before_the_question(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
     path = member.write_file("sku,title,price net,unit,shelf\nA1,Tile,9.00,m2,B4\n,Total,9.00,,\n")
-    monkeypatch.setattr(inventory_import, "_can_prompt", lambda: True)
+    monkeypatch.setattr(inventory_import, "is_interactive", lambda: True)
     assert "A totals row" in member.invoke("stock", "import", path, stdin="y\n").stderr
     assert "Tax: added Unit: 1 m²" in " ".join(member.invoke("stock", "show", "A1").stdout.split())
 

@@ -419,7 +419,7 @@ def test_cast_asks_first_if_a_vote_about_a_person_is_not_secret(
     anna, bert, *_ = members.values()
     expulsion = open_poll(net, anna, "Out", "--expel", net["dora"].member_id.hex(), closes="60s")
     ordinary = open_poll(net, anna, "Open on Mondays?", closes="60s")
-    monkeypatch.setattr(vote, "_is_interactive", lambda: True)
+    monkeypatch.setattr(vote, "is_interactive", lambda: True)
     assert "This vote is not secret" in bert.invoke("vote", "cast", expulsion, "yes", stdin="n\n").stderr
     assert bert.run_json("vote", "show", expulsion)["ballots"] == []
     assert bert.invoke("vote", "cast", expulsion, "yes", stdin="y\n").exit_code == 0
