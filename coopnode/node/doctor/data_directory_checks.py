@@ -25,7 +25,7 @@ from coopnode.core.publisher import HaltReason
 from coopnode.core.trading_names import TradingNames
 from coopnode.node.backups.status import build_backup_report
 from coopnode.node.doctor import integrity_checks
-from coopnode.node.doctor.models import CheckResult, CheckStatus, backup_result, error_result, note_result, ok_result
+from coopnode.node.doctor.models import CheckResult, CheckStatus, error_result, finding_result, note_result, ok_result
 from coopnode.p2p.cut_off import get_cut_off_since_ms
 from coopnode.protocol.catalog import head
 from coopnode.protocol.governance import statements
@@ -119,7 +119,8 @@ def run_checks(
                     cut_off_since_ms = get_cut_off_since_ms(tx)
                     has_other_members = membership is not None and len(membership.roster.current) > 1
                     results += _check_jobs(tx, membership)
-                    results += map(backup_result, build_backup_report(tx, data_dir, env.now_ms()).findings)
+                    backup = build_backup_report(tx, data_dir, env.now_ms())
+                    results += (finding_result("backup", finding) for finding in backup.findings)
                     alerts += _list_stored_alerts(tx, membership, env)
         except StorageError as error:
             is_repairable = not (isinstance(error, IncompatibleSchemaError) or database_url)

@@ -43,22 +43,16 @@ def note_result(component: str, message: str, advice: str = "") -> CheckResult:
     return CheckResult(component, CheckStatus.NOTE, message, advice)
 
 
-def connectivity_result(finding: ConnectivityFinding) -> CheckResult:
-    """Return a finding of the connectivity report as a result."""
-    component = "reachability" if finding.code in LIMITED_STATES else "connectivity"
+def finding_result(component: str, finding: ConnectivityFinding | LivenessFinding | BackupFinding) -> CheckResult:
+    """Return a finding of one of the node's reports as a result."""
     return CheckResult(component, CheckStatus(finding.severity), str(finding.text), str(finding.advice or ""))
 
 
-def liveness_result(finding: LivenessFinding) -> CheckResult:
-    """Return a finding of the liveness report as a result."""
-    return CheckResult("decisions", CheckStatus(finding.severity), str(finding.text), str(finding.advice))
+def connectivity_result(finding: ConnectivityFinding) -> CheckResult:
+    """Return a finding of the connectivity report as a result."""
+    return finding_result("reachability" if finding.code in LIMITED_STATES else "connectivity", finding)
 
 
 def error_result(component: str, message: str, advice: str, *, is_repairable: bool = False) -> CheckResult:
     """Return a failing result with advice."""
     return CheckResult(component, CheckStatus.ERROR, message, advice, is_repairable)
-
-
-def backup_result(finding: BackupFinding) -> CheckResult:
-    """Return a finding of the backup report as a result."""
-    return CheckResult("backup", CheckStatus(finding.severity), str(finding.text), str(finding.advice or ""))

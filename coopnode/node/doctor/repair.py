@@ -54,7 +54,7 @@ class RepairResult(Struct, frozen=True):
 def repair_data_directory(data_dir: DataDirectory, report: DoctorReport, env: Environment) -> RepairResult:
     """Repair the problems in `report`. The caller must have exclusive access to the directory.
 
-    Raises NodeError or StoreError, leaving the directory unchanged.
+    Raises NodeError or StorageError, leaving the directory unchanged.
     """
     damaged = {result.component for result in report.results if result.is_repairable}
     messages = []
