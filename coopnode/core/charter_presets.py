@@ -27,80 +27,67 @@ class CharterPreset(Struct, frozen=True):
     policy: Mapping[str, PolicyValue]
 
 
-def _build_worker_preset() -> CharterPreset:
-    return CharterPreset(
-        "businesses that know each other; every member votes", DEFAULT_RULES, {"fee_bp": 0, "seconders": 1}
-    )
-
-
-def _build_retail_preset() -> CharterPreset:
-    """Build the charter for many members with low turnout: lower quorums, more seconders, earlier dormancy."""
-    quorums = {
-        charter.ORDINARY: Fraction(1, 10),
-        charter.NUMBER: Fraction(3, 20),
-        charter.SPENDING: Fraction(3, 20),
-        charter.ADMISSION: Fraction(1, 10),
-        charter.ELECTION: Fraction(1, 10),
-        charter.SUSPENSION: Fraction(1, 4),
-        charter.CHARTER: Fraction(1, 4),
-        charter.EXPULSION: Fraction(1, 4),
-        charter.RECALL: Fraction(1, 4),
-    }
-    rules = {name: replace(rule, quorum=quorums.get(name, rule.quorum)) for name, rule in DEFAULT_RULES.items()}
-    policy: dict[str, PolicyValue] = {"fee_bp": 100, "seconders": 5, "dormant_ms": 90 * DAY_MS, "teller_seats": 10}
-    return CharterPreset("retailers and consumer co-ops with hundreds of members or more", rules, policy)
-
-
-def _build_food_preset() -> CharterPreset:
-    """Build the charter for a food co-op, whose members attest how and where each other's food is produced."""
-    policy: dict[str, PolicyValue] = {
-        "fee_bp": 200,
-        "seconders": 2,
-        "attesters": 2,
-        "criterion_local": "Does this member grow, make or process at least half of what they sell within 100 km?",
-        "criterion_sustainable": "Would you buy this member's products, knowing how they are made?",
-    }
-    return CharterPreset("food growers, producers and shops that vouch for each other", DEFAULT_RULES, policy)
-
-
-def _build_distributors_preset() -> CharterPreset:
-    """Build the charter for a few large members: admission by vote and higher thresholds for spending."""
-    rules = {
-        **DEFAULT_RULES,
-        charter.SPENDING: VotingRule(7 * DAY_MS, 7 * DAY_MS, Fraction(1, 2), Fraction(2, 3), 7 * DAY_MS),
-        charter.NUMBER: VotingRule(14 * DAY_MS, 7 * DAY_MS, Fraction(1, 2), Fraction(1, 2), 30 * DAY_MS),
-    }
-    return CharterPreset(
-        "wholesalers and importers; new members are admitted by vote",
-        rules,
-        {"fee_bp": 50, "seconders": 2, "admission": "vote"},
-    )
-
-
-def _build_fast_preset() -> CharterPreset:
-    """Build the charter for demos and tests, which has no notice or waiting periods."""
-    rules = {name: VotingRule(0, 1_000, Fraction(0), rule.threshold, 0) for name, rule in DEFAULT_RULES.items()}
-    policy: dict[str, PolicyValue] = {
-        "fee_bp": 0,
-        "wait_ms": 0,
-        "leave_ms": 0,
-        "poll_extension_ms": 0,
-        "ballot_grace_ms": 500,
-        "trustee_step_ms": 5_000,
-        "decryption_ms": 120_000,
-        "reconvene_ms": 5_000,
-        "reconvene_majority_ms": 10_000,
-        # Long enough that a node which is stopped or overloaded during a demo keeps its seat.
-        "teller_silence_ms": 3_600_000,
-        "member_silence_ms": 4 * 3_600_000,
-    }
-    return CharterPreset("for testing: decisions take seconds; not for real votes", rules, policy)
-
+_RETAIL_QUORUMS = {
+    charter.ORDINARY: Fraction(1, 10),
+    charter.NUMBER: Fraction(3, 20),
+    charter.SPENDING: Fraction(3, 20),
+    charter.ADMISSION: Fraction(1, 10),
+    charter.ELECTION: Fraction(1, 10),
+    charter.SUSPENSION: Fraction(1, 4),
+    charter.CHARTER: Fraction(1, 4),
+    charter.EXPULSION: Fraction(1, 4),
+    charter.RECALL: Fraction(1, 4),
+}
 
 CHARTER_PRESETS: Mapping[str, CharterPreset] = {
-    "worker": _build_worker_preset(),
-    "retail": _build_retail_preset(),
-    "food": _build_food_preset(),
-    "distributors": _build_distributors_preset(),
-    "fast": _build_fast_preset(),
+    "worker": CharterPreset(
+        "businesses that know each other; every member votes", DEFAULT_RULES, {"fee_bp": 0, "seconders": 1}
+    ),
+    # Many members with low turnout: lower quorums, more seconders, earlier dormancy.
+    "retail": CharterPreset(
+        "retailers and consumer co-ops with hundreds of members or more",
+        {name: replace(rule, quorum=_RETAIL_QUORUMS.get(name, rule.quorum)) for name, rule in DEFAULT_RULES.items()},
+        {"fee_bp": 100, "seconders": 5, "dormant_ms": 90 * DAY_MS, "teller_seats": 10},
+    ),
+    # Members attest how and where each other's food is produced.
+    "food": CharterPreset(
+        "food growers, producers and shops that vouch for each other",
+        DEFAULT_RULES,
+        {
+            "fee_bp": 200,
+            "seconders": 2,
+            "attesters": 2,
+            "criterion_local": "Does this member grow, make or process at least half of what they sell within 100 km?",
+            "criterion_sustainable": "Would you buy this member's products, knowing how they are made?",
+        },
+    ),
+    # A few large members: admission by vote and higher thresholds for spending.
+    "distributors": CharterPreset(
+        "wholesalers and importers; new members are admitted by vote",
+        {
+            **DEFAULT_RULES,
+            charter.SPENDING: VotingRule(7 * DAY_MS, 7 * DAY_MS, Fraction(1, 2), Fraction(2, 3), 7 * DAY_MS),
+            charter.NUMBER: VotingRule(14 * DAY_MS, 7 * DAY_MS, Fraction(1, 2), Fraction(1, 2), 30 * DAY_MS),
+        },
+        {"fee_bp": 50, "seconders": 2, "admission": "vote"},
+    ),
+    # For demos and tests: no notice or waiting periods.
+    "fast": CharterPreset(
+        "for testing: decisions take seconds; not for real votes",
+        {name: VotingRule(0, 1_000, Fraction(0), rule.threshold, 0) for name, rule in DEFAULT_RULES.items()},
+        {
+            "fee_bp": 0,
+            "wait_ms": 0,
+            "leave_ms": 0,
+            "poll_extension_ms": 0,
+            "ballot_grace_ms": 500,
+            "trustee_step_ms": 5_000,
+            "decryption_ms": 120_000,
+            "reconvene_ms": 5_000,
+            "reconvene_majority_ms": 10_000,
+            # Long enough that a node which is stopped or overloaded during a demo keeps its seat.
+            "teller_silence_ms": 3_600_000,
+            "member_silence_ms": 4 * 3_600_000,
+        },
+    ),
 }
