@@ -82,7 +82,6 @@ class AdminAuth:
             request[_STATE_KEY] = self._create_state(request, current)
             return await self._run(request, None, partial(handler, request), access, fresh=fresh)
 
-        handle.__doc__ = handler.__doc__
         return web.get(path, handle)
 
     def form_route(
@@ -111,7 +110,6 @@ class AdminAuth:
                 form = self._restore_form(request, form[SAVED_FORM_FIELD])
             return await self._run(request, form, partial(handler, request, form), access, fresh=fresh)
 
-        handle.__doc__ = handler.__doc__
         return web.post(path, handle)
 
     def upload_route(self, path: str, handler: PageHandler, access: Access, *, fresh: bool = False) -> web.RouteDef:
@@ -124,7 +122,6 @@ class AdminAuth:
             request[_STATE_KEY] = self._create_state(request, await self.require_login(request))
             return await self._run(request, None, partial(handler, request), access, fresh=fresh)
 
-        handle.__doc__ = handler.__doc__
         return web.post(path, handle)
 
     async def _run(

@@ -58,7 +58,6 @@ def create_handler(
         url = to.format(**request.match_info, result=result)
         return see_other(f"{url}{'&' if '?' in url else '?'}done={done}" if done else url)
 
-    submit.__doc__ = request_type.__doc__
     return submit
 
 

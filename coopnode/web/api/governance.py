@@ -6,7 +6,8 @@ Clients are anonymous, so members' business is left out, whatever cookies a requ
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import cast
+from functools import partial
+from typing import Any, cast
 
 import msgspec
 from aiohttp import ETag, web
@@ -14,11 +15,11 @@ from aiohttp import ETag, web
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import ListingLookupRequest
 from coopnode.common.errors import NotFoundError
-from coopnode.common.schemas import ApiResponse, Json, PaginationRequest
+from coopnode.common.schemas import ApiResponse, Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.governance import calendar
 from coopnode.governance.public_views import PublicGovernanceView
-from coopnode.governance.schemas import CharterResponse, MinutesRequest, PolicyResponse
+from coopnode.governance.schemas import CharterResponse, PolicyResponse
 from coopnode.protocol.governance.charter import DEFAULT_RULES
 from coopnode.storage import Transaction
 from coopnode.web.api import endpoints
@@ -43,47 +44,19 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
         return await respond_from_snapshot(node, cache, request, build_payload, varies_by_polls=True)
 
-    async def list_proposals(request: web.Request) -> web.Response:
-        """Return proposals with their tallies, open ones first, then newest first."""
-        paging = parse_query(request, PaginationRequest)
-        return await respond(request, lambda views: views.list_proposals(paging.limit, paging.offset))
+    def bind_view(endpoint: endpoints.ApiEndpoint[Any], build: Callable[..., ApiResponse]) -> Iterator[web.RouteDef]:
+        """Serve what `build` returns for a view and, by name, the endpoint's path and query parameters."""
+
+        async def handle(request: web.Request) -> web.Response:
+            query = msgspec.structs.asdict(parse_query(request, endpoint.query_type))
+            return await respond(request, partial(build, **query, **request.match_info))
+
+        return bind_operation(endpoint, handle)
 
     async def get_proposal(request: web.Request) -> web.Response:
         """Return a proposal with its text, rule, ballots, comments and entries in the minutes."""
         requested_id = parse_proposal_id(request.match_info["id"])
         return await respond(request, lambda views: views.get_proposal(requested_id))
-
-    async def get_minutes(request: web.Request) -> web.Response:
-        """Return the minutes, the co-op's record of decisions, newest first."""
-        params = parse_query(request, MinutesRequest)
-        return await respond(request, lambda views: views.list_minutes(params.limit, params.offset))
-
-    async def get_block(request: web.Request) -> web.Response:
-        """Return one block of the minutes, the co-op's record of decisions."""
-        slot = request.match_info["block"]
-        return await respond(request, lambda views: views.get_block(slot))
-
-    async def list_policies(request: web.Request) -> web.Response:
-        """Return all policy parameters."""
-        return await respond(request, lambda views: PolicyResponse(policy=views.governance.list_policy()))
-
-    async def get_policy(request: web.Request) -> web.Response:
-        """Return one policy parameter with its history."""
-        name = request.match_info["name"]
-        return await respond(request, lambda views: views.get_policy(name))
-
-    async def get_charter(request: web.Request) -> web.Response:
-        """Return the voting rule for each class of decision."""
-        return await respond(request, lambda views: CharterResponse(charter=views.governance.list_charter_rules()))
-
-    async def get_roster(request: web.Request) -> web.Response:
-        """Return the members and their membership status."""
-        paging = parse_query(request, PaginationRequest)
-        return await respond(request, lambda views: views.list_members(paging.limit, paging.offset))
-
-    async def get_tellers(request: web.Request) -> web.Response:
-        """Return the tellers, who certify votes, and the other elected office holders."""
-        return await respond(request, lambda views: views.governance.get_tellers())
 
     async def get_calendar(_: web.Request) -> web.Response:
         """Return an iCalendar feed of the dates on which polls open, close and are due for review."""
@@ -126,15 +99,17 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         require_coop(node)
         return msgpack_response(await proofs.get_testimonial_proof(member_id, request.match_info["key"]))
 
-    yield from bind_operation(endpoints.PROPOSALS, list_proposals)
+    yield from bind_view(endpoints.PROPOSALS, PublicGovernanceView.list_proposals)
     yield from bind_operation(endpoints.PROPOSAL, get_proposal)
-    yield from bind_operation(endpoints.MINUTES, get_minutes)
-    yield from bind_operation(endpoints.MINUTES_BLOCK, get_block)
-    yield from bind_operation(endpoints.POLICY, list_policies)
-    yield from bind_operation(endpoints.POLICY_PARAMETER, get_policy)
-    yield from bind_operation(endpoints.CHARTER, get_charter)
-    yield from bind_operation(endpoints.ROSTER, get_roster)
-    yield from bind_operation(endpoints.TELLERS, get_tellers)
+    yield from bind_view(endpoints.MINUTES, PublicGovernanceView.list_minutes)
+    yield from bind_view(endpoints.MINUTES_BLOCK, lambda views, block: views.get_block(block))
+    yield from bind_view(endpoints.POLICY, lambda views: PolicyResponse(policy=views.governance.list_policy()))
+    yield from bind_view(endpoints.POLICY_PARAMETER, PublicGovernanceView.get_policy)
+    yield from bind_view(
+        endpoints.CHARTER, lambda views: CharterResponse(charter=views.governance.list_charter_rules())
+    )
+    yield from bind_view(endpoints.ROSTER, PublicGovernanceView.list_members)
+    yield from bind_view(endpoints.TELLERS, lambda views: views.governance.get_tellers())
     yield from bind_operation(endpoints.VOTE_CALENDAR, get_calendar)
     yield from bind_operation(endpoints.STATE_PROOF, get_state_proof)
     yield from bind_operation(endpoints.LISTING_PROOF, get_offer_proof)

@@ -78,7 +78,6 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
                     "Invalid message: {detail}.", detail=error.detail, code=error.reason.value
                 ) from error
 
-        checked.__doc__ = handler.__doc__
         return checked
 
     yield web.post(MESSAGES_PATH, with_checks(receive_envelopes))
