@@ -5,7 +5,7 @@ from __future__ import annotations
 from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.schemas import Json
+from coopnode.common.schemas import MAX_ROW_OFFSET, Json
 from coopnode.modules.rfqs import postings
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog as catalog_api
@@ -21,7 +21,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
     async def show_rfqs(request: web.Request) -> web.Response:
         """Show the members' open requests for quotation."""
-        offset = catalog_api.parse_int_param(request, "offset", 0, 0, catalog_api.MAX_ROW_OFFSET)
+        offset = catalog_api.parse_int_param(request, "offset", 0, 0, MAX_ROW_OFFSET)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             return postings.get_rfq_page(tx, node.context, catalog, RFQS_PER_PAGE, offset, help_last=True)

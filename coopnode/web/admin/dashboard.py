@@ -9,7 +9,7 @@ from aiohttp import web
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.features import find_owner
-from coopnode.common.i18n import _
+from coopnode.common.i18n import _, format_month
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.core import hooks
@@ -167,7 +167,7 @@ def _iter_treasury_tasks(tx: Transaction, context: NodeContext) -> Iterator[Memb
     for _index in range(MAX_STATEMENT_MONTHS):
         month -= 89 if month % 100 == 1 else 1  # YYYYMM
         run = billing_statements.load_statements(tx, context, totals.AccountingPeriod(month, month))
-        period = f"{month // 100}-{month % 100:02}"
+        period = format_month(month)
         path = f"/admin/treasury/statement?period={period}"
         count = sum(key[0] == context.member_id and row.outstanding_minor < 0 for key, row in run.statements.items())
         yield MemberTask(_("Your unpaid statement for {month}", month=period), count, path, "treasury:read")

@@ -20,11 +20,9 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import ListingDetailRequest, ListingProofRequest, ListingSearchRequest
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.schemas import (
-    MAX_LIMIT,
     MAX_OFFSET,
     MAX_QUERY_CHARS,
     MAX_ROW_OFFSET,
-    MAX_ROWS,
     Json,
     PaginationRequest,
     to_json,
@@ -43,8 +41,6 @@ from coopnode.web.rendering.headers import CACHEABLE_KEY
 from coopnode.web.services import listing_lookup
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.proofs import ProofService
-
-__all__ = ["MAX_LIMIT", "MAX_OFFSET", "MAX_ROWS", "MAX_ROW_OFFSET"]
 
 PayloadBuilder = Callable[[Transaction, CatalogReader], Json]
 JsonLdConverter = Callable[[Json], Json]

@@ -13,7 +13,7 @@ from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.permissions import Permission
-from coopnode.common.schemas import Json
+from coopnode.common.schemas import MAX_ROW_OFFSET, MAX_ROWS, Json
 from coopnode.governance.public_views import PublicGovernanceView
 from coopnode.node.liveness import report as liveness
 from coopnode.node.runtime import NodeRuntime
@@ -53,7 +53,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def show_proposals(request: web.Request) -> web.Response:
         """Show the proposals, open ones first."""
-        offset = catalog.parse_int_param(request, "offset", 0, 0, catalog.MAX_ROW_OFFSET)
+        offset = catalog.parse_int_param(request, "offset", 0, 0, MAX_ROW_OFFSET)
         return await render(
             request, "shop/proposals.html", lambda views: asdict(views.list_proposals(POLLS_PER_PAGE, offset))
         )
@@ -76,7 +76,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def show_about(request: web.Request) -> web.Response:
         """Show the co-op's members and charter."""
-        offset = catalog.parse_int_param(request, "offset", 0, 0, catalog.MAX_ROW_OFFSET)
+        offset = catalog.parse_int_param(request, "offset", 0, 0, MAX_ROW_OFFSET)
 
         def build(views: PublicGovernanceView) -> Json:
             membership = catalog.require_coop(node)
@@ -108,8 +108,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def show_minutes(request: web.Request) -> web.Response:
         """Show the minutes, the co-op's record of decisions, newest first."""
-        offset = catalog.parse_int_param(request, "offset", 0, 0, catalog.MAX_ROW_OFFSET)
-        limit = catalog.parse_int_param(request, "limit", BLOCKS_PER_PAGE, 1, catalog.MAX_ROWS)
+        offset = catalog.parse_int_param(request, "offset", 0, 0, MAX_ROW_OFFSET)
+        limit = catalog.parse_int_param(request, "limit", BLOCKS_PER_PAGE, 1, MAX_ROWS)
         return await render(request, "shop/minutes.html", lambda views: asdict(views.list_minutes(limit, offset)))
 
     async def show_block(request: web.Request) -> web.Response:

@@ -6,7 +6,7 @@ from aiohttp import web
 
 from coopnode.catalog import shipping_terms, testimonials
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.schemas import Json
+from coopnode.common.schemas import MAX_ROW_OFFSET, Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.storage import Transaction
 from coopnode.web.api import catalog
@@ -24,7 +24,7 @@ def create_routes(services: WebServices) -> list[web.RouteDef]:
 
     async def list_members(request: web.Request) -> web.Response:
         """Show the co-op's members."""
-        offset = catalog.parse_int_param(request, "offset", 0, 0, catalog.MAX_ROW_OFFSET)
+        offset = catalog.parse_int_param(request, "offset", 0, 0, MAX_ROW_OFFSET)
 
         def build(_: Transaction, catalog: CatalogReader) -> Json:
             members = catalog.list_members(MEMBERS_PER_PAGE, offset)

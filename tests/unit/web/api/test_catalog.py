@@ -19,6 +19,7 @@ import coopnode
 from coopnode.catalog import queries as catalog_queries
 from coopnode.catalog.queries import LISTING_FIELDS, PROFILE_FIELDS
 from coopnode.common.config import NodeConfig
+from coopnode.common.schemas import MAX_LIMIT, MAX_OFFSET, MAX_ROWS
 from coopnode.core import rpc as core_rpc
 from coopnode.governance.rpc_schemas import CastBallot, CommentOnProposal, CreateProposal
 from coopnode.inventory.rpc_schemas import RemoveListing, SetStock
@@ -616,9 +617,9 @@ async def test_documented_limits_match_the_code() -> None:
     for number in (
         NodeConfig().requests_per_minute,
         responses.MAX_URL_BYTES,
-        catalog.MAX_LIMIT,
-        catalog.MAX_OFFSET,
-        catalog.MAX_ROWS,
+        MAX_LIMIT,
+        MAX_OFFSET,
+        MAX_ROWS,
         request_bodies.MAX_BODY_BYTES,
     ):
         assert f"{number:,}" in text, number
