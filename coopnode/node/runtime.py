@@ -358,8 +358,8 @@ class NodeRuntime:
         if self._dialer is not None and any(item.kind is ItemKind.IDENTITY for item in post_commit.own_items):
             self._dialer.end_backoff()
         if post_commit.roster_changed:
-            self.recent_changes.record_block(self.context.require_membership().roster.slot)
-            log.info("chain advanced to block %d", self.context.require_membership().roster.slot)
+            self.recent_changes.record_block(self.context.require_roster().slot)
+            log.info("chain advanced to block %d", self.context.require_roster().slot)
             await self.start_coop_services()
             await self.gossiper.broadcast_status()
             if self._dialer is not None:
@@ -481,7 +481,7 @@ class NodeRuntime:
         peers = dict.fromkeys([*providers, *others])
         candidates = [peer for peer in peers if peer.replica is not ReplicaMode.LIGHT and peer not in own]
         candidates.sort(key=lambda peer: peer.replica is not ReplicaMode.FULL)
-        is_small_coop = is_full_mesh(len(self.context.require_membership().roster.current))
+        is_small_coop = is_full_mesh(len(self.context.require_roster().current))
         order = [*own, *candidates] if is_small_coop else [*candidates, *own]
         return sorted(order, key=lambda connection: connection.session.is_unresponsive)
 

@@ -29,7 +29,6 @@ from coopnode.node.rpc_schemas import (
     ListPeers,
     NodeStatus,
     NotificationTestReport,
-    PeerList,
     ReloadedSettings,
     ReloadSettings,
     RestartNode,
@@ -77,7 +76,7 @@ class ControlOperations:
             LookUpBarcode: self._look_up_barcode,
             # Node
             GetStatus: self._get_status,
-            ListPeers: self._list_peers,
+            ListPeers: lambda _: peer_status.list_peers(node),
             StartSync: self._start_sync,
             GetSyncReport: self._get_sync_report,
             SendTestNotification: self._send_test_notification,
@@ -105,9 +104,6 @@ class ControlOperations:
             lambda tx: listing_lookup.search_listings(node, tx, node.open_catalog(tx), text, limit, offset)
         )
         return msgspec.convert(page, ListingSearchResponse)
-
-    async def _list_peers(self, request: ListPeers) -> PeerList:
-        return await peer_status.list_peers(self._node)
 
     async def _get_status(self, request: GetStatus) -> NodeStatus:
         node = self._node

@@ -137,21 +137,16 @@ async def record_access(node: NodeRuntime) -> None:
     for topic, access in (("peer_access", report.peer_access), ("buyer_access", report.buyer_access)):
         if access is None or access.state == "unknown":  # as after every restart, which must not reset the time
             continue
-        key, is_limited = SINCE_KEY_PREFIX + topic, access.state in LIMITED_STATES
-        if is_limited != bool(await node.read(_load_time, key)):
-            await node.write(_save_time, key, node.context.env.now_ms() if is_limited else 0)
+        await _record_limitation(node, SINCE_KEY_PREFIX + topic, is_limited=access.state in LIMITED_STATES)
 
 
-def _load_time(tx: Transaction, key: str) -> int:
-    return tx.meta.get_int(key)
-
-
-def _save_time(tx: Transaction, key: str, time_ms: int) -> None:
-    tx.meta.set_int(key, time_ms)
+async def _record_limitation(node: NodeRuntime, key: str, *, is_limited: bool) -> None:
+    if is_limited != bool(await node.read(lambda tx: tx.meta.get_int(key))):
+        await node.write(lambda tx: tx.meta.set_int(key, node.context.env.now_ms() if is_limited else 0))
 
 
 def _add_start_time(tx: Transaction, finding: ConnectivityFinding) -> ConnectivityFinding:
-    since_ms = _load_time(tx, SINCE_KEY_PREFIX + finding.topic) if finding.code in LIMITED_STATES else 0
+    since_ms = tx.meta.get_int(SINCE_KEY_PREFIX + finding.topic) if finding.code in LIMITED_STATES else 0
     if not since_ms:
         return finding
     return replace(

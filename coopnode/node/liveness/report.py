@@ -120,7 +120,7 @@ def describe_calls(
     tx: Transaction, context: NodeContext, calls: ReconveneCalls | None, missing: Collection[bytes] = ()
 ) -> ReconveneProgress:
     """Return how far the members' calls to reconvene have come. `missing` are the members that seem to be offline."""
-    rule, callers = get_rule(context.require_membership().roster), () if calls is None else calls.calls
+    rule, callers = get_rule(context.require_roster()), () if calls is None else calls.calls
     return ReconveneProgress(
         callers=_name_members(tx, context, callers),
         required_calls=rule.get_majority_size(has_senior=rule.senior in callers or rule.senior not in missing),

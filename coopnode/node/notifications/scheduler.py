@@ -115,7 +115,7 @@ def _iter_procedure(
 
 
 def _iter_warnings(tx: Transaction, context: NodeContext) -> Iterator[OutgoingNotification]:
-    state = context.require_membership().roster
+    state = context.require_roster()
     if warning := get_term_end_warning(state, context.env.now_ms()):
         yield _build_alert(context, f"{state.elected_until_ms}.tellers", "term_ending", warning)
     for key, warning in get_name_warnings(tx, context).items():
@@ -139,7 +139,7 @@ def _get_week(context: NodeContext) -> str:
 def _build_alert(
     context: NodeContext, notification_id: str, kind: str, text: str | Message, url: str = "", proposal: str = ""
 ) -> OutgoingNotification:
-    subject = f"{context.require_membership().roster.name}: {text}"
+    subject = f"{context.require_roster().name}: {text}"
     body = {"id": notification_id, "kind": kind, "text": subject, **describe_sender(context)}
     if proposal:
         body |= {"text": f"{subject} {url}/votes/{proposal}", "proposal": proposal}
@@ -160,7 +160,7 @@ def mark_reminder_sent(
 def _is_current(tx: Transaction, context: NodeContext, notification_id: str) -> bool:
     """Return whether the poll or alert that a notification was about is still active."""
     subject, _dot, kind = notification_id.partition(".")
-    state = context.require_membership().roster
+    state = context.require_roster()
     if kind.startswith("weekly."):
         return subject == _get_week(context)
     if kind == "name":

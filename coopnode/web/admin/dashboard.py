@@ -129,7 +129,7 @@ def list_tasks(tx: Transaction, context: NodeContext) -> list[MemberTask]:
 
 
 def _iter_base_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTask]:
-    roster, member_id = context.require_membership().roster, context.member_id
+    roster, member_id = context.require_roster(), context.member_id
     count = tx.orders.count(OrderFilter("buyer", needs_action=True))
     path = "/admin/orders?side=buyer&status=needs_action"
     yield MemberTask(_("Purchases that need your attention"), count, path, "purchasing:read")
@@ -159,7 +159,7 @@ def _iter_base_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTa
 
 
 def _iter_treasury_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTask]:
-    if "treasurer" not in context.require_membership().roster.offices:  # nobody could record a payment
+    if "treasurer" not in context.require_roster().offices:  # nobody could record a payment
         return
     from coopnode.treasury import billing_statements, reports, totals
 

@@ -302,7 +302,7 @@ def _create_member_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         context, proxies = admin.node.context, await admin.execute(request, procedure_schemas.GetProxies())
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            state, offices = context.require_membership().roster, operations.list_own_offices(context)
+            state, offices = context.require_roster(), operations.list_own_offices(context)
             return {
                 "proxies": proxies,
                 "holders": list_other_voters(GovernanceView(tx, context, catalog), context.member_id.hex()),

@@ -95,7 +95,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     def parse_leaving(form: Form) -> rpc_schemas.LeaveCoop:
         """Leave the co-op, whose name must be typed as a confirmation."""
-        name = node.context.require_membership().roster.name
+        name = node.context.require_roster().name
         if clean_name(form.get("confirmation", "")).casefold() != clean_name(name).casefold():
             raise InvalidInputError("Type '{name}' to confirm.", name=name).for_field("confirmation")
         return rpc_schemas.LeaveCoop(form.get("reason", "").strip())
@@ -127,7 +127,7 @@ def _create_invitation_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "form": form or {"uses": "1", "days": "14"},
             "warning": await _get_warning(node, urls),
             "applications": await admin.execute(request, rpc_schemas.ListApplications()),
-            "criteria": get_criteria(node.context.require_membership().roster.policy),
+            "criteria": get_criteria(node.context.require_roster().policy),
             "invitations": invitations,
             "links": {entry.id: f"{site}/join#{entry.invitation}" for entry in invitations},
             "selected": request.query.get("qr", ""),

@@ -92,7 +92,7 @@ async def list_peers(node: NodeRuntime) -> rpc_schemas.PeerList:
             bytes_out=connection.bytes_out,
             queued_items=node.gossiper.broadcaster.get_queue_length(connection),
             software="" if contact is None else contact.fields.get("software", ""),
-            supported_rules=node.context.require_membership().roster.get_supported_version(member_id),
+            supported_rules=node.context.require_roster().get_supported_version(member_id),
         )
         for (member_id, connection), name, contact in zip(connections, names, contacts, strict=True)
     ]
