@@ -12,47 +12,35 @@ from coopnode.common.schemas import (
     TimestampMs,
     describe_field,
 )
-from coopnode.sales.orders.rpc_schemas import (
-    CustomerDetails,
-    InvoiceSummary,
-    OrderLineView,
-    TaxRateTotal,
-)
+from coopnode.sales import schemas as sales_schemas
+from coopnode.sales.orders import rpc_schemas
 from coopnode.sales.payments.schemas import OrderPaymentSchema
-from coopnode.sales.schemas import (
-    DisplayStatus,
-    OrderDiscountSchema,
-    OrderEventSchema,
-    OrderId,
-    ShipmentSchema,
-    ShippingOptionSchema,
-)
 
 
 class AdminOrder(ApiResponse, frozen=True, kw_only=True):
     """One of your sales. Amounts are null until it has a quote."""
 
-    id: OrderId
+    id: sales_schemas.OrderId
     number: Annotated[str, describe_field("Empty until the order is accepted.")]
     purchase_order_number: Annotated[str, describe_field("The buyer's own order number.")]
     status: Literal[
         "new", "requested", "quoted", "ordered", "accepted", "shipped", "received", "completed", "rejected", "canceled"
     ]
-    display_status: DisplayStatus
+    display_status: sales_schemas.DisplayStatus
     version: Annotated[int, describe_field("Increases with each change other than a comment or an erasure.")]
     created_at_ms: TimestampMs
     updated_at_ms: TimestampMs
     member: Annotated[MemberId, describe_field("The member that bought, or on whose site a guest did.")]
     member_name: str
     for_guest: bool
-    customer: CustomerDetails
+    customer: rpc_schemas.CustomerDetails
     currency: str
-    lines: list[OrderLineView]
-    discounts: list[OrderDiscountSchema]
-    shipping_method: ShippingOptionSchema | None
+    lines: list[rpc_schemas.OrderLineView]
+    discounts: list[sales_schemas.OrderDiscountSchema]
+    shipping_method: sales_schemas.ShippingOptionSchema | None
     delivery_date: Annotated[str, describe_field("The agreed delivery or pickup day as YYYY-MM-DD, or empty.")]
     net: PriceSchema | None
-    tax_rates: list[TaxRateTotal]
+    tax_rates: list[rpc_schemas.TaxRateTotal]
     tax_exemption: Annotated[str, describe_field("The UNCL 5305 category if the order is wholly or partly tax-free.")]
     total: PriceSchema | None
     paid: PriceSchema | None
@@ -60,11 +48,11 @@ class AdminOrder(ApiResponse, frozen=True, kw_only=True):
     balance_due: Annotated[PriceSchema | None, describe_field("Negative if a refund is due.")]
     on_statement: Annotated[bool, describe_field("Whether it is paid through the co-op's monthly statement.")]
     payment: OrderPaymentSchema
-    shipments: list[ShipmentSchema]
-    invoices: list[InvoiceSummary]
-    credit_notes: list[InvoiceSummary]
+    shipments: list[sales_schemas.ShipmentSchema]
+    invoices: list[rpc_schemas.InvoiceSummary]
+    credit_notes: list[rpc_schemas.InvoiceSummary]
     next_action: Annotated[str, describe_field("The order event that you are expected to send next, or empty.")]
-    history: list[OrderEventSchema]
+    history: list[sales_schemas.OrderEventSchema]
 
 
 class OrderWebhookPayload(ApiResponse, frozen=True, kw_only=True):

@@ -19,26 +19,17 @@ from coopnode.core.rpc import mutation, query
 from coopnode.governance.ballot_status import list_unconfirmed_ballots
 from coopnode.governance.operator_alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
+from coopnode.node import rpc_schemas
 from coopnode.node.backups.status import build_backup_report
 from coopnode.node.connectivity.report import get_stored_report
 from coopnode.node.liveness import report as liveness
-from coopnode.node.rpc_schemas import (
-    ForcePublish,
-    GetProfile,
-    GetStatus,
-    NodeStatus,
-    PublishedVersion,
-    SetProfile,
-    SnapshotDatabase,
-    TakeOverPublishing,
-)
 from coopnode.node.scheduled_backups import snapshot_database
 from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, decode_record
 from coopnode.protocol.governance.state import DORMANT
 from coopnode.storage import Transaction
 
 
-def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> NodeStatus:
+def get_status(tx: Transaction, context: NodeContext, request: rpc_schemas.GetStatus) -> rpc_schemas.NodeStatus:
     """Return the node's status as read from the database. A running node adds `runtime` and live reports."""
     membership = context.membership
     catalog = CatalogReader(tx, context)
@@ -46,8 +37,10 @@ def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> Nod
     head = context.publisher.get_own_head(tx)
     entry = None if membership is None else membership.roster.members.get(context.member_id)
     polls = [] if membership is None else GovernanceView(tx, context, catalog).list_awaiting_ballot()
-    version = None if head is None else PublishedVersion(head.version.epoch, head.version.rev, head.record_count)
-    return NodeStatus(
+    version = (
+        None if head is None else rpc_schemas.PublishedVersion(head.version.epoch, head.version.rev, head.record_count)
+    )
+    return rpc_schemas.NodeStatus(
         publication=publication_status.get_publication_status(tx, context),
         name=context.config.name,
         member=context.member_id.hex(),
@@ -95,14 +88,16 @@ def _list_membership_warnings(context: NodeContext) -> list[str]:
     return warnings
 
 
-def force_publish(tx: Transaction, context: NodeContext, request: ForcePublish) -> PublishResult:
+def force_publish(tx: Transaction, context: NodeContext, request: rpc_schemas.ForcePublish) -> PublishResult:
     """Publish pending catalog changes now, without first asking peers whether they hold a newer version."""
     context.publisher.force_ready(tx, context.require_membership())
     context.process_pending(tx)
     return PublishResult(publication_status.get_publication_status(tx, context))
 
 
-def take_over_publishing(tx: Transaction, context: NodeContext, request: TakeOverPublishing) -> PublishResult:
+def take_over_publishing(
+    tx: Transaction, context: NodeContext, request: rpc_schemas.TakeOverPublishing
+) -> PublishResult:
     """Resume publishing from this node after another node with the same keys was detected."""
     context.publisher.take_over(tx, context.require_membership())
     context.process_pending(tx)
@@ -110,7 +105,7 @@ def take_over_publishing(tx: Transaction, context: NodeContext, request: TakeOve
     return PublishResult(publication_status.get_publication_status(tx, context))
 
 
-def get_profile(tx: Transaction, context: NodeContext, request: GetProfile) -> ProfileSchema:
+def get_profile(tx: Transaction, context: NodeContext, request: rpc_schemas.GetProfile) -> ProfileSchema:
     """Return the member's profile, including unpublished changes. Without one, only the configured name is set."""
     value = own_records.get_own_record(tx, context, PROFILE, PROFILE_KEY)
     if value is None:
@@ -119,7 +114,7 @@ def get_profile(tx: Transaction, context: NodeContext, request: GetProfile) -> P
     return msgspec.convert({**record, "logo": record.get("logo", b"").hex() or None}, ProfileSchema)
 
 
-def set_profile(tx: Transaction, context: NodeContext, request: SetProfile) -> PublishResult:
+def set_profile(tx: Transaction, context: NodeContext, request: rpc_schemas.SetProfile) -> PublishResult:
     """Publish the member's profile. Raises InvalidInputError."""
     context.check_name(tx, request.profile.name or "")
     record = msgspec.to_builtins(request.profile)
@@ -138,10 +133,10 @@ def set_profile(tx: Transaction, context: NodeContext, request: SetProfile) -> P
 
 
 OPERATIONS = (
-    query(GetStatus, get_status),
-    mutation(ForcePublish, force_publish),
-    mutation(TakeOverPublishing, take_over_publishing),
-    query(GetProfile, get_profile),
-    mutation(SetProfile, set_profile),
-    query(SnapshotDatabase, snapshot_database),
+    query(rpc_schemas.GetStatus, get_status),
+    mutation(rpc_schemas.ForcePublish, force_publish),
+    mutation(rpc_schemas.TakeOverPublishing, take_over_publishing),
+    query(rpc_schemas.GetProfile, get_profile),
+    mutation(rpc_schemas.SetProfile, set_profile),
+    query(rpc_schemas.SnapshotDatabase, snapshot_database),
 )

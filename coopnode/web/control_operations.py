@@ -14,31 +14,15 @@ from coopnode.catalog.schemas import ListingSearchResponse
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import NodeError
 from coopnode.common.rpc import RpcRequest, get_operation_name, parse_request
-from coopnode.governance import rpc_schemas
+from coopnode.governance import rpc_schemas as governance_schemas
 from coopnode.governance.members.rpc_schemas import CreatedInvitation, CreateInvitation
 from coopnode.inventory.rpc_schemas import BarcodeSuggestion, LookUpBarcode
+from coopnode.node import rpc_schemas
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.findings import describe_invitation_problem
 from coopnode.node.liveness import report as liveness
 from coopnode.node.notifications.channels import send_test_notification
 from coopnode.node.registry import get_operation
-from coopnode.node.rpc_schemas import (
-    Acknowledgment,
-    GetStatus,
-    GetSyncReport,
-    ListPeers,
-    NodeStatus,
-    NotificationTestReport,
-    ReloadedSettings,
-    ReloadSettings,
-    RestartNode,
-    RuntimeStatus,
-    SendTestNotification,
-    StartSync,
-    StartSyncResult,
-    StopNode,
-    SyncReport,
-)
 from coopnode.node.runtime import NodeRuntime
 from coopnode.node.secret_polls import fetch_export_records
 from coopnode.p2p.ballot_confirmation import confirm_ballots
@@ -70,19 +54,19 @@ class ControlOperations:
             SearchListings: self._search,
             # Governance
             CreateInvitation: self._create_invitation,
-            rpc_schemas.ConfirmBallot: self._confirm_ballot,
-            rpc_schemas.ExportSecretPoll: self._export_secret_poll,
-            rpc_schemas.VerifyMinutes: self._verify_minutes,
+            governance_schemas.ConfirmBallot: self._confirm_ballot,
+            governance_schemas.ExportSecretPoll: self._export_secret_poll,
+            governance_schemas.VerifyMinutes: self._verify_minutes,
             LookUpBarcode: self._look_up_barcode,
             # Node
-            GetStatus: self._get_status,
-            ListPeers: lambda _: peer_status.list_peers(node),
-            StartSync: self._start_sync,
-            GetSyncReport: self._get_sync_report,
-            SendTestNotification: self._send_test_notification,
-            ReloadSettings: self._reload_settings,
-            StopNode: self._request_stop,
-            RestartNode: self._request_restart,
+            rpc_schemas.GetStatus: self._get_status,
+            rpc_schemas.ListPeers: lambda _: peer_status.list_peers(node),
+            rpc_schemas.StartSync: self._start_sync,
+            rpc_schemas.GetSyncReport: self._get_sync_report,
+            rpc_schemas.SendTestNotification: self._send_test_notification,
+            rpc_schemas.ReloadSettings: self._reload_settings,
+            rpc_schemas.StopNode: self._request_stop,
+            rpc_schemas.RestartNode: self._request_restart,
         }
 
     def stop(self) -> None:
@@ -105,14 +89,14 @@ class ControlOperations:
         )
         return msgspec.convert(page, ListingSearchResponse)
 
-    async def _get_status(self, request: GetStatus) -> NodeStatus:
+    async def _get_status(self, request: rpc_schemas.GetStatus) -> rpc_schemas.NodeStatus:
         node = self._node
         status = await node.execute(request)
         transfers = await peer_status.format_transfers(node, await node.sync_scheduler.get_progress())
         last_change_seq = await node.read(lambda tx: tx.catalogs.get_last_change_seq())
         status.connectivity = await connectivity.get_report(node)
         status.liveness = await liveness.get_report(node)
-        status.runtime = RuntimeStatus(
+        status.runtime = rpc_schemas.RuntimeStatus(
             url=node.url,
             is_searchable=node.indexer.searchable_seq >= last_change_seq,
             warnings=await self._metrics.list_warnings(),
@@ -124,20 +108,20 @@ class ControlOperations:
         )
         return status
 
-    async def _start_sync(self, request: StartSync) -> StartSyncResult:
+    async def _start_sync(self, request: rpc_schemas.StartSync) -> rpc_schemas.StartSyncResult:
         """Start syncing with all connected peers, replacing any earlier manually started sync."""
         membership = self._node.context.require_membership()
         self.stop()
         self._manual_sync = OnDemandSync(self._node.gossiper, self._node.sync_scheduler)
         others = sum(member_id != self._node.context.member_id for member_id in membership.roster.active)
-        return StartSyncResult(peers_contacted=self._manual_sync.start(), other_members=others)
+        return rpc_schemas.StartSyncResult(peers_contacted=self._manual_sync.start(), other_members=others)
 
-    async def _get_sync_report(self, request: GetSyncReport) -> SyncReport:
+    async def _get_sync_report(self, request: rpc_schemas.GetSyncReport) -> rpc_schemas.SyncReport:
         if self._manual_sync is None:
             raise NodeError("No sync has been started. Run `coopnode sync` to sync with the other members.")
         status = await self._manual_sync.get_status()
         member_ids = [head.stream.member_id for head in status.missing_heads]
-        return SyncReport(
+        return rpc_schemas.SyncReport(
             peers_contacted=status.peers_contacted,
             peers_synced=status.peers_synced,
             peers_failed=status.peers_failed,
@@ -159,8 +143,10 @@ class ControlOperations:
         result.warning = describe_invitation_problem(report.peer_access, result.warning)
         return result
 
-    async def _send_test_notification(self, request: SendTestNotification) -> NotificationTestReport:
-        return NotificationTestReport(await send_test_notification(self._node))
+    async def _send_test_notification(
+        self, request: rpc_schemas.SendTestNotification
+    ) -> rpc_schemas.NotificationTestReport:
+        return rpc_schemas.NotificationTestReport(await send_test_notification(self._node))
 
     async def _look_up_barcode(self, request: LookUpBarcode) -> BarcodeSuggestion:
         """Return what other members publish about the product with this barcode."""
@@ -171,15 +157,19 @@ class ControlOperations:
         )
         return BarcodeSuggestion(result.gtin, result.fields, list(result.sellers))
 
-    async def _confirm_ballot(self, request: rpc_schemas.ConfirmBallot) -> rpc_schemas.BallotStatus:
+    async def _confirm_ballot(self, request: governance_schemas.ConfirmBallot) -> governance_schemas.BallotStatus:
         await confirm_ballots(self._node)
         return await self._node.execute(request)
 
-    async def _export_secret_poll(self, request: rpc_schemas.ExportSecretPoll) -> rpc_schemas.SecretPollExport:
+    async def _export_secret_poll(
+        self, request: governance_schemas.ExportSecretPoll
+    ) -> governance_schemas.SecretPollExport:
         await fetch_export_records(self._node, self._node.forwarder, request.proposal)
         return await self._node.execute(request)
 
-    async def _verify_minutes(self, request: rpc_schemas.VerifyMinutes) -> rpc_schemas.MinutesVerification:
+    async def _verify_minutes(
+        self, request: governance_schemas.VerifyMinutes
+    ) -> governance_schemas.MinutesVerification:
         """Verify the governance chain. If ballots are missing, fetch them from other nodes and verify again."""
         from coopnode.governance import audit
 
@@ -193,14 +183,14 @@ class ControlOperations:
             report = await node.read(audit.audit_chain, node.context)
         return report.to_result()
 
-    async def _reload_settings(self, request: ReloadSettings) -> ReloadedSettings:
+    async def _reload_settings(self, request: rpc_schemas.ReloadSettings) -> rpc_schemas.ReloadedSettings:
         self._node.settings.reload()
-        return ReloadedSettings(self._node.settings.list_pending())
+        return rpc_schemas.ReloadedSettings(self._node.settings.list_pending())
 
-    async def _request_stop(self, request: StopNode) -> Acknowledgment:
+    async def _request_stop(self, request: rpc_schemas.StopNode) -> rpc_schemas.Acknowledgment:
         self._shutdown.stop()
-        return Acknowledgment()
+        return rpc_schemas.Acknowledgment()
 
-    async def _request_restart(self, request: RestartNode) -> Acknowledgment:
+    async def _request_restart(self, request: rpc_schemas.RestartNode) -> rpc_schemas.Acknowledgment:
         self._shutdown.restart()
-        return Acknowledgment()
+        return rpc_schemas.Acknowledgment()

@@ -11,17 +11,7 @@ from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation, refuse_dropped_settings, replace_option
 from coopnode.cli.option_types import CURRENCY
 from coopnode.common.errors import InvalidInputError
-from coopnode.sales.discounts.rpc_schemas import (
-    DiscountCodeList,
-    DiscountList,
-    DiscountView,
-    ListDiscountCodes,
-    ListDiscounts,
-    RemoveDiscount,
-    RemoveDiscountCode,
-    SetDiscount,
-    SetDiscountCode,
-)
+from coopnode.sales.discounts import rpc_schemas
 
 AUDIENCE_LABELS = {"members": "all members", "mutual": "members who reciprocate"}
 
@@ -59,15 +49,15 @@ def set_discount(state: CliContext, name: str, *, criterion: str, mutual: bool, 
     if criterion and mutual:
         raise InvalidInputError("Use only one of --criterion and --mutual.")
     audience = "criterion" if criterion else "mutual" if mutual else "members"
-    request = SetDiscount(name=name, audience=audience, criterion=criterion, **fields)
+    request = rpc_schemas.SetDiscount(name=name, audience=audience, criterion=criterion, **fields)
     if not replace:
-        saved = state.execute(ListDiscounts()).discounts
+        saved = state.execute(rpc_schemas.ListDiscounts()).discounts
         refuse_dropped_settings(request, saved)
     message = f"Saved discount '{name}'. It is visible to members only."
     output.print_published(state.execute(request), message)
 
 
-def _print_discounts(result: DiscountList) -> None:
+def _print_discounts(result: rpc_schemas.DiscountList) -> None:
     output.print_table(
         ("discount", ">amount", "for", "on"),
         map(_format_row, result.discounts),
@@ -82,16 +72,16 @@ def _print_discounts(result: DiscountList) -> None:
     output.print_publication_status(result.publication)
 
 
-def _format_row(rule: DiscountView) -> tuple[str, ...]:
+def _format_row(rule: rpc_schemas.DiscountView) -> tuple[str, ...]:
     audience = AUDIENCE_LABELS.get(rule.audience) or rule.criterion
     return rule.name, _format_amount(rule), audience, _format_scope(rule)
 
 
-def _format_amount(rule: DiscountView) -> str:
+def _format_amount(rule: rpc_schemas.DiscountView) -> str:
     return f"now {rule.unit_price.text}" if rule.unit_price else f"{(rule.discount_bp or 0) / 100:g} %"
 
 
-def _format_scope(rule: DiscountView) -> str:
+def _format_scope(rule: rpc_schemas.DiscountView) -> str:
     parts = [" > ".join(rule.category), rule.tag, ", ".join(rule.skus)]
     if rule.min_quantity:
         parts.append(f"minimum quantity {rule.min_quantity}")
@@ -100,7 +90,7 @@ def _format_scope(rule: DiscountView) -> str:
     return ", ".join(filter(None, parts)) or "everything"
 
 
-def _print_codes(result: DiscountCodeList) -> None:
+def _print_codes(result: rpc_schemas.DiscountCodeList) -> None:
     rows = (
         (
             view.code,
@@ -120,12 +110,12 @@ def _print_codes(result: DiscountCodeList) -> None:
 
 add_operation(
     discount,
-    SetDiscountCode,
+    rpc_schemas.SetDiscountCode,
     "Saved the code {result.code}.",
     "SPRING --percent 10 --until 2027-03-31 --max-uses 50",
     name="add-code",
 )
-add_operation(discount, ListDiscountCodes, _print_codes, name="list-codes")
-add_operation(discount, RemoveDiscountCode, "Removed the code {result.code}.", "SPRING", name="remove-code")
-add_operation(discount, ListDiscounts, _print_discounts)
-add_operation(discount, RemoveDiscount, "Removed '{name}'.", "'Among neighbors'")
+add_operation(discount, rpc_schemas.ListDiscountCodes, _print_codes, name="list-codes")
+add_operation(discount, rpc_schemas.RemoveDiscountCode, "Removed the code {result.code}.", "SPRING", name="remove-code")
+add_operation(discount, rpc_schemas.ListDiscounts, _print_discounts)
+add_operation(discount, rpc_schemas.RemoveDiscount, "Removed '{name}'.", "'Among neighbors'")

@@ -10,11 +10,7 @@ from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.option_types import COUNTRY
 from coopnode.common.rpc import parse_request
-from coopnode.sales.invoices.rpc_schemas import (
-    GetInvoiceSettings,
-    InvoiceSettingsView,
-    SetInvoiceSettings,
-)
+from coopnode.sales.invoices import rpc_schemas
 
 _FIELD_LABELS = {
     "vat_id": "VAT ID",
@@ -90,10 +86,10 @@ def set_invoice_settings(state: CliContext, /, **options: str | int | None) -> N
 
     Omitted options stay unchanged; '' clears a value.
     """
-    _print_settings(state.execute(parse_request(SetInvoiceSettings, options)))
+    _print_settings(state.execute(parse_request(rpc_schemas.SetInvoiceSettings, options)))
 
 
-def _print_settings(settings: InvoiceSettingsView) -> None:
+def _print_settings(settings: rpc_schemas.InvoiceSettingsView) -> None:
     output.exit_if_json(settings)
     fields = asdict(settings.issuer) | {
         "default_tax_rate": settings.default_tax_rate,
@@ -118,4 +114,4 @@ def _print_settings(settings: InvoiceSettingsView) -> None:
         output.print_note(f"Before you can issue invoices, also set: {missing}.")
 
 
-add_operation(invoice_settings, GetInvoiceSettings, _print_settings, "coopnode invoice settings show")
+add_operation(invoice_settings, rpc_schemas.GetInvoiceSettings, _print_settings, "coopnode invoice settings show")

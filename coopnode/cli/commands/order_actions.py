@@ -26,14 +26,7 @@ from coopnode.sales.invoices.rpc_schemas import (
     StatedTax,
     VoidInvoice,
 )
-from coopnode.sales.orders.rpc_schemas import (
-    CustomerErasure,
-    EraseCustomerData,
-    GetOrder,
-    OrderLineView,
-    OrderView,
-    SubmitOrderAction,
-)
+from coopnode.sales.orders import rpc_schemas
 from coopnode.sales.schemas import AmendmentSchema, PostalAddress, QuoteSchema
 
 SHORT_ID_LENGTH = 8
@@ -63,7 +56,7 @@ _EVENTS_WITH_AMOUNTS = frozenset(
     }
 )
 """Order events for which the node computes amounts, which the command then prints."""
-_DEFAULT_QUANTITIES: dict[str, Callable[[OrderLineView], Quantity]] = {
+_DEFAULT_QUANTITIES: dict[str, Callable[[rpc_schemas.OrderLineView], Quantity]] = {
     "accept": lambda line: line.ordered,
     "cancel": lambda line: line.unfulfilled,
     "shipment": lambda line: line.unfulfilled,
@@ -264,7 +257,7 @@ def issue_invoice(
     """
     data: dict[str, object] = {"text": text} if text else {}
     if lines:
-        data["lines"] = list(_select_lines(state.execute(GetOrder(name, SELLER)), "invoice", lines))
+        data["lines"] = list(_select_lines(state.execute(rpc_schemas.GetOrder(name, SELLER)), "invoice", lines))
     taxes = [StatedTax(sku, parse_tax_rate_input(rate)) for sku, _, rate in (item.rpartition("=") for item in rates)]
     taxes += [StatedTax(sku, None, reason) for sku, _, reason in (item.partition("=") for item in reasons)]
     billing = BillingDetails(parse_address_options(details, "billing_") or PostalAddress(), details["vat_id"])
@@ -374,7 +367,7 @@ def add_comment(state: CliContext, name: str, text: str) -> None:
     _submit_action(state, name, "comment", "", {"text": text})
 
 
-def _print_customer_erasure(response: CustomerErasure) -> None:
+def _print_customer_erasure(response: rpc_schemas.CustomerErasure) -> None:
     output.print_line(f"Erased the name and address of order {response.order} from this node.")
     if response.invoices_kept_until_ms:
         day = output.format_time(response.invoices_kept_until_ms)[:10]
@@ -384,7 +377,7 @@ def _print_customer_erasure(response: CustomerErasure) -> None:
 # Helpers
 
 
-def _select_lines(view: OrderView, action: str, items: tuple[str, ...]) -> Iterable[list[int | str]]:
+def _select_lines(view: rpc_schemas.OrderView, action: str, items: tuple[str, ...]) -> Iterable[list[int | str]]:
     """Yield [line number, quantity] for each `--line` option (SKU or SKU=QUANTITY), or else for all applicable lines.
 
     Raises InvalidInputError for an unknown SKU.
@@ -417,15 +410,15 @@ def _submit_action(
         data["paid_ms"] = parse_date_ms(str(data.pop("date")))
     ship_unpaid = bool(data.pop("unpaid", False))
     is_new_shipment = action == "shipment" and "shipment" not in data
-    if is_new_shipment and not ship_unpaid and state.execute(GetOrder(name, side)).is_awaiting_payment:
+    if is_new_shipment and not ship_unpaid and state.execute(rpc_schemas.GetOrder(name, side)).is_awaiting_payment:
         ship_unpaid = click.confirm("This order is not paid yet. Fulfill it anyway (--unpaid)?", abort=True, err=True)
     if lines or action == "request_return":  # which must list its lines even if it covers all of them
-        data["lines"] = list(_select_lines(state.execute(GetOrder(name, side)), action, lines))
+        data["lines"] = list(_select_lines(state.execute(rpc_schemas.GetOrder(name, side)), action, lines))
     if amount is not None:
-        currency = str(data.get("currency") or state.execute(GetOrder(name, side)).currency)
+        currency = str(data.get("currency") or state.execute(rpc_schemas.GetOrder(name, side)).currency)
         data["amount_minor"] = parse_price_input(amount, currency, is_signed=True)
     view = state.execute_and_broadcast(
-        SubmitOrderAction(name, action, data, side, keep_price=keep_price, ship_unpaid=ship_unpaid)
+        rpc_schemas.SubmitOrderAction(name, action, data, side, keep_price=keep_price, ship_unpaid=ship_unpaid)
     )
     print_action_result(view, action)
 
@@ -438,7 +431,7 @@ def parse_sku_quantity(text: str) -> tuple[str, Quantity | None]:
     return text, None
 
 
-def print_action_result(view: OrderView, action: str) -> None:
+def print_action_result(view: rpc_schemas.OrderView, action: str) -> None:
     """Print the order event that was just recorded and the order's new status."""
     output.exit_if_json(view)
     from coopnode.sales.orders import descriptions
@@ -451,7 +444,7 @@ def print_action_result(view: OrderView, action: str) -> None:
     output.print_line(f"{status} Next: {next_action.lower()}." if next_action else status)
 
 
-def print_order(view: OrderView) -> None:
+def print_order(view: rpc_schemas.OrderView) -> None:
     """Print an order in full."""
     from coopnode.protocol.orders.models import EXPORT
     from coopnode.sales.orders import descriptions
@@ -509,7 +502,7 @@ def print_amendment(amendment: AmendmentSchema) -> None:
         output.print_line(f"Reason: {amendment.reason}")
 
 
-def _print_amounts(view: OrderView) -> None:
+def _print_amounts(view: rpc_schemas.OrderView) -> None:
     """Print an order's lines, its total and how it is paid."""
     if view.lines:
         columns = (">quantity", "sku", "product", ">unit price", ">total", ">shipped", ">received", ">returned")
@@ -538,7 +531,7 @@ def _print_amounts(view: OrderView) -> None:
         output.print_line(f"{label}: {fee.text} ({fee.fee_bp / 100:g} %)")
 
 
-def _print_payment(view: OrderView) -> None:
+def _print_payment(view: rpc_schemas.OrderView) -> None:
     """Print an order's payment status, and how to pay the rest."""
     payment = view.payment
     if not payment.status:
@@ -564,7 +557,7 @@ def _print_payment(view: OrderView) -> None:
         output.print_line(f"   {text}")
 
 
-def _print_quote(view: OrderView, quote: QuoteSchema) -> None:
+def _print_quote(view: rpc_schemas.OrderView, quote: QuoteSchema) -> None:
     """Print a quote's total for each shipping method."""
     for method in quote.shipping_methods:
         output.print_line(f"   {method.total.text} with shipping method '{method.name}'")
@@ -577,13 +570,13 @@ def _print_quote(view: OrderView, quote: QuoteSchema) -> None:
         output.print_line(f"To accept: `coopnode order place {view.id[:SHORT_ID_LENGTH]} --shipping '{name}'`")
 
 
-def _format_line(line: OrderLineView) -> tuple[object, ...]:
+def _format_line(line: rpc_schemas.OrderLineView) -> tuple[object, ...]:
     progress = (quantity or "" for quantity in (line.fulfilled, line.received, line.returned))
     return line.quantity, line.sku, line.title, line.unit_price.text, line.amount.text, *progress
 
 
-def _format_order_label(view: OrderView) -> str:
+def _format_order_label(view: rpc_schemas.OrderView) -> str:
     return f"Order {view.number or view.id[:SHORT_ID_LENGTH]}"
 
 
-add_operation(order, EraseCustomerData, _print_customer_erasure, "2027-00012")
+add_operation(order, rpc_schemas.EraseCustomerData, _print_customer_erasure, "2027-00012")

@@ -12,13 +12,7 @@ from coopnode.cli.command_index import add_module_commands
 from coopnode.cli.context import CliContext, add_command, is_interactive, with_examples
 from coopnode.cli.operations import add_operation, refuse_dropped_settings, replace_option
 from coopnode.cli.option_types import CURRENCY
-from coopnode.sales.payments.rpc_schemas import (
-    AddPaymentMethod,
-    ListPaymentMethods,
-    PaymentMethodList,
-    PaymentMethodSettings,
-    RemovePaymentMethod,
-)
+from coopnode.sales.payments import rpc_schemas
 
 KINDS = ("pickup", "invoice", "transfer", "link", "stripe")
 API_KEY_VARIABLE, WEBHOOK_SECRET_VARIABLE = "COOPNODE_STRIPE_API_KEY", "COOPNODE_STRIPE_WEBHOOK_SECRET"
@@ -55,12 +49,12 @@ def add_payment_method(state: CliContext, /, *, replace: bool, **settings: Any) 
     For stripe, the API key and the webhook's signing secret are asked for, or read from COOPNODE_STRIPE_API_KEY and
     COOPNODE_STRIPE_WEBHOOK_SECRET. An empty answer keeps the stored value.
     """
-    request = AddPaymentMethod(PaymentMethodSettings(**settings))
+    request = rpc_schemas.AddPaymentMethod(rpc_schemas.PaymentMethodSettings(**settings))
     name = request.method.name or request.method.kind
-    if not replace and not (saved := state.execute(ListPaymentMethods())).is_default:
-        refuse_dropped_settings(PaymentMethodSettings(**settings | {"name": name}), saved.payment_methods)
+    if not replace and not (saved := state.execute(rpc_schemas.ListPaymentMethods())).is_default:
+        refuse_dropped_settings(rpc_schemas.PaymentMethodSettings(**settings | {"name": name}), saved.payment_methods)
     if request.method.kind == "stripe":
-        request = AddPaymentMethod(
+        request = rpc_schemas.AddPaymentMethod(
             request.method,
             _read_secret(API_KEY_VARIABLE, "Stripe API key"),
             _read_secret(WEBHOOK_SECRET_VARIABLE, "Webhook signing secret (optional)"),
@@ -68,7 +62,7 @@ def add_payment_method(state: CliContext, /, *, replace: bool, **settings: Any) 
     output.print_published(state.execute(request), f"Saved payment method '{name}'.")
 
 
-def _print_payment_methods(result: PaymentMethodList) -> None:
+def _print_payment_methods(result: rpc_schemas.PaymentMethodList) -> None:
     output.print_table(("method", "kind", ">days", "paid into", "only for"), map(_format_row, result.payment_methods))
     if result.is_default:
         output.print_note("These are the defaults. The first `coopnode payment add` replaces them.")
@@ -86,11 +80,11 @@ def _read_secret(variable: str, prompt: str) -> str:
     return str(click.prompt(prompt, default="", show_default=False, hide_input=True, err=True))
 
 
-def _format_row(method: PaymentMethodSettings) -> tuple[object, ...]:
+def _format_row(method: rpc_schemas.PaymentMethodSettings) -> tuple[object, ...]:
     audience = ", ".join(filter(None, (method.currency, "members" if method.members_only else "")))
     return method.name, method.kind, method.due_days, method.iban or method.url, audience
 
 
-add_operation(payment, ListPaymentMethods, _print_payment_methods)
-add_operation(payment, RemovePaymentMethod, "Removed '{name}'.", "PayPal")
+add_operation(payment, rpc_schemas.ListPaymentMethods, _print_payment_methods)
+add_operation(payment, rpc_schemas.RemovePaymentMethod, "Removed '{name}'.", "PayPal")
 add_module_commands(payment)

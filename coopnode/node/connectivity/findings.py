@@ -11,14 +11,7 @@ from functools import partial
 
 from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.common.i18n import Message
-from coopnode.node.connectivity.models import (
-    BuyerAccess,
-    ConnectivityFinding,
-    MemberConnections,
-    PeerAccess,
-    ReachableMembers,
-    RelayUsage,
-)
+from coopnode.node.connectivity import models
 from coopnode.node.https.models import CertificateState, CertificateStatus
 from coopnode.p2p.address_policy import AddressKind, classify_url
 from coopnode.protocol.limits import MIB
@@ -32,24 +25,26 @@ _REFUSAL_REASONS: dict[str, Message] = {
 }
 
 
-def describe_connections(members: MemberConnections, *, is_key_refused: bool = False) -> Iterator[ConnectivityFinding]:
+def describe_connections(
+    members: models.MemberConnections, *, is_key_refused: bool = False
+) -> Iterator[models.ConnectivityFinding]:
     """Describe the node's connections to the other members."""
     if is_key_refused and not members.connected:
         text = Message("The other members refuse this node because its key was replaced.")
-        yield ConnectivityFinding("members", "key_refused", "error", text, Message("Run `coopnode key show`."))
+        yield models.ConnectivityFinding("members", "key_refused", "error", text, Message("Run `coopnode key show`."))
     elif members.cut_off_since_ms is not None:
         yield describe_cut_off(members.cut_off_since_ms, is_running=members.state != "stopped")
     elif members.state == "connecting":
         text = Message("Not connected to any other member yet; still trying.")
-        yield ConnectivityFinding("members", "connecting", "note", text)
+        yield models.ConnectivityFinding("members", "connecting", "note", text)
     elif members.state == "connected":
         text = Message(
             "Connected to {count} of {total} other members.", count=len(members.connected), total=members.other_members
         )
-        yield ConnectivityFinding("members", "connected", "ok", text)
+        yield models.ConnectivityFinding("members", "connected", "ok", text)
 
 
-def describe_cut_off(since_ms: int, *, is_running: bool) -> ConnectivityFinding:
+def describe_cut_off(since_ms: int, *, is_running: bool) -> models.ConnectivityFinding:
     """Describe a node that has had no connection to any member since `since_ms`."""
     text = Message(
         "This node has been cut off from the co-op since {time:datetime}. Stock changes and orders are not exchanged "
@@ -64,18 +59,18 @@ def describe_cut_off(since_ms: int, *, is_running: bool) -> ConnectivityFinding:
         if is_running
         else Message("Start the node with `coopnode run`, then check again.")
     )
-    return ConnectivityFinding("members", "cut_off", "error", text, advice)
+    return models.ConnectivityFinding("members", "cut_off", "error", text, advice)
 
 
 def describe_reachable_members(
-    reachable: ReachableMembers, members: MemberConnections
-) -> Iterator[ConnectivityFinding]:
+    reachable: models.ReachableMembers, members: models.MemberConnections
+) -> Iterator[models.ConnectivityFinding]:
     """Name the reachable members that do not answer, and warn if the co-op is left with one or none."""
     if reachable.not_answering:
         text = Message(
             "Normally reachable, but not answering now: {names}.", names=_join_names(reachable.not_answering)
         )
-        yield ConnectivityFinding("members", "not_answering", "note", text)
+        yield models.ConnectivityFinding("members", "not_answering", "note", text)
         if members.state == "cut_off":
             return  # the fault may be this node's own connection, so it cannot tell who is left
     advice = Message(
@@ -84,18 +79,18 @@ def describe_reachable_members(
     )
     if members.other_members and not reachable.count:
         text = Message("No member of the co-op is known to be reachable from the internet.")
-        yield ConnectivityFinding("members", "no_reachable_member", "note", text, advice)
+        yield models.ConnectivityFinding("members", "no_reachable_member", "note", text, advice)
     elif members.other_members > 1 and reachable.only_member is not None:
         text = Message(
             "The whole co-op depends on {name}, its only reachable member. If that node stops, the others are cut off.",
             name=reachable.only_member.member_name,
         )
-        yield ConnectivityFinding("members", "single_reachable_member", "note", text, advice)
+        yield models.ConnectivityFinding("members", "single_reachable_member", "note", text, advice)
 
 
-def describe_peer_access(access: PeerAccess) -> Iterator[ConnectivityFinding]:
+def describe_peer_access(access: models.PeerAccess) -> Iterator[models.ConnectivityFinding]:
     """Describe how other members can connect to the node."""
-    finding, urls = partial(ConnectivityFinding, "peer_access", access.state), ", ".join(access.urls)
+    finding, urls = partial(models.ConnectivityFinding, "peer_access", access.state), ", ".join(access.urls)
     match access.state:
         case "direct" if access.port_mapping is not None:
             text = Message(
@@ -143,10 +138,10 @@ def describe_peer_access(access: PeerAccess) -> Iterator[ConnectivityFinding]:
             yield finding("note", text, None if access.is_public_url_broken else access.problem)
     if access.is_public_url_broken:
         text = Message("This node's public address does not work.")
-        yield ConnectivityFinding("peer_access", "public_url_broken", "error", text, access.problem)
+        yield models.ConnectivityFinding("peer_access", "public_url_broken", "error", text, access.problem)
     elif access.state == "relayed" and access.problem is not None:
         text = Message("There is no direct connection to this node. That is fine as long as a relay is running.")
-        yield ConnectivityFinding("peer_access", "not_direct", "note", text, access.problem)
+        yield models.ConnectivityFinding("peer_access", "not_direct", "note", text, access.problem)
     for refusal in access.relay_refusals:
         text = Message(
             "The node of {name} does not relay for this one: {reason}.",
@@ -154,12 +149,12 @@ def describe_peer_access(access: PeerAccess) -> Iterator[ConnectivityFinding]:
             reason=_REFUSAL_REASONS.get(refusal.reason, refusal.reason),
         )
         advice = Message("If you need this relay, talk to that member.")
-        yield ConnectivityFinding("peer_access", "relay_refused", "note", text, advice)
+        yield models.ConnectivityFinding("peer_access", "relay_refused", "note", text, advice)
 
 
-def describe_buyer_access(access: BuyerAccess) -> Iterator[ConnectivityFinding]:
+def describe_buyer_access(access: models.BuyerAccess) -> Iterator[models.ConnectivityFinding]:
     """Describe how buyers can reach the shop."""
-    finding = partial(ConnectivityFinding, "buyer_access", access.state)
+    finding = partial(models.ConnectivityFinding, "buyer_access", access.state)
     own_site_advice = Message(
         "A public site of your own is optional. It needs a public address and `coopnode https enable`."
     )
@@ -195,9 +190,9 @@ def describe_buyer_access(access: BuyerAccess) -> Iterator[ConnectivityFinding]:
             yield finding("note", text, own_site_advice if access.url is None else advice)
 
 
-def describe_certificate(status: CertificateStatus) -> Iterator[ConnectivityFinding]:
+def describe_certificate(status: CertificateStatus) -> Iterator[models.ConnectivityFinding]:
     """Describe the certificate of a node that serves HTTPS itself."""
-    finding = partial(ConnectivityFinding, "certificate", status.state.value)
+    finding = partial(models.ConnectivityFinding, "certificate", status.state.value)
     advice = status.problem
     if advice is not None and status.next_attempt_at_ms is not None:
         advice = Message("{problem} Next attempt: {time:datetime}.", problem=advice, time=status.next_attempt_at_ms)
@@ -225,7 +220,7 @@ def describe_certificate(status: CertificateStatus) -> Iterator[ConnectivityFind
             yield finding("error", text, advice or Message("Run `coopnode https renew`."))
 
 
-def describe_relay_usage(relay: RelayUsage) -> Iterator[ConnectivityFinding]:
+def describe_relay_usage(relay: models.RelayUsage) -> Iterator[models.ConnectivityFinding]:
     """Describe what the node relays for others, if anything."""
     used, limit = relay.bytes_this_month // MIB, relay.max_bytes_per_month // MIB
     if relay.is_enabled and relay.bytes_this_month >= relay.max_bytes_per_month:
@@ -235,7 +230,7 @@ def describe_relay_usage(relay: RelayUsage) -> Iterator[ConnectivityFinding]:
         advice = Message(
             "Members who rely on it may lose contact with each other. Raise 'max_circuit_mb_per_month' if you can."
         )
-        yield ConnectivityFinding("relay", "over_quota", "error", text, advice)
+        yield models.ConnectivityFinding("relay", "over_quota", "error", text, advice)
     elif relay.members:
         text = Message(
             "This node relays encrypted connections for {names}. Traffic this month: {used:,} of {limit:,} MB.",
@@ -243,10 +238,10 @@ def describe_relay_usage(relay: RelayUsage) -> Iterator[ConnectivityFinding]:
             used=used,
             limit=limit,
         )
-        yield ConnectivityFinding("relay", "active", "ok", text)
+        yield models.ConnectivityFinding("relay", "active", "ok", text)
 
 
-def describe_invitation_problem(access: PeerAccess, url_warning: Message | None) -> Message | None:
+def describe_invitation_problem(access: models.PeerAccess, url_warning: Message | None) -> Message | None:
     """Return why an invitation that leads to this node may not work, or None if it will.
 
     `url_warning` is what the invitation's URLs alone show.

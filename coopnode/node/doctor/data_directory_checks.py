@@ -31,16 +31,9 @@ from coopnode.protocol.catalog import head
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.storage import StorageError, Transaction
+from coopnode.storage import StorageError, Transaction, integrity
 from coopnode.storage.database import IncompatibleSchemaError
 from coopnode.storage.engines import open_read_only
-from coopnode.storage.integrity import (
-    CORRUPTION_ERRORS,
-    DeadlineCheck,
-    check_structure,
-    check_version,
-    iter_corrupt_streams,
-)
 
 MIN_FREE_MB = 100
 """With less free space, the node may soon stop."""
@@ -107,7 +100,7 @@ def run_checks(
 
         try:
             with open_read_only(data_dir.database, database_url) as tx:
-                check_version(tx)
+                integrity.check_version(tx)
                 membership, last_valid_slot = integrity_checks.verify_chain(tx)
                 results += _check_database(tx, keys, membership, last_valid_slot, is_timed_out)
                 results += _check_high_water_mark(data_dir, tx, keys)
@@ -115,7 +108,7 @@ def run_checks(
                 if keys is not None:
                     results += integrity_checks.check_images(data_dir, tx, keys.identity.member_id, is_timed_out)
                 urls = get_peer_urls(tx, None if keys is None else keys.identity.member_id)
-                with suppress(*CORRUPTION_ERRORS):  # reported by the checks above
+                with suppress(*integrity.CORRUPTION_ERRORS):  # reported by the checks above
                     cut_off_since_ms = get_cut_off_since_ms(tx)
                     has_other_members = membership is not None and len(membership.roster.current) > 1
                     results += _check_jobs(tx, membership)
@@ -221,10 +214,10 @@ def _check_database(
     keys: MemberKeys | None,
     membership: CoopMembership | None,
     last_valid_slot: int | None,
-    is_timed_out: DeadlineCheck,
+    is_timed_out: integrity.DeadlineCheck,
 ) -> Iterator[CheckResult]:
     """Check the database structure, the governance chain, stored signatures and catalogs."""
-    corrupt_tables = check_structure(tx, is_timed_out)
+    corrupt_tables = integrity.check_structure(tx, is_timed_out)
     if corrupt_tables:
         message = f"The database has corrupt pages in: {_describe_tables(corrupt_tables)}."
         yield error_result("database", message, REPAIR_ADVICE, is_repairable=True)
@@ -239,7 +232,9 @@ def _check_database(
         message = f"{corrupt_counts.total():,} signed items failed verification: {_describe_tables(corrupt_counts)}."
         yield error_result("signed_items", message, REPAIR_ADVICE, is_repairable=True)
     own_id = b"" if keys is None else keys.identity.member_id
-    corrupt_members = {stream_state.stream.member_id for stream_state in iter_corrupt_streams(tx, is_timed_out, own_id)}
+    corrupt_members = {
+        stream_state.stream.member_id for stream_state in integrity.iter_corrupt_streams(tx, is_timed_out, own_id)
+    }
     if corrupt_members:
         own_note = " Your own catalog is affected." if own_id in corrupt_members else ""
         message = (
@@ -272,7 +267,7 @@ def _check_high_water_mark(data_dir: DataDirectory, tx: Transaction, keys: Membe
             head.decode_head(item.data).version
             for item in tx.gossip_items.list_by_kind(ItemKind.HEAD, keys.identity.member_id)
         ]
-    except CORRUPTION_ERRORS:
+    except integrity.CORRUPTION_ERRORS:
         return
     mark, latest = high_water_mark.load_mark(data_dir.high_water), max(versions, default=None)
     message = ""
@@ -311,7 +306,7 @@ def get_peer_urls(tx: Transaction, own_id: bytes | None) -> list[str]:
         urls = [address.url for address in tx.peers.list_addresses() if address.member_id != own_id]
         for contact in tx.gossip_items.list_statements(statements.CONTACT.encode()):
             urls += contact.fields["endpoints"] if contact.member_id != own_id else ()
-    except CORRUPTION_ERRORS:
+    except integrity.CORRUPTION_ERRORS:
         return []
     return list(dict.fromkeys(urls))
 

@@ -10,18 +10,12 @@ from collections.abc import Iterable, Iterator
 from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.common.i18n import Message
 from coopnode.governance.labels import format_duration
-from coopnode.node.liveness.models import (
-    AdmissionObstacle,
-    DecisionStall,
-    LivenessFinding,
-    ReconveneProgress,
-    TellerAvailability,
-)
+from coopnode.node.liveness import models
 
 
 def describe_liveness(
-    tellers: TellerAvailability, reconvene: ReconveneProgress, stall: DecisionStall | None
-) -> Iterator[LivenessFinding]:
+    tellers: models.TellerAvailability, reconvene: models.ReconveneProgress, stall: models.DecisionStall | None
+) -> Iterator[models.LivenessFinding]:
     """Describe a stall or else the risk of one, and any calls to reconvene."""
     if stall is not None:
         yield _describe_stall(stall, tellers, reconvene)
@@ -31,7 +25,9 @@ def describe_liveness(
         yield describe_calls(reconvene)
 
 
-def _describe_stall(stall: DecisionStall, tellers: TellerAvailability, reconvene: ReconveneProgress) -> LivenessFinding:
+def _describe_stall(
+    stall: models.DecisionStall, tellers: models.TellerAvailability, reconvene: models.ReconveneProgress
+) -> models.LivenessFinding:
     text = Message(
         "Decisions have been stalled since {time:datetime}: {quorum} of {total} tellers must sign. Missing: {names}. "
         "Trading continues.",
@@ -40,10 +36,10 @@ def _describe_stall(stall: DecisionStall, tellers: TellerAvailability, reconvene
         total=tellers.total,
         names=_join_names(tellers.missing) or Message("none"),
     )
-    return LivenessFinding("stalled", "error", text, _advise(stall, reconvene))
+    return models.LivenessFinding("stalled", "error", text, _advise(stall, reconvene))
 
 
-def _advise(stall: DecisionStall, reconvene: ReconveneProgress) -> Message:
+def _advise(stall: models.DecisionStall, reconvene: models.ReconveneProgress) -> Message:
     match stall.remedy:
         case "diagnose":
             return Message(
@@ -71,7 +67,7 @@ def _advise(stall: DecisionStall, reconvene: ReconveneProgress) -> Message:
             )
 
 
-def _advise_reconvening(reconvene: ReconveneProgress) -> Message:
+def _advise_reconvening(reconvene: models.ReconveneProgress) -> Message:
     return Message(
         "Ask the missing members to start their nodes. If they are gone for good, the others can call to reconvene "
         "now, with `coopnode coop reconvene`. {rule}",
@@ -79,7 +75,7 @@ def _advise_reconvening(reconvene: ReconveneProgress) -> Message:
     )
 
 
-def describe_rule(reconvene: ReconveneProgress) -> Message:
+def describe_rule(reconvene: models.ReconveneProgress) -> Message:
     """Say how many calls it takes to reconvene, and after how long."""
     text = Message(
         "Decisions resume {wait} after the number of calls reaches {required}.",
@@ -104,13 +100,13 @@ def describe_rule(reconvene: ReconveneProgress) -> Message:
     )
 
 
-def _describe_risk(tellers: TellerAvailability, reconvene: ReconveneProgress) -> LivenessFinding:
+def _describe_risk(tellers: models.TellerAvailability, reconvene: models.ReconveneProgress) -> models.LivenessFinding:
     if not tellers.missing:
         text = Message(
             "Every teller (a node that confirms vote results) is needed: if one goes offline, decisions have to wait."
         )
         advice = Message("Once four voting members run their nodes, one can be offline.")
-        return LivenessFinding("no_spare_teller", "note", text, advice)
+        return models.LivenessFinding("no_spare_teller", "note", text, advice)
     names = _join_names(tellers.missing)
     if tellers.spare == 0:
         text = Message("Losing one more teller would stop decisions. Missing: {names}.", names=names)
@@ -119,17 +115,17 @@ def _describe_risk(tellers: TellerAvailability, reconvene: ReconveneProgress) ->
             "automatically.",
             period=format_duration(tellers.silence_ms),
         )
-        return LivenessFinding("no_spare_teller", "note", text, advice)
+        return models.LivenessFinding("no_spare_teller", "note", text, advice)
     text = Message(
         "The next decision will have to wait: {quorum} of {total} tellers must sign. Missing: {names}.",
         quorum=tellers.quorum,
         total=tellers.total,
         names=names,
     )
-    return LivenessFinding("no_quorum", "error", text, _advise_reconvening(reconvene))
+    return models.LivenessFinding("no_quorum", "error", text, _advise_reconvening(reconvene))
 
 
-def describe_calls(reconvene: ReconveneProgress) -> LivenessFinding:
+def describe_calls(reconvene: models.ReconveneProgress) -> models.LivenessFinding:
     """Describe the calls to reconvene. There must be at least one."""
     text = Message(
         "Calls to reconvene: {count} of the {required} required ({names}).",
@@ -145,36 +141,36 @@ def describe_calls(reconvene: ReconveneProgress) -> LivenessFinding:
             "now.",
             time=reconvene.resumes_at_ms,
         )
-    return LivenessFinding("reconvene_called", "note", text, advice)
+    return models.LivenessFinding("reconvene_called", "note", text, advice)
 
 
-def describe_restored_node() -> LivenessFinding:
+def describe_restored_node() -> models.LivenessFinding:
     """Describe a node that may have lost data, and does not vote until it has heard from enough members."""
     text = Message("This node signs no decisions, because it may have lost data that only the missing members hold.")
     advice = Message("To reconvene without them and give up that data, run `coopnode publish --force`.")
-    return LivenessFinding("not_signing", "note", text, advice)
+    return models.LivenessFinding("not_signing", "note", text, advice)
 
 
-def describe_restored_tellers(tellers: Iterable[NamedMember]) -> LivenessFinding:
+def describe_restored_tellers(tellers: Iterable[NamedMember]) -> models.LivenessFinding:
     """Describe the tellers whose return no block records yet."""
     text = Message("Restored from a backup, and not signing decisions yet: {names}.", names=_join_names(tellers))
     advice = Message("They resume by themselves, at the latest when all tellers are connected.")
-    return LivenessFinding("restored_tellers", "note", text, advice)
+    return models.LivenessFinding("restored_tellers", "note", text, advice)
 
 
-def describe_wrong_clocks(members: Iterable[NamedMember]) -> LivenessFinding:
+def describe_wrong_clocks(members: Iterable[NamedMember]) -> models.LivenessFinding:
     """Describe the members whose clocks differ from most others."""
     text = Message("The clock is wrong at {names}, which can hold up decisions.", names=_join_names(members))
-    return LivenessFinding("peer_clock", "note", text, Message("Ask them to turn on automatic time."))
+    return models.LivenessFinding("peer_clock", "note", text, Message("Ask them to turn on automatic time."))
 
 
-def describe_unconfirmed_stall(since_ms: int) -> LivenessFinding:
+def describe_unconfirmed_stall(since_ms: int) -> models.LivenessFinding:
     """Describe an overdue block on a node that is stopped or starting, and so may merely have missed it."""
     text = Message("A decision has been due since {time:datetime}, as far as this node knows.", time=since_ms)
-    return LivenessFinding("unconfirmed", "note", text, Message("Check again once it is running and connected."))
+    return models.LivenessFinding("unconfirmed", "note", text, Message("Check again once it is running and connected."))
 
 
-def describe_stalled_admission(since_ms: int, quorum: int, total: int) -> LivenessFinding:
+def describe_stalled_admission(since_ms: int, quorum: int, total: int) -> models.LivenessFinding:
     """Tell an applicant that the tellers are overdue."""
     text = Message(
         "Your admission is held up: this node has seen no decision since {time:datetime}, although one is due. "
@@ -187,19 +183,19 @@ def describe_stalled_admission(since_ms: int, quorum: int, total: int) -> Livene
         "Ask the member who invited you to keep their node running and to check `coopnode status`, which shows who is "
         "missing. Keep this node running; you need not apply again."
     )
-    return LivenessFinding("admission_stalled", "error", text, advice)
+    return models.LivenessFinding("admission_stalled", "error", text, advice)
 
 
-def describe_admission(obstacle: AdmissionObstacle, *, is_running: bool) -> LivenessFinding:
+def describe_admission(obstacle: models.AdmissionObstacle, *, is_running: bool) -> models.LivenessFinding:
     """Tell an applicant what their application waits for."""
     if not is_running:
         text = Message("This node learns of its admission only while it runs.")
-        return LivenessFinding("admission_unknown", "note", text, Message("Start it with `coopnode run`."))
+        return models.LivenessFinding("admission_unknown", "note", text, Message("Start it with `coopnode run`."))
     match obstacle:
         case "invitation":
             text = Message("Your invitation is no longer valid, so you cannot be admitted with it.")
             advice = Message("Ask a member for a new one, and run `coopnode coop join` again.")
-            return LivenessFinding("admission_invitation", "error", text, advice)
+            return models.LivenessFinding("admission_invitation", "error", text, advice)
         case "vote":
             text = Message("Your application is waiting for a vote of the members.")
             advice = Message("Ask the member who invited you to propose it, if nobody has yet.")
@@ -209,7 +205,7 @@ def describe_admission(obstacle: AdmissionObstacle, *, is_running: bool) -> Live
         case "tellers":
             text = Message("Your application is waiting for the tellers to record it.")
             advice = Message("This usually takes seconds.")
-    return LivenessFinding(f"admission_{obstacle}", "note", text, advice)
+    return models.LivenessFinding(f"admission_{obstacle}", "note", text, advice)
 
 
 def _join_names(members: Iterable[NamedMember]) -> str:

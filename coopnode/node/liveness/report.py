@@ -21,15 +21,7 @@ from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import get_object_id
 from coopnode.core.ingest.statement_rules import ValidationContext, get_ballot_list_time_ms
 from coopnode.governance.operator_alerts import is_key_refused
-from coopnode.node.liveness import findings
-from coopnode.node.liveness.models import (
-    AdmissionObstacle,
-    DecisionStall,
-    LivenessReport,
-    ReconveneProgress,
-    Remedy,
-    TellerAvailability,
-)
+from coopnode.node.liveness import findings, models
 from coopnode.p2p import peer_clocks
 from coopnode.p2p.join import load_application
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -57,7 +49,7 @@ MIN_STALL_MS = 30_000
 """How long a due block may take before that counts as a stall, unless too few tellers are connected."""
 
 
-async def get_report(node: NodeRuntime) -> LivenessReport:
+async def get_report(node: NodeRuntime) -> models.LivenessReport:
     """Return the liveness report of a running node."""
     return await node.read(build_report, node.context, list_connected_members(node))
 
@@ -69,18 +61,20 @@ def list_connected_members(node: NodeRuntime) -> list[bytes] | None:
     return None if has_peers and not connected and node.cut_off_monitor.check() is None else connected
 
 
-def build_report(tx: Transaction, context: NodeContext, connected: Collection[bytes] | None) -> LivenessReport:
+def build_report(tx: Transaction, context: NodeContext, connected: Collection[bytes] | None) -> models.LivenessReport:
     """Return whether the co-op can record decisions, as this node sees it.
 
     *connected* holds the IDs of the connected members. It is None for a node that is stopped or starting, which may
     have missed blocks and therefore never reports a stall.
     """
     if context.membership is None or versions.is_left_behind(context.membership.roster):  # An alert says so.
-        return LivenessReport()
+        return models.LivenessReport()
     ctx = ValidationContext(tx, context.membership, context.env.now_ms())
     if not context.is_member:
         is_applicant = context.member_id not in ctx.roster.members
-        return _build_applicant_report(ctx, is_running=connected is not None) if is_applicant else LivenessReport()
+        return (
+            _build_applicant_report(ctx, is_running=connected is not None) if is_applicant else models.LivenessReport()
+        )
     calls = find_reconvene_calls(ctx)
     due_ms = get_due_since_ms(ctx, calls)
     since_ms, missing = None, set[bytes]()
@@ -90,7 +84,7 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
         since_ms, missing = _find_stall(ctx, context.member_id, connected, due_ms, calls)
     state, stall = ctx.roster, None
     candidates, reconvene = state.members.teller_candidates, describe_calls(tx, context, calls, missing)
-    tellers = TellerAvailability(
+    tellers = models.TellerAvailability(
         total=len(state.tellers),
         quorum=quorum_size(len(state.tellers)),
         missing=_name_members(tx, context, missing.intersection(state.tellers)),
@@ -101,7 +95,7 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
         remaining = candidates - missing
         can_reconvene = get_rule(state).is_majority(remaining)
         remedy = _choose_remedy(tellers, reconvene, can_reconvene=can_reconvene, is_connected=bool(connected))
-        stall = DecisionStall(since_ms, remedy, len(remaining), can_reconvene)
+        stall = models.DecisionStall(since_ms, remedy, len(remaining), can_reconvene)
     summary = list(findings.describe_liveness(tellers, reconvene, stall))
     if stall is not None and stall.can_reconvene and not context.publisher.is_intact:
         summary.append(findings.describe_restored_node())
@@ -113,15 +107,15 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
         summary.append(findings.describe_wrong_clocks(_name_members(tx, context, clocks.lead_minutes)))
     if connected is None and due_ms is not None and _is_overdue(ctx, due_ms):
         summary.insert(0, findings.describe_unconfirmed_stall(due_ms))
-    return LivenessReport(summary, tellers, reconvene, stall)
+    return models.LivenessReport(summary, tellers, reconvene, stall)
 
 
 def describe_calls(
     tx: Transaction, context: NodeContext, calls: ReconveneCalls | None, missing: Collection[bytes] = ()
-) -> ReconveneProgress:
+) -> models.ReconveneProgress:
     """Return how far the members' calls to reconvene have come. `missing` are the members that seem to be offline."""
     rule, callers = get_rule(context.require_roster()), () if calls is None else calls.calls
-    return ReconveneProgress(
+    return models.ReconveneProgress(
         callers=_name_members(tx, context, callers),
         required_calls=rule.get_majority_size(has_senior=rule.senior in callers or rule.senior not in missing),
         wait_ms=rule.majority_wait_ms,
@@ -161,8 +155,8 @@ def _is_overdue(ctx: ValidationContext, due_ms: int) -> bool:
 
 
 def _choose_remedy(
-    tellers: TellerAvailability, reconvene: ReconveneProgress, *, can_reconvene: bool, is_connected: bool
-) -> Remedy:
+    tellers: models.TellerAvailability, reconvene: models.ReconveneProgress, *, can_reconvene: bool, is_connected: bool
+) -> models.Remedy:
     if not tellers.missing:
         return "diagnose"
     if can_reconvene:
@@ -175,22 +169,22 @@ def _name_members(tx: Transaction, context: NodeContext, member_ids: Iterable[by
     return sorted(members, key=lambda member: member.member_name)
 
 
-def _build_applicant_report(ctx: ValidationContext, *, is_running: bool) -> LivenessReport:
+def _build_applicant_report(ctx: ValidationContext, *, is_running: bool) -> models.LivenessReport:
     """Explain what an application waits for. An applicant sees only the public state, so cannot tell who is missing."""
     text, application = load_application(ctx.tx)
     if text is None or application is None:
-        return LivenessReport()
+        return models.LivenessReport()
     obstacle = _find_obstacle(ctx, invitation.parse_invitation(text).statement.signed.to_bytes(), application)
     due_ms = get_due_since_ms(ctx, None)
     if obstacle == "tellers":
         due_ms = due_ms or max(statements.decode_statement(application).revision // 1_000, ctx.roster.time_ms)
     if is_running and obstacle != "invitation" and due_ms is not None and _is_overdue(ctx, due_ms):
         total = len(ctx.roster.tellers)
-        return LivenessReport([findings.describe_stalled_admission(due_ms, quorum_size(total), total)])
-    return LivenessReport([findings.describe_admission(obstacle, is_running=is_running)])
+        return models.LivenessReport([findings.describe_stalled_admission(due_ms, quorum_size(total), total)])
+    return models.LivenessReport([findings.describe_admission(obstacle, is_running=is_running)])
 
 
-def _find_obstacle(ctx: ValidationContext, signed_invitation: bytes, application: bytes) -> AdmissionObstacle:
+def _find_obstacle(ctx: ValidationContext, signed_invitation: bytes, application: bytes) -> models.AdmissionObstacle:
     """Return why the tellers would not admit an applicant now, by running the action that they would run."""
     if parameters.get_choice_parameter(ctx.roster.policy, "admission") == "vote":
         return "vote"

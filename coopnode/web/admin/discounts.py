@@ -10,16 +10,7 @@ from msgspec.structs import asdict
 from coopnode.common.money import format_amount
 from coopnode.protocol.catalog.discounts import CRITERION, MEMBERS
 from coopnode.protocol.governance import parameters
-from coopnode.sales.discounts.rpc_schemas import (
-    DiscountCodeView,
-    DiscountView,
-    ListDiscountCodes,
-    ListDiscounts,
-    RemoveDiscount,
-    RemoveDiscountCode,
-    SetDiscount,
-    SetDiscountCode,
-)
+from coopnode.sales.discounts import rpc_schemas
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import parse_form
 from coopnode.web.admin.pages import AdminPage, PageValues
@@ -35,7 +26,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load(request: web.Request, form: Form) -> PageValues:
         """List the discounts, with a form to add one or to edit the one given as `name`."""
-        result = await admin.execute(request, ListDiscounts())
+        result = await admin.execute(request, rpc_schemas.ListDiscounts())
         selected = next((discount for discount in result.discounts if discount.name == request.query.get("name")), None)
         values = form or _to_form_values(selected, node.context.config.currency)
         criteria = parameters.get_criteria(node.context.membership.roster.policy) if node.context.membership else {}
@@ -43,27 +34,29 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def load_codes(request: web.Request, form: Form) -> PageValues:
         """List the discount codes, with a form to add one or to edit the one given as `code`."""
-        codes = (await admin.execute(request, ListDiscountCodes())).codes
+        codes = (await admin.execute(request, rpc_schemas.ListDiscountCodes())).codes
         selected = (_to_code_form(view) for view in codes if view.code == request.query.get("code"))
         return {"codes": codes, "form": form or next(selected, {})}
 
-    code_page = AdminPage(admin, f"{PATH}/codes", "admin/discount_codes.html", load_codes, inputs=SetDiscountCode)
-    yield code_page.route(ListDiscountCodes)
-    yield code_page.action("", SetDiscountCode, flash("code_saved", "Saved."))
-    yield code_page.button("/remove", RemoveDiscountCode, REMOVED)
-    page = AdminPage(admin, PATH, "admin/discounts.html", load, inputs=SetDiscount)
-    yield page.route(ListDiscounts)
-    yield page.action("", SetDiscount, _DISCOUNT_SAVED, _parse_form)
-    yield page.button("/remove", RemoveDiscount, REMOVED)
+    code_page = AdminPage(
+        admin, f"{PATH}/codes", "admin/discount_codes.html", load_codes, inputs=rpc_schemas.SetDiscountCode
+    )
+    yield code_page.route(rpc_schemas.ListDiscountCodes)
+    yield code_page.action("", rpc_schemas.SetDiscountCode, flash("code_saved", "Saved."))
+    yield code_page.button("/remove", rpc_schemas.RemoveDiscountCode, REMOVED)
+    page = AdminPage(admin, PATH, "admin/discounts.html", load, inputs=rpc_schemas.SetDiscount)
+    yield page.route(rpc_schemas.ListDiscounts)
+    yield page.action("", rpc_schemas.SetDiscount, _DISCOUNT_SAVED, _parse_form)
+    yield page.button("/remove", rpc_schemas.RemoveDiscount, REMOVED)
 
 
-def _parse_form(form: Form) -> SetDiscount:
+def _parse_form(form: Form) -> rpc_schemas.SetDiscount:
     audience, _, criterion = form.get("audience", MEMBERS).partition(":")
     skus = tuple(sku.strip() for sku in form.get("skus", "").split(",") if sku.strip())
-    return parse_form(SetDiscount, form, audience=audience, criterion=criterion, skus=skus)
+    return parse_form(rpc_schemas.SetDiscount, form, audience=audience, criterion=criterion, skus=skus)
 
 
-def _to_form_values(discount: DiscountView | None, currency: str) -> Form:
+def _to_form_values(discount: rpc_schemas.DiscountView | None, currency: str) -> Form:
     """Return the form values for a discount."""
     if discount is None:
         return {"currency": currency, "audience": MEMBERS}
@@ -83,7 +76,7 @@ def _to_form_values(discount: DiscountView | None, currency: str) -> Form:
     }
 
 
-def _to_code_form(view: DiscountCodeView) -> Form:
+def _to_code_form(view: rpc_schemas.DiscountCodeView) -> Form:
     prices = {"amount": view.amount, "minimum": view.minimum}
     return {
         **{name: str(getattr(view, name) or "") for name in ("code", "first_day", "last_day", "max_uses")},

@@ -18,15 +18,8 @@ import coopnode
 from coopnode.catalog.listing_views import ListingView
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.schemas import ListingDetailRequest, ListingProofRequest, ListingSearchRequest
+from coopnode.common import schemas
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.schemas import (
-    MAX_OFFSET,
-    MAX_QUERY_CHARS,
-    MAX_ROW_OFFSET,
-    Json,
-    PaginationRequest,
-    to_json,
-)
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.rpc import parse_member_id
 from coopnode.node.runtime import NodeRuntime
@@ -42,8 +35,8 @@ from coopnode.web.services import listing_lookup
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.proofs import ProofService
 
-PayloadBuilder = Callable[[Transaction, CatalogReader], Json]
-JsonLdConverter = Callable[[Json], Json]
+PayloadBuilder = Callable[[Transaction, CatalogReader], schemas.Json]
+JsonLdConverter = Callable[[schemas.Json], schemas.Json]
 """Converts a payload to schema.org JSON-LD."""
 
 
@@ -65,17 +58,17 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Return one listing of a member."""
         member_id, sku = parse_listing_path(request)
         params = parse_query(request, ListingDetailRequest)
-        extra: Json = {}
+        extra: schemas.Json = {}
         if params.proof:
             require_coop(node)
             extra["proof"] = b64encode(await proofs.get_offer_proof(member_id, sku)).decode()
 
-        def to_json_ld(value: Json) -> Json:
+        def to_json_ld(value: schemas.Json) -> schemas.Json:
             from coopnode.web.shop import json_ld
 
             return json_ld.build_product([cast(ListingView, value)], get_site_url(node))
 
-        def build(_: Transaction, catalog: CatalogReader) -> Json:
+        def build(_: Transaction, catalog: CatalogReader) -> schemas.Json:
             return listing_lookup.require_listing(catalog, member_id, sku) | catalog.get_cut_off_fields() | extra
 
         return await respond(request, build, to_json_ld=to_json_ld, cacheable=not params.proof)
@@ -98,9 +91,9 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     async def list_members(request: web.Request) -> web.Response:
         """Return the members and how much of each catalog is replicated here."""
         membership = require_coop(node)
-        paging = parse_query(request, PaginationRequest)
+        paging = parse_query(request, schemas.PaginationRequest)
 
-        def build(_: Transaction, catalog: CatalogReader) -> Json:
+        def build(_: Transaction, catalog: CatalogReader) -> schemas.Json:
             return {
                 "coop": membership.roster.name,
                 "coop_id": membership.coop_id.hex(),
@@ -117,7 +110,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Return one member."""
         member_id, membership = parse_member_id(request.match_info["member"]), require_coop(node)
 
-        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+        def build(tx: Transaction, catalog: CatalogReader) -> schemas.Json:
             from coopnode.catalog import testimonials
 
             catalog.require_shown_member(member_id)
@@ -136,7 +129,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         """Return the node's identity and replication status."""
         snapshot = peer_status.take_snapshot(node)
 
-        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+        def build(tx: Transaction, catalog: CatalogReader) -> schemas.Json:
             restrictions = peer_status.format_restrictions(snapshot, node, catalog)
             return get_node_status(node, tx, catalog) | structs.asdict(restrictions)
 
@@ -190,8 +183,8 @@ async def respond_from_snapshot(
         if matches_etag(request, etag):  # "*" matches only if the resource exists, which is now known
             return etag, None, ""
         if to_json_ld is not None and is_linked:
-            return etag, to_json(to_json_ld(value)), ""
-        return etag, to_json(value), build_link_header(request, value)
+            return etag, schemas.to_json(to_json_ld(value)), ""
+        return etag, schemas.to_json(value), build_link_header(request, value)
 
     etag, text, link_header = await (node.read_search(read_snapshot) if is_short_search else node.read(read_snapshot))
     if text is None:
@@ -210,7 +203,7 @@ async def respond_from_snapshot(
     return response
 
 
-def build_link_header(request: web.Request, value: Json) -> str:
+def build_link_header(request: web.Request, value: schemas.Json) -> str:
     """Return the Link header (RFC 8288) for the next and previous page, or "" if there are none."""
     url = request.rel_url
     if value.get("cursor"):
@@ -218,7 +211,7 @@ def build_link_header(request: web.Request, value: Json) -> str:
     if "offset" not in value:
         return ""
     limit, offset = value["limit"], value["offset"]
-    max_offset = MAX_OFFSET if "listings" in value else MAX_ROW_OFFSET
+    max_offset = schemas.MAX_OFFSET if "listings" in value else schemas.MAX_ROW_OFFSET
     offsets = {}
     if offset + limit < value["total"] and offset + limit <= max_offset:
         offsets["next"] = offset + limit
@@ -235,9 +228,11 @@ def build_link_header(request: web.Request, value: Json) -> str:
 def parse_search_text(request: web.Request) -> str:
     """Return the `q` parameter. Raises InvalidInputError if it is too long."""
     text = request.query.get("q", "")
-    if len(text) > MAX_QUERY_CHARS:
+    if len(text) > schemas.MAX_QUERY_CHARS:
         raise InvalidInputError(
-            "The search text is too long: {count} characters (maximum {limit}).", count=len(text), limit=MAX_QUERY_CHARS
+            "The search text is too long: {count} characters (maximum {limit}).",
+            count=len(text),
+            limit=schemas.MAX_QUERY_CHARS,
         )
     return text
 
@@ -275,7 +270,7 @@ def require_coop(node: NodeRuntime) -> CoopMembership:
     return membership
 
 
-def get_node_status(node: NodeRuntime, tx: Transaction, catalog: CatalogReader) -> Json:
+def get_node_status(node: NodeRuntime, tx: Transaction, catalog: CatalogReader) -> schemas.Json:
     """Return the node's public status."""
     membership = node.context.membership
     return {

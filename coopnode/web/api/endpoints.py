@@ -16,16 +16,8 @@ from msgspec import Meta
 
 from coopnode.catalog import product_api_schemas
 from coopnode.catalog import schemas as catalog_schemas
+from coopnode.common import schemas
 from coopnode.common.features import Providers
-from coopnode.common.schemas import (
-    ApiRequest,
-    ApiResponse,
-    EmptyRequest,
-    HexHash,
-    MemberId,
-    PaginationRequest,
-    describe_field,
-)
 from coopnode.governance import schemas as governance_schemas
 from coopnode.sales import schemas as sales_schemas
 from coopnode.sales.legal import schemas as legal_schemas
@@ -36,7 +28,7 @@ NDJSON, EVENT_STREAM = "application/x-ndjson", "text/event-stream"
 _PATH_PATTERN = re.compile(r":[^}]*")
 
 
-ResponseT = TypeVar("ResponseT", bound=ApiResponse)
+ResponseT = TypeVar("ResponseT", bound=schemas.ApiResponse)
 
 
 @dataclass(frozen=True)
@@ -49,11 +41,11 @@ class ApiEndpoint(Generic[ResponseT]):
     summary: str
     response_type: type[ResponseT] | None = None
     """None if the response is raw bytes of `media_type`."""
-    query_type: type[ApiRequest] = EmptyRequest
+    query_type: type[schemas.ApiRequest] = schemas.EmptyRequest
     media_type: str = JSON
     has_json_ld: bool = False
     """Whether the response is also available as schema.org JSON-LD."""
-    body_type: type[ApiRequest] | None = None
+    body_type: type[schemas.ApiRequest] | None = None
     """Type of the JSON body, used for data that must not appear in a URL. None for a GET endpoint."""
     is_mutating: bool = False
     """Whether it changes state, in which case cross-origin requests are rejected."""
@@ -79,33 +71,34 @@ class ApiEndpoint(Generic[ResponseT]):
 
 
 PATH_PARAMS: dict[str, Any] = {
-    "member": MemberId,
+    "member": schemas.MemberId,
     "key": Annotated[str, Meta(pattern="^[0-9a-f]{16}$", description="Testimonial key.")],
     "sku": Annotated[str, Meta(min_length=1, max_length=64, description="The seller's SKU; encode a slash as %2F.")],
-    "id": Annotated[HexHash, describe_field("Proposal ID.")],
+    "id": Annotated[schemas.HexHash, schemas.describe_field("Proposal ID.")],
     "block": Annotated[str, Meta(pattern="^[0-9]+$", description="Block number.")],
     "name": Annotated[str, Meta(min_length=1, description="Name of the requested item.")],
-    "storefront": Annotated[str, describe_field("Storefront key.")],
+    "storefront": Annotated[str, schemas.describe_field("Storefront key.")],
     "product_id": product_api_schemas.ProductId,
     "order": Annotated[str, Meta(min_length=1, description="Order ID or order number.")],
     "shipment": Annotated[str, Meta(pattern="^[0-9]+$", description="Shipment number.")],
     "number": Annotated[str, Meta(min_length=1, description="Invoice or credit note number.")],
-    "code": Annotated[str, describe_field("A discount code.")],
-    "access_token": Annotated[str, describe_field("Access token from the private link.")],
+    "code": Annotated[str, schemas.describe_field("A discount code.")],
+    "access_token": Annotated[str, schemas.describe_field("Access token from the private link.")],
     "kind": Annotated[
-        Literal["member", "policy", "charter", "office", "outcome"], describe_field("Kind of state entry to prove.")
+        Literal["member", "policy", "charter", "office", "outcome"],
+        schemas.describe_field("Kind of state entry to prove."),
     ],
 }
 """Types of the path parameters, by name."""
 
 
-class BlockListRequest(ApiRequest, frozen=True, kw_only=True):
+class BlockListRequest(schemas.ApiRequest, frozen=True, kw_only=True):
     """Query parameters for paging through finalized governance blocks."""
 
     after: Annotated[int, Meta(ge=0, le=10**15, description="Return only blocks after this number.")] = 0
 
 
-class BallotListRequest(ApiRequest, frozen=True, kw_only=True):
+class BallotListRequest(schemas.ApiRequest, frozen=True, kw_only=True):
     """Query parameters for paging through a poll's ballots."""
 
     after: Annotated[
@@ -134,14 +127,14 @@ LISTING = ApiEndpoint(
     requires_coop=False,
     can_return_404=True,
 )
-EXPORT: ApiEndpoint[ApiResponse] = ApiEndpoint(
+EXPORT: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "export",
     "/api/v1/export/listings.ndjson",
     "Export all listings, one per line, in an order that is stable under concurrent changes.",
     query_type=catalog_schemas.ListingExportRequest,
     media_type=NDJSON,
 )
-CHANGES: ApiEndpoint[ApiResponse] = ApiEndpoint(
+CHANGES: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "changes",
     "/api/v1/changes",
     "Stream changes as server-sent events.",
@@ -182,14 +175,14 @@ CATEGORIES = ApiEndpoint(
     product_api_schemas.CategoryListResponse,
     requires_coop=False,
 )
-PROVED_LISTINGS: ApiEndpoint[ApiResponse] = ApiEndpoint(
+PROVED_LISTINGS: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "proved_listings",
     "/api/v1/proved/listings",
     "Search listings and return them with proofs.",
     query_type=catalog_schemas.ListingSearchRequest,
     media_type=MSGPACK,
 )
-PROVED_LISTING: ApiEndpoint[ApiResponse] = ApiEndpoint(
+PROVED_LISTING: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "proved_listing",
     "/api/v1/proved/listing",
     "Get a listing with its proof, or a proof of absence.",
@@ -229,7 +222,7 @@ ORDER_EVENT = ApiEndpoint(
     is_mutating=True,
     can_return_404=True,
 )
-TRANSFER_FILE: ApiEndpoint[ApiResponse] = ApiEndpoint(
+TRANSFER_FILE: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "transfer_file",
     "/api/v1/orders/{access_token}/transfers",
     "Get an ISO 20022 pain.001 file with all bank transfers that are due for a checkout.",
@@ -242,7 +235,7 @@ MEMBERS = ApiEndpoint(
     "/api/v1/members",
     "List the co-op's members by name.",
     catalog_schemas.MemberListResponse,
-    PaginationRequest,
+    schemas.PaginationRequest,
 )
 MEMBER = ApiEndpoint(
     "member",
@@ -271,7 +264,7 @@ PROPOSALS = ApiEndpoint(
     "/api/v1/proposals",
     "List proposals with their tallies: active ones first, then newest first.",
     governance_schemas.ProposalListResponse,
-    PaginationRequest,
+    schemas.PaginationRequest,
 )
 PROPOSAL = ApiEndpoint(
     "proposal",
@@ -310,22 +303,22 @@ ROSTER = ApiEndpoint(
     "/api/v1/roster",
     "List members with their membership status.",
     governance_schemas.RosterResponse,
-    PaginationRequest,
+    schemas.PaginationRequest,
 )
 TELLERS = ApiEndpoint(
     "tellers", "/api/v1/tellers", "List the tellers and office holders.", governance_schemas.TellersResponse
 )
-VOTE_CALENDAR: ApiEndpoint[ApiResponse] = ApiEndpoint(
+VOTE_CALENDAR: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "calendar", "/api/v1/votes.ics", "Get poll opening and closing times as a calendar.", media_type=CALENDAR
 )
-STATE_PROOF: ApiEndpoint[ApiResponse] = ApiEndpoint(
+STATE_PROOF: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "proof",
     "/api/v1/proof/{kind}/{name}",
     "Get one entry of the co-op state with its proof.",
     media_type=MSGPACK,
     can_return_404=True,
 )
-LISTING_PROOF: ApiEndpoint[ApiResponse] = ApiEndpoint(
+LISTING_PROOF: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "offer",
     "/api/v1/proof/listing/{member}/{sku:.*}",
     "Get a listing with the proof for it and its seller.",
@@ -333,14 +326,14 @@ LISTING_PROOF: ApiEndpoint[ApiResponse] = ApiEndpoint(
     media_type=MSGPACK,
     can_return_404=True,
 )
-TESTIMONIAL_PROOF: ApiEndpoint[ApiResponse] = ApiEndpoint(
+TESTIMONIAL_PROOF: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "testimonial_proof",
     "/api/v1/proof/testimonial/{member}/{key}",
     "Get a testimonial with its proof.",
     media_type=MSGPACK,
     can_return_404=True,
 )
-GENESIS: ApiEndpoint[ApiResponse] = ApiEndpoint(
+GENESIS: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "genesis",
     "/coop/v1/genesis",
     "Get the signed charter and the founders' identities.",
@@ -348,14 +341,14 @@ GENESIS: ApiEndpoint[ApiResponse] = ApiEndpoint(
     requires_coop=False,
     can_return_404=True,
 )
-ROSTER_PROOF: ApiEndpoint[ApiResponse] = ApiEndpoint(
+ROSTER_PROOF: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "roster_proof",
     "/coop/v1/roster",
     "Get the roster, charter and policy with a proof; empty if no block after the given one is finalized.",
     query_type=BlockListRequest,
     media_type=MSGPACK,
 )
-OPENAPI_DOCUMENT: ApiEndpoint[ApiResponse] = ApiEndpoint(
+OPENAPI_DOCUMENT: ApiEndpoint[schemas.ApiResponse] = ApiEndpoint(
     "document", "/api/v1/openapi.json", "Get this OpenAPI 3.1 document.", requires_coop=False
 )
 

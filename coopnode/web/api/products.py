@@ -12,26 +12,9 @@ from functools import partial
 import msgspec
 from aiohttp import web
 
-from coopnode.catalog import product_details, variants
+from coopnode.catalog import models, product_api_schemas, product_details, variants
 from coopnode.catalog.categories.tree import LANGUAGES, parse_category_id
 from coopnode.catalog.listing_views import ListingView
-from coopnode.catalog.models import (
-    OfferComparison,
-    OfferHit,
-    ProductGrouping,
-    ProductHit,
-    SearchLocation,
-    SearchQuery,
-    SearchResults,
-    SearchSort,
-    parse_attributes,
-)
-from coopnode.catalog.product_api_schemas import (
-    OfferFilterRequest,
-    ProductRequest,
-    ProductSearchRequest,
-    SuggestionRequest,
-)
 from coopnode.catalog.product_identity import ProductMatchKind
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
@@ -62,7 +45,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def search_products(request: web.Request) -> web.Response:
         """Search for products."""
-        params = parse_query(request, ProductSearchRequest)
+        params = parse_query(request, product_api_schemas.ProductSearchRequest)
         query = to_search_query(params)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
@@ -74,7 +57,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def suggest_texts(request: web.Request) -> web.Response:
         """Complete a search text."""
-        params = parse_query(request, SuggestionRequest)
+        params = parse_query(request, product_api_schemas.SuggestionRequest)
 
         def build(tx: Transaction, _catalog: CatalogReader) -> Json:
             return {"suggestions": services.search.suggest(tx, params.q, params.limit)}
@@ -83,8 +66,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
     async def get_product(request: web.Request) -> web.Response:
         """Return all offers of a product."""
-        params, product_id = parse_query(request, ProductRequest), parse_product_id(request)
-        query = SearchQuery(**_get_offer_filters(params))
+        params, product_id = parse_query(request, product_api_schemas.ProductRequest), parse_product_id(request)
+        query = models.SearchQuery(**_get_offer_filters(params))
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             service, seller = services.search, bytes.fromhex(params.described_by)
@@ -123,13 +106,13 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     yield from bind_operation(endpoints.CATEGORIES, list_categories)
 
 
-def to_search_query(params: ProductSearchRequest) -> SearchQuery:
+def to_search_query(params: product_api_schemas.ProductSearchRequest) -> models.SearchQuery:
     """Convert request parameters to a search query."""
-    return SearchQuery(
+    return models.SearchQuery(
         text=params.q,
         category=parse_category_id(params.category),
         brand=params.brand,
-        attributes=parse_attributes(params.attributes),
+        attributes=models.parse_attributes(params.attributes),
         seller=bytes.fromhex(params.seller) if params.seller else None,
         language=params.language,
         currency=params.currency,
@@ -138,7 +121,7 @@ def to_search_query(params: ProductSearchRequest) -> SearchQuery:
         measure=BaseUnit(params.measure) if params.measure else None,
         unit_price_from=params.unit_price_from,
         unit_price_to=params.unit_price_to,
-        grouping=ProductGrouping(params.grouping),
+        grouping=models.ProductGrouping(params.grouping),
         group_variants=params.grouping != "none",
         limit=params.limit,
         cursor=params.cursor,
@@ -149,7 +132,7 @@ def to_search_query(params: ProductSearchRequest) -> SearchQuery:
     )
 
 
-def format_results(catalog: CatalogReader, results: SearchResults) -> Json:
+def format_results(catalog: CatalogReader, results: models.SearchResults) -> Json:
     """Return one page of product search results as an API payload."""
     return {
         "total": results.total,
@@ -167,22 +150,22 @@ def format_results(catalog: CatalogReader, results: SearchResults) -> Json:
     }
 
 
-def _get_offer_filters(params: OfferFilterRequest) -> Json:
+def _get_offer_filters(params: product_api_schemas.OfferFilterRequest) -> Json:
     """Return the search query fields that filter and sort offers."""
     criteria = tuple(name.strip() for name in params.criteria.split(",") if name.strip())
     return {
         "near": _parse_buyer_location(params),
         "criteria": criteria,
         "in_stock": bool(params.in_stock),
-        "sort": SearchSort(params.sort),
+        "sort": models.SearchSort(params.sort),
     }
 
 
-def _parse_buyer_location(params: OfferFilterRequest) -> SearchLocation | None:
+def _parse_buyer_location(params: product_api_schemas.OfferFilterRequest) -> models.SearchLocation | None:
     if not params.near:
         return None
     lat_e7, lon_e7 = (parse_degrees_e7(text) for text in params.near.split(","))
-    return SearchLocation(lat_e7, lon_e7, params.within_m)
+    return models.SearchLocation(lat_e7, lon_e7, params.within_m)
 
 
 def parse_degrees_e7(text: str) -> int:
@@ -192,7 +175,7 @@ def parse_degrees_e7(text: str) -> int:
 
 
 def _format_comparison(
-    service: SearchService, tx: Transaction, catalog: CatalogReader, comparison: OfferComparison | None
+    service: SearchService, tx: Transaction, catalog: CatalogReader, comparison: models.OfferComparison | None
 ) -> Json:
     """Return a product's offers, variants and similar products. Raises NotFoundError if it has no offers."""
     offers = () if comparison is None else comparison.offers
@@ -219,12 +202,12 @@ def _format_related(listing: ListingView) -> Json:
     return {"id": str(product_details.get_product_id(listing)), "listing": listing}
 
 
-def _format_offer(catalog: CatalogReader, offer: OfferHit) -> Json | None:
+def _format_offer(catalog: CatalogReader, offer: models.OfferHit) -> Json | None:
     listing = catalog.get_listing(offer.member_id, offer.sku)
     return None if listing is None else {"listing": listing, "distance_m": offer.distance_m}
 
 
-def _format_product(product: ProductHit, listing: ListingView, currency: str) -> Json:
+def _format_product(product: models.ProductHit, listing: ListingView, currency: str) -> Json:
     minor = product.min_price_minor
     return {
         "listing": listing,

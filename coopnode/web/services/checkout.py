@@ -22,6 +22,7 @@ from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.crypto.discount_codes import derive_code_key
 from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.sales import schemas
 from coopnode.sales.cart import checkout, estimate
 from coopnode.sales.cart.checkout import SellerOrderDraft, list_checkout_orders
 from coopnode.sales.cart.models import ShoppingCart, StorefrontReferral, validate_item_quantity
@@ -30,11 +31,6 @@ from coopnode.sales.discounts import codes
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.payments import pain, transfers
-from coopnode.sales.schemas import (
-    CartEstimateResponse,
-    SellerOrderInput,
-    TransferFileRequest,
-)
 from coopnode.storage import Transaction
 from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_key
 from coopnode.web.rendering.headers import download_response
@@ -67,7 +63,7 @@ class CheckoutService:
 
     def estimate_cart(
         self, tx: Transaction, catalog: CatalogReader, cart: ShoppingCart, location: SearchLocation | None
-    ) -> CartEstimateResponse:
+    ) -> schemas.CartEstimateResponse:
         """Return a cart's cost per seller and in total, at the prices that `catalog` shows."""
         destination = build_destination(cart.country, location) | {
             "region": cart.region.upper(),
@@ -84,7 +80,7 @@ class CheckoutService:
         totals = Counter(estimate.sum_by_currency(parts))
         if route is not None and cart.consolidate:
             totals[route.delivery.cost.currency] += route.delivery.cost.minor
-        return CartEstimateResponse(
+        return schemas.CartEstimateResponse(
             seller_carts=tuple(estimate.build_seller_cart(part, catalog) for part in parts),
             consolidated_delivery=None if route is None else route.delivery,
             totals=tuple(PriceSchema.from_minor(minor, currency) for currency, minor in totals.items()),
@@ -186,7 +182,7 @@ def build_destination(country: str, location: SearchLocation | None) -> dict[str
     return destination
 
 
-def to_seller_order(order: SellerOrderInput) -> SellerOrderDraft:
+def to_seller_order(order: schemas.SellerOrderInput) -> SellerOrderDraft:
     """Convert one order of a checkout request to the internal format."""
     price_limit = None
     if order.max_total is not None:
@@ -209,7 +205,7 @@ def to_seller_order(order: SellerOrderInput) -> SellerOrderDraft:
 
 
 async def respond_with_transfer_file(
-    node: NodeRuntime, access_token: str, account: TransferFileRequest, *, guests_only: bool
+    node: NodeRuntime, access_token: str, account: schemas.TransferFileRequest, *, guests_only: bool
 ) -> web.Response:
     """Return a download of the pain.001 file that pays a checkout's orders. Raises NodeError."""
 

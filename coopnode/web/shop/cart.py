@@ -31,15 +31,9 @@ from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import csrf
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.middleware.redirects import get_shopping_path, see_other
+from coopnode.web.rendering import templates
 from coopnode.web.rendering.frames import get_referral
 from coopnode.web.rendering.headers import DOMAIN_STOREFRONT_KEY, mark_no_store
-from coopnode.web.rendering.templates import (
-    CART_PATH,
-    find_customer_id,
-    get_cart_cookie_name,
-    get_return_cookie_name,
-    render_page,
-)
 from coopnode.web.request_bodies import (
     parse_form,
     read_posted_form,
@@ -49,7 +43,7 @@ from coopnode.web.services.container import WebServices
 from coopnode.web.services.locations import LocationLookup, has_geographic_data, look_up_location
 from coopnode.web.shop.catalog import find_alternatives
 
-CHECKOUT_PATH = f"{CART_PATH}/checkout"
+CHECKOUT_PATH = f"{templates.CART_PATH}/checkout"
 
 
 def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
@@ -106,7 +100,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             }
 
         return mark_no_store(
-            await render_page(node, request, "shop/cart.html", build, status=error.status if error else 200)
+            await templates.render_page(node, request, "shop/cart.html", build, status=error.status if error else 200)
         )
 
     async def add_to_cart(request: web.Request) -> web.Response:
@@ -126,7 +120,7 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
         return_params = {} if via is None or DOMAIN_STOREFRONT_KEY in request else {"via": str(via)}
         cart = (await load_cart(node, request)).add_items(items, shipping_methods, via)
         path = form.get_text("return_path")
-        response = see_other(unquote(path)) if path else see_other(CART_PATH, done="added", **return_params)
+        response = see_other(unquote(path)) if path else see_other(templates.CART_PATH, done="added", **return_params)
         return await save_cart(node, request, cart, response)
 
     async def update_cart(request: web.Request) -> web.Response:
@@ -155,17 +149,19 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
             ).with_items(items)
         except InvalidInputError as error:
             return await render_cart(request, before, error, code)
-        response = see_other(CHECKOUT_PATH if form.get_text("next") == "checkout" else CART_PATH)
+        response = see_other(CHECKOUT_PATH if form.get_text("next") == "checkout" else templates.CART_PATH)
         try:
             after = await checkout.add_discount_code(request, after, code) if code else after
         except NodeError as error:
             response = await render_cart(request, after, error, code)
         return await save_cart(node, request, after, response)
 
-    yield web.get(CART_PATH, show_cart)
-    yield web.post(CART_PATH, add_to_cart)
-    yield web.get(f"{CART_PATH}/add", add_to_cart, allow_head=False)  # from a storefront embedded in another site
-    yield web.post(f"{CART_PATH}/update", update_cart)
+    yield web.get(templates.CART_PATH, show_cart)
+    yield web.post(templates.CART_PATH, add_to_cart)
+    yield web.get(
+        f"{templates.CART_PATH}/add", add_to_cart, allow_head=False
+    )  # from a storefront embedded in another site
+    yield web.post(f"{templates.CART_PATH}/update", update_cart)
 
 
 async def load_cart(node: NodeRuntime, request: web.Request) -> ShoppingCart:
@@ -177,7 +173,7 @@ async def load_cart(node: NodeRuntime, request: web.Request) -> ShoppingCart:
 
 
 def _get_cookie(node: NodeRuntime, request: web.Request) -> str:
-    return request.cookies.get(get_cart_cookie_name(node.context.member_id), "")
+    return request.cookies.get(templates.get_cart_cookie_name(node.context.member_id), "")
 
 
 async def save_cart(
@@ -189,15 +185,15 @@ async def save_cart(
     """
     cookie, token = cart_models.encode_cart(cart), large_carts.get_token(_get_cookie(node, request))
     if len(cookie) > large_carts.MAX_COOKIE_CHARS:
-        is_guest = await find_customer_id(node, request) is None
+        is_guest = await templates.find_customer_id(node, request) is None
         cookie = await node.write(large_carts.save_large_cart, node.context, cart, token, is_guest=is_guest)
     elif token:
         await node.write(lambda tx: tx.large_carts.delete(token))
     response.set_cookie(
-        get_cart_cookie_name(node.context.member_id),
+        templates.get_cart_cookie_name(node.context.member_id),
         cookie,
         max_age=large_carts.CART_MAX_AGE_S if cart.items or keep_empty else 0,
-        path=CART_PATH,
+        path=templates.CART_PATH,
         httponly=True,
         samesite="Lax",
         secure=csrf.is_https(request, node.context.config.public_url),
@@ -210,7 +206,7 @@ async def prepare_payment(node: NodeRuntime, request: web.Request, response: web
     if await node.read(cart_checkout.is_payment_expected, node.context, access_token):
         await wait_for_payment_links(node, access_token)
         response.set_cookie(
-            get_return_cookie_name(node.context.member_id),
+            templates.get_return_cookie_name(node.context.member_id),
             access_token,
             path=RETURN_PATH,
             httponly=True,

@@ -13,17 +13,9 @@ from urllib.parse import quote_plus, urlencode
 
 from msgspec import Struct
 
-from coopnode.catalog import geocoding
+from coopnode.catalog import geocoding, models
 from coopnode.catalog.badges import format_criterion
 from coopnode.catalog.categories.tree import Category, CategoryTree, parse_category_id
-from coopnode.catalog.models import (
-    SearchFacet,
-    SearchLocation,
-    SearchQuery,
-    SearchResults,
-    SearchSort,
-    parse_attributes,
-)
 from coopnode.catalog.search.documents import attribute_term
 from coopnode.catalog.search.result_counts import group_attributes
 from coopnode.catalog.search.tokenizer import normalize_code
@@ -85,7 +77,7 @@ class SearchParams:
         self._quote = cache(quote_plus)  # Not the shared cache, which must not keep a buyer's location.
         self.cursor = query.get("cursor", "")
         self._tree, self._category = tree, parse_category_id(self._params.get("category", ANY))
-        self._attributes = parse_attributes(self._params.get("attributes", ANY))
+        self._attributes = models.parse_attributes(self._params.get("attributes", ANY))
         self.explain = query.get("explain") == "1"
         is_known_radius = self._params.get("within", str(WITHIN_KM[0])) in map(str, WITHIN_KM)
         if not is_known_radius or len(self._attributes) > _MAX_ATTRIBUTES:
@@ -116,17 +108,17 @@ class SearchParams:
         """The search radius, if any."""
         return int(self._params["within"]) * 1_000 if "within" in self._params else None
 
-    def to_query(self, limit: int, near: SearchLocation | None = None) -> SearchQuery:
+    def to_query(self, limit: int, near: models.SearchLocation | None = None) -> models.SearchQuery:
         """Convert the URL parameters to a search query. `near` is the location to measure distances from, if known."""
         get_param = self._params.get
         low, high = _parse_price_range(get_param("price", ANY))
         seller = get_param("seller", ANY)
         try:
-            sort = SearchSort(get_param("sort", SearchSort.RELEVANCE))
+            sort = models.SearchSort(get_param("sort", models.SearchSort.RELEVANCE))
             member_id = bytes.fromhex(seller) if seller else None
         except ValueError:
             raise _invalid_url_error() from None
-        return SearchQuery(
+        return models.SearchQuery(
             text=self.text,
             category=self._category,
             brand=get_param("brand", ANY),
@@ -137,7 +129,7 @@ class SearchParams:
             in_stock="stock" in self._params,
             criteria=tuple(filter(None, (get_param("criterion", ANY),))),
             near=near,
-            sort=SearchSort.RELEVANCE if sort is SearchSort.DISTANCE and near is None else sort,
+            sort=models.SearchSort.RELEVANCE if sort is models.SearchSort.DISTANCE and near is None else sort,
             group_variants=True,
             limit=limit,
             cursor=self.cursor,
@@ -176,7 +168,7 @@ class SearchParams:
             for name, value in self._attributes
         ]
 
-    def get_filter_groups(self, results: SearchResults, get_name: Callable[[str], str]) -> list[FilterGroup]:
+    def get_filter_groups(self, results: models.SearchResults, get_name: Callable[[str], str]) -> list[FilterGroup]:
         """Return the filter links for each search facet, omitting facets with nothing to choose from."""
         groups: list[FilterGroup] = []
         order = ("category", "stock", "attributes", "price", "brand", "seller", "criterion")
@@ -189,27 +181,29 @@ class SearchParams:
 
     def get_sort_links(self, currency: str) -> list[FilterLink]:
         """Return the links that sort search results. Price sorting needs a `currency`, distance a location."""
-        current = self._params.get("sort", SearchSort.RELEVANCE)
+        current = self._params.get("sort", models.SearchSort.RELEVANCE)
         labels = {
-            SearchSort.RELEVANCE: _("Best match") if self.text else _("Featured"),
-            SearchSort.PRICE: _("Price"),
-            SearchSort.UNIT_PRICE: _("Unit price"),
-            SearchSort.DISTANCE: _("Distance"),
-            SearchSort.FRESHNESS: _("Recently updated"),
+            models.SearchSort.RELEVANCE: _("Best match") if self.text else _("Featured"),
+            models.SearchSort.PRICE: _("Price"),
+            models.SearchSort.UNIT_PRICE: _("Unit price"),
+            models.SearchSort.DISTANCE: _("Distance"),
+            models.SearchSort.FRESHNESS: _("Recently updated"),
         }
         return [
             FilterLink(
-                text, self.path(sort=ANY if sort is SearchSort.RELEVANCE else sort.value), is_selected=current == sort
+                text,
+                self.path(sort=ANY if sort is models.SearchSort.RELEVANCE else sort.value),
+                is_selected=current == sort,
             )
             for sort, text in labels.items()
-            if (currency or sort not in (SearchSort.PRICE, SearchSort.UNIT_PRICE))
-            and (self.near or sort is not SearchSort.DISTANCE)
+            if (currency or sort not in (models.SearchSort.PRICE, models.SearchSort.UNIT_PRICE))
+            and (self.near or sort is not models.SearchSort.DISTANCE)
         ]
 
     def _join_other_attributes(self, name: str) -> str:
         return "|".join(":".join(pair) for pair in self._attributes if normalize_code(pair[0]) != normalize_code(name))
 
-    def _build_attribute_groups(self, facet: SearchFacet) -> Iterator[FilterGroup]:
+    def _build_attribute_groups(self, facet: models.SearchFacet) -> Iterator[FilterGroup]:
         selected, base = {attribute_term(*pair) for pair in self._attributes}, self.path(attributes=ANY)
         for key, buckets in group_attributes(facet.counts).items():
             others, links = self._join_other_attributes(key), []
@@ -223,7 +217,7 @@ class SearchParams:
             yield FilterGroup(f"attribute-{key}", buckets[0].value.partition(":")[0], tuple(links))
 
     def _build_filter_group(
-        self, facet: SearchFacet, get_name: Callable[[str], str], currency: str
+        self, facet: models.SearchFacet, get_name: Callable[[str], str], currency: str
     ) -> FilterGroup | None:
         selected = self._params.get(facet.name, ANY)
         other_filters = self.path(**{facet.name: ANY})
@@ -318,7 +312,7 @@ def to_link(category: Category, count: int = 0) -> CategoryLink:
     return CategoryLink(category.id, category.get_label(i18n.get_locale()), count)
 
 
-def list_result_categories(tree: CategoryTree, results: SearchResults) -> list[CategoryLink]:
+def list_result_categories(tree: CategoryTree, results: models.SearchResults) -> list[CategoryLink]:
     """Return the categories by which search results can be narrowed, largest first."""
     counts = next((facet.counts for facet in results.facets if facet.name == "category"), ())
     return [
