@@ -55,7 +55,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     """Return the inventory import routes."""
     node = admin.node
     import_lock = asyncio.Lock()  # a double submit must not delete the first request's file
-    upload_dir = node.context.data_dir.path / "import"  # holds an uploaded file until it is imported
+
+    def get_upload_dir() -> Path:
+        """Return the directory that holds an uploaded inventory file until it is imported."""
+        return node.context.data_dir.path / "import"
 
     async def show_upload_form(request: web.Request) -> web.StreamResponse:
         """Show the form for uploading an inventory file."""
@@ -70,12 +73,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def upload_file(request: web.Request) -> web.StreamResponse:
         """Import an uploaded file, preview it, or ask for a column mapping."""
         async with import_lock:
-            await asyncio.to_thread(_reset_upload_dir, upload_dir)
+            await asyncio.to_thread(_reset_upload_dir, get_upload_dir())
             try:
                 async with asyncio.timeout(_UPLOAD_TIMEOUT_S):
-                    file, form = await _receive_upload(request, admin.get_session_token(request), upload_dir)
+                    file, form = await _receive_upload(request, admin.get_session_token(request), get_upload_dir())
             except (InvalidInputError, UnreadableFileError, TimeoutError) as error:
-                await asyncio.to_thread(_remove_upload_dir, upload_dir)
+                await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
                 return await render(
                     request,
                     {"errors": FormErrors.of(translate_message(error) or i18n._("Please upload the file again."))},
@@ -89,7 +92,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await continue_locked(request, form)
 
     async def continue_locked(request: web.Request, form: Form) -> web.StreamResponse:
-        file = next(iter(upload_dir.glob("*")), None)
+        file = next(iter(get_upload_dir().glob("*")), None)
         if file is None or _identify_upload(file) != form.get("file"):
             return await render(request, {"errors": FormErrors.of(i18n._("Please upload the file again."))}, 400)
         if "column-0" in form:
@@ -125,11 +128,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         except UnknownColumnsError:
             return await render(request, values | await asyncio.to_thread(_get_column_mapping, admin, file))
         except (NodeError, UnreadableFileError) as error:
-            await asyncio.to_thread(_remove_upload_dir, upload_dir)
+            await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
             status = error.status if isinstance(error, NodeError) else 400
             return await render(request, {"errors": FormErrors.of(error)}, status)
         if outcome.is_imported:
-            await asyncio.to_thread(_remove_upload_dir, upload_dir)
+            await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
         elif options.dry_run or outcome.questions:
             values |= await asyncio.to_thread(_get_column_mapping, admin, file)
         return await render(request, values | {"outcome": outcome, "confirmation": _hash_questions(outcome)})
