@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -38,10 +39,13 @@ def test_invalid_row_aborts_the_import(member: NodeCli) -> None:
 
 
 def test_unreadable_file_suggests_a_readable_location(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
-    def deny_access(path: Path, *_args: object, **_kwargs: object) -> None:
-        raise PermissionError(13, "Permission denied", str(path))
+    def deny_access(path: Path, *args: Any, **kwargs: Any) -> Any:
+        if path == Path(file):
+            raise PermissionError(13, "Permission denied", str(path))
+        return open_path(path, *args, **kwargs)
 
     file = member.write_file(VALID_CSV)
+    open_path = Path.open
     monkeypatch.setattr(Path, "open", deny_access)  # File permissions do not apply to root.
     assert f"cannot read {file}. Copy it to a readable location" in member.run_failing("stock", "import", file)
 
