@@ -50,10 +50,8 @@ def doctor(state: CliContext, *, repair: bool, full: bool) -> None:
             repairs = _run_repairs(data_dir, key_passphrase)
     report, findings, is_disconnected = _run_checks(data_dir, os.environ.get(PASSPHRASE_ENV_VAR), timeout_s)
     is_healthy = report.is_healthy and not any(finding.status.value == "error" for finding in findings)
-    if output.wants_json():
-        output.print_json({"is_healthy": is_healthy, "repairs": repairs, "findings": findings})
-    else:
-        _print_findings(repairs, findings, is_healthy=is_healthy, is_disconnected=is_disconnected)
+    output.exit_if_json({"is_healthy": is_healthy, "repairs": repairs, "findings": findings}, has_failed=not is_healthy)
+    _print_findings(repairs, findings, is_healthy=is_healthy, is_disconnected=is_disconnected)
     if not is_healthy:
         raise click.exceptions.Exit(1)
 
@@ -85,7 +83,7 @@ def _run_checks(
     from coopnode.common.environment import Environment
     from coopnode.node.connectivity.findings import describe_cut_off
     from coopnode.node.doctor.data_directory_checks import run_checks
-    from coopnode.node.doctor.models import connectivity_result, error_result, liveness_result, note_result, ok_result
+    from coopnode.node.doctor.models import connectivity_result, error_result, finding_result, note_result, ok_result
     from coopnode.node.doctor.network_checks import check_network
 
     env, client = Environment(), SocketRpcClient.find(data_dir)
@@ -111,7 +109,7 @@ def _run_checks(
             findings += [error_result("tasks", text, "") for text in status.runtime.stalled_tasks]
             findings += [note_result("node", text) for text in status.runtime.warnings]
             findings += map(connectivity_result, status.connectivity.findings)
-            findings += map(liveness_result, status.liveness.findings)
+            findings += [finding_result("decisions", finding) for finding in status.liveness.findings]
     try:
         config = config_module.load_config(data_dir.config)
     except NodeError:

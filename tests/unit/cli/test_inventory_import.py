@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -38,10 +39,13 @@ def test_invalid_row_aborts_the_import(member: NodeCli) -> None:
 
 
 def test_unreadable_file_suggests_a_readable_location(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
-    def deny_access(path: Path, *_args: object, **_kwargs: object) -> None:
-        raise PermissionError(13, "Permission denied", str(path))
+    def deny_access(path: Path, *args: Any, **kwargs: Any) -> Any:
+        if path == Path(file):
+            raise PermissionError(13, "Permission denied", str(path))
+        return open_path(path, *args, **kwargs)
 
     file = member.write_file(VALID_CSV)
+    open_path = Path.open
     monkeypatch.setattr(Path, "open", deny_access)  # File permissions do not apply to root.
     assert f"cannot read {file}. Copy it to a readable location" in member.run_failing("stock", "import", file)
 
@@ -135,7 +139,7 @@ def test_implausible_import_is_confirmed_and_undone(member: NodeCli, monkeypatch
     member.invoke("stock", "import", member.write_file(VALID_CSV))
     path = member.write_file("sku,title,price,shelf\nA1,Bread,420,B4\n")
     assert "add --yes" in member.run_failing("stock", "import", path)
-    monkeypatch.setattr(inventory_import, "_can_prompt", lambda: True)
+    monkeypatch.setattr(inventory_import, "is_interactive", lambda: True)
     assert "Nothing was changed" in member.run_failing("stock", "import", path, stdin="n\n")
     result = member.invoke("stock", "import", path, "--complete", stdin="y\n")
     assert "A1 (from 4.20 EUR to 420.00 EUR)" in result.stderr
@@ -323,7 +327,7 @@ def test_invalid_currency_is_rejected(member: NodeCli) -> None:
 
 def test_skipped_rows_are_named_before_the_question(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
     path = member.write_file("sku,title,price net,unit,shelf\nA1,Tile,9.00,m2,B4\n,Total,9.00,,\n")
-    monkeypatch.setattr(inventory_import, "_can_prompt", lambda: True)
+    monkeypatch.setattr(inventory_import, "is_interactive", lambda: True)
     assert "A totals row" in member.invoke("stock", "import", path, stdin="y\n").stderr
     assert "Tax: added Unit: 1 m²" in " ".join(member.invoke("stock", "show", "A1").stdout.split())
 
