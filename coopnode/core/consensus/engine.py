@@ -23,6 +23,7 @@ from coopnode.common.environment import Environment
 from coopnode.core import isolation, local_coop_state
 from coopnode.core.consensus import (
     block_dates,
+    double_votes,
     mempool,
     own_ballots,
     resubmit_after_key_change,
@@ -443,10 +444,7 @@ class ConsensusEngine:
             or self._rounds_identities is not identities
         ):
             base_state, self._rounds_identities = ctx.roster, identities
-            evidence = () if self._rounds is None else self._rounds.get_evidence()
-            self._rounds = ConsensusRounds(
-                base_state, self._make_block_context(ctx), self._member_id, evidence=evidence
-            )
+            self._rounds = ConsensusRounds(base_state, self._make_block_context(ctx), self._member_id)
             self._recovery_rounds = None
             self._last_seq = 0
         new_items = ctx.tx.gossip_items.list_by_topic(CONSENSUS_TOPIC, after=self._last_seq)
@@ -484,7 +482,9 @@ class ConsensusEngine:
         now_ms = max(ctx.now_ms, rounds.parent.time_ms)
         state = scheduled_effects.begin_block(replace(rounds.parent, slot=rounds.simplex.slot, time_ms=now_ms))
         evidence = chain(
-            rounds.get_evidence(), *(calls.list_double_confirmations() for calls in self._calls_cache[1].values())
+            rounds.get_evidence(),
+            double_votes.load_pairs(ctx.tx),
+            *(calls.list_double_confirmations() for calls in self._calls_cache[1].values()),
         )
         candidates = mempool.iter_candidate_actions(
             ctx,
@@ -614,6 +614,7 @@ class ConsensusEngine:
         statement_pruning.archive_polls(ctx, certificate, get_ballots)
         self.trustee_service.on_finalized(ctx, certificate, before.roster, self._member_id)
         self.ballot_counter.prune_finished_counts(after.roster)
+        double_votes.update_pairs(tx, before.roster, after.roster)
         statement_pruning.prune_statements(ctx, certificate, before.roster, self._member_id)
 
         return True

@@ -7,7 +7,6 @@ This is a cache, rebuilt from stored statements after a restart, a finalized blo
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable
 from functools import partial
 
 from coopnode.core.ingest.statement_rules import ValidationContext
@@ -36,15 +35,7 @@ class ConsensusRounds:
         *,
         unfinalized: tuple[Block, ...] = (),
         calls: tuple[SignedStatement, ...] = (),
-        evidence: Iterable[tuple[SignedStatement, SignedStatement]] = (),
     ) -> None:
-        self._earlier_evidence = {
-            first.member_id: (first, second)
-            for first, second in evidence
-            if base_state.is_member(first.member_id)
-            and base_state.members[first.member_id].fault_slot < first.fields["slot"] <= base_state.slot
-        }
-        """Double votes that no block has recorded, by author. The votes of a finalized slot are no longer stored."""
         self.base_state = base_state
         self.calls = calls
         """The members' calls to replace the tellers, if these rounds belong to the replacements."""
@@ -119,7 +110,6 @@ class ConsensusRounds:
         pairs = [
             (self._vote_statements[first], self._vote_statements[second]) for first, second in self.simplex.evidence
         ]
-        pairs += self._earlier_evidence.values()
         return [tuple(sorted(pair, key=lambda statement: statement.statement_id)) for pair in pairs]  # type: ignore[misc]
 
     def _add_or_discard(self, ctx: ValidationContext, statement: SignedStatement) -> bool:

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import NodeError
-from coopnode.core.consensus import mempool
+from coopnode.core.consensus import double_votes, mempool
 from coopnode.core.ingest.pipeline import IngestStatus
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import LeaveCoop, ReactivateMembership, RotateKey
@@ -271,6 +271,36 @@ def test_double_vote_is_recorded_although_its_slot_is_finalized_without_it(
     net.submit_items("anna", None, ItemKind.STATEMENT, skip, final)
     run_poll(net, dict.fromkeys(NAMES, "yes"))
     assert get_coop_state(net).members[offender.member_id].fault_slot == state.slot + 1
+    assert_quiescent(net)
+
+
+def test_double_vote_of_a_finalized_slot_survives_a_restart(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    net.create_coop(*NAMES)
+    state = get_coop_state(net)
+    offender = net[get_member_name(net, state.tellers[3])]
+    select = mempool.select_actions
+    fields: dict[str, Any] = {"teller_epoch": state.teller_epoch, "slot": state.slot + 1}
+    skip = sign_statement(offender, statements.SKIP, revision=net.clock.now_us, **fields)
+    final = sign_statement(offender, statements.FINAL, revision=net.clock.now_us, **fields, block=bytes(32))
+
+    def select_without_evidence(*args: Any) -> list[Any]:
+        return [action for action in select(*args) if action["kind"] != "evidence"]
+
+    with monkeypatch.context() as patch:
+        patch.setattr(mempool, "select_actions", select_without_evidence)
+        net.submit_items("anna", None, ItemKind.STATEMENT, skip, final)
+        run_poll(net, dict.fromkeys(NAMES, "yes"))
+    assert get_coop_state(net).slot > state.slot
+    assert not get_coop_state(net).members[offender.member_id].fault_slot
+
+    for name in NAMES:
+        net.stop(name)
+        net.start(name)
+    for name in NAMES:
+        net.connect(name)
+    run_poll(net, dict.fromkeys(NAMES, "yes"))
+    assert get_coop_state(net).members[offender.member_id].fault_slot == state.slot + 1
+    assert not any(net[name].context.database.read(double_votes.load_pairs) for name in NAMES)
     assert_quiescent(net)
 
 
