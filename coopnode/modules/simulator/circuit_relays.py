@@ -59,15 +59,8 @@ class CircuitNode(SimulatedNode):
         relays = sorted(peer for peer, connection in self.get_connections().items() if connection.holds_reservation)
         if relays != self._announced:
             self._announced = relays
-            contact = statements.sign_statement(
-                statements.CONTACT,
-                member_id=self.member.member_id,
-                epoch=1,
-                revision=self.now_ms(),
-                coop_id=self.env.coop.coop_id,
-                seed=self.member.seed,
-                fields={"name": f"Member {self.number}", "endpoints": [], "relays": [], "circuit_relays": relays},
-            )
+            fields = {"name": f"Member {self.number}", "endpoints": [], "relays": [], "circuit_relays": relays}
+            contact = self.env.coop.sign_statement(self.member, statements.CONTACT, self.now_ms(), fields)
             self.publish_statement(contact.signed.to_bytes())
 
     def iter_known_circuits(self) -> Iterator[tuple[int, int]]:

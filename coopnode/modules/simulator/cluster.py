@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import replace
 from random import Random
 
 from coopnode.core.ingest.pipeline import get_head_slot
@@ -21,6 +20,9 @@ STARTUP_WINDOW_US = 5 * SECOND
 """Nodes start at random times within this window."""
 OVERLAY_SETTLE_US = 15 * SECOND
 """Time after startup for the nodes' peer connections to stabilize."""
+CONVERGENCE_TIMEOUT_S = 180.0
+"""How long a run waits for outstanding deliveries."""
+
 NodeFactory = Callable[[SimulationEnvironment, SimulatedMember, MemoryTransaction, int], SimulatedNode]
 
 
@@ -47,7 +49,7 @@ class SimulatedCluster:
             loss=params.loss,
             bandwidth_bps=int(params.bandwidth_mbit * 1_000_000),
         )
-        self.network.on_send = self._on_send
+        self.network.on_send = lambda _number, data: self.recorder.on_send(self.scheduler.now_us, data)
         self.env = SimulationEnvironment(
             self.scheduler,
             self.network,
@@ -62,12 +64,12 @@ class SimulatedCluster:
         seq = len(self.base.items)
         nonces = [self.coop.derive_bytes("store", member.number)[:8] for member in self.coop.members]
         # Model an established co-op: every node starts with a cursor for every other node.
-        self.initial_cursors = {member.member_id: (nonces[member.number], seq) for member in self.coop.members}
+        initial_cursors = {member.member_id: (nonces[member.number], seq) for member in self.coop.members}
         self.nodes = [
             (SimulatedNode if get_node_factory is None else get_node_factory(member.number))(
                 self.env,
                 member,
-                create_memory_storage(self.base, nonces[member.number], self.initial_cursors),
+                create_memory_storage(self.base, nonces[member.number], initial_cursors),
                 self.random.randint(-params.skew_ms, params.skew_ms),
             )
             for member in self.coop.members
@@ -76,9 +78,6 @@ class SimulatedCluster:
         numbers = self.random.sample(range(params.nodes), min(params.nodes, params.streams))
         self.authors = [self.nodes[number] for number in numbers if self.nodes[number].is_honest]
         self._content_counter = 0
-
-    def _on_send(self, _number: int, data: bytes) -> None:
-        self.recorder.on_send(self.scheduler.now_us, data)
 
     # Time
 
@@ -92,17 +91,30 @@ class SimulatedCluster:
         self.scheduler.run_while(lambda: not condition(), end_us, SECOND // 2)
         return condition()
 
+    def run_until_delivered(self, traces: Iterable[BroadcastTrace] | None = None) -> bool:
+        """Advance time until every running honest node has these catalog updates, by default all, or newer ones.
+
+        Returns False on timeout.
+        """
+        awaited = self.recorder.traces.values() if traces is None else traces
+
+        def is_delivered() -> bool:
+            nodes = self.get_live_nodes()
+            return not any(self.is_missing(node, trace) for trace in awaited for node in nodes)
+
+        return self.run_until(is_delivered, CONVERGENCE_TIMEOUT_S)
+
+    def warm_up(self) -> None:
+        """Start the nodes, and publish unmeasured catalog updates to establish the broadcast tree."""
+        self.start()
+        self.publish_randomly(self.params.warmup_items, self.params.interval_ms)
+        self.run_until_delivered()
+
     def start(self, nodes: Iterable[SimulatedNode] | None = None) -> None:
         """Start the nodes and wait for their peer connections to stabilize."""
         for node in self.nodes if nodes is None else nodes:
-            self.scheduler.call_later(
-                int(self.random.random() * STARTUP_WINDOW_US), lambda starting: starting.start(), node
-            )
+            self.scheduler.call_later(int(self.random.random() * STARTUP_WINDOW_US), node.start)
         self.scheduler.run_until(self.scheduler.now_us + STARTUP_WINDOW_US + OVERLAY_SETTLE_US)
-
-    def get_passive_env(self) -> SimulationEnvironment:
-        """Return a copy of the simulation environment with automatic dialing and anti-entropy disabled."""
-        return replace(self.env, anti_entropy=False, auto_dial=False)
 
     # Publishing
 
@@ -148,11 +160,6 @@ class SimulatedCluster:
         """Count the outstanding deliveries of the tracked catalog updates: one per update and node that lacks it."""
         candidates = self.get_live_nodes() if nodes is None else list(nodes)
         return sum(self.is_missing(node, trace) for trace in traces for node in candidates)
-
-    def is_fully_delivered(self, traces: Iterable[BroadcastTrace]) -> bool:
-        """Return whether every running honest node has all the tracked catalog updates, or newer ones."""
-        candidates = self.get_live_nodes()
-        return not any(self.is_missing(node, trace) for trace in traces for node in candidates)
 
     def count_frontiers(self, nodes: Iterable[SimulatedNode] | None = None) -> int:
         """Count the distinct sets of stored gossip items among the nodes; 1 means that they have converged."""

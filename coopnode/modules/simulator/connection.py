@@ -25,7 +25,6 @@ class SimulatedCatchUp:
 
     catch_up: CatchUpExchange
     saved_cursor: SyncCheckpoint | None
-    on_done: Callable[[], None]
     pending_requests: deque[PeerRequest] = field(default_factory=deque)
 
 

@@ -8,6 +8,7 @@ members (MAX_FOUNDERS) does not apply.
 from __future__ import annotations
 
 import hashlib
+from typing import Any
 
 from msgspec import Struct
 
@@ -19,8 +20,9 @@ from coopnode.protocol.crypto import identity, keys, signing
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
 from coopnode.protocol.crypto.signing import NO_COOP, SignedObject
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import state
+from coopnode.protocol.governance import state, statements
 from coopnode.protocol.governance.blocks import CoopGenesis
+from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.p2p import messages, session
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.messages import WireMessage
@@ -173,6 +175,13 @@ class SimulatedCoop:
         return signing.sign_object(
             catalog_head.HEAD_DOMAIN, self.coop_id, body, member.seed if seed is None else seed
         ).to_bytes()
+
+    def sign_statement(self, member: SimulatedMember, kind: str, rev: int, fields: dict[str, Any]) -> SignedStatement:
+        """Sign a statement, such as a ballot, as *member*."""
+        member_id, seed = member.member_id, member.seed
+        return statements.sign_statement(
+            kind, member_id=member_id, epoch=1, revision=rev, coop_id=self.coop_id, seed=seed, fields=fields
+        )
 
     def create_outsider_identity(self, label: bytes) -> MemberIdentity:
         """Return the identity of a non-member."""

@@ -95,11 +95,10 @@ class SimulatedWriter:
     def _begin_commit(self) -> None:
         self._committing = True
         batches, self._incoming = self._incoming, []
-        self._node.scheduler.call_later(self._node.env.commit_us, self._commit, (self._node.incarnation, batches))
+        self._node.scheduler.call_later(self._node.env.commit_us, self._commit, self._node.incarnation, batches)
 
-    def _commit(self, work: tuple[int, list[IngestBatch]]) -> None:
+    def _commit(self, incarnation: int, batches: list[IngestBatch]) -> None:
         """Commit the queued gossip to storage, then relay the gossip that was accepted."""
-        incarnation, batches = work
         if not self._node.is_up or incarnation != self._node.incarnation:
             return
         tx = self._node.tx.as_transaction()

@@ -139,7 +139,7 @@ class SimulatedHost(NetworkHost):
         """Make the timer fire no later than *time_us*."""
         if time_us < self._timer_us:
             self._timer_us = max(time_us, self.scheduler.now_us)
-            self.scheduler.call_at(time_us, self._on_timer, (self.incarnation, self._timer_us))
+            self.scheduler.call_at(time_us, self._on_timer, self.incarnation, self._timer_us)
 
     def ban_peer(self, connection: SimulatedConnection) -> None:
         """Close the connection and ban its peer temporarily."""
@@ -157,5 +157,5 @@ class SimulatedHost(NetworkHost):
         """Send all queued messages and set the timer."""
 
     @abstractmethod
-    def _on_timer(self, set_for: tuple[int, int]) -> None:
+    def _on_timer(self, incarnation: int, time_us: int) -> None:
         """Do what is due, unless the timer that was set for this incarnation and time has been replaced."""

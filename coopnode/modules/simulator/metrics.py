@@ -60,12 +60,6 @@ class TrafficMeter:
         self._exchanges = cluster.recorder.exchanges
         self._rounds = cluster.recorder.rounds
 
-    @staticmethod
-    def difference(before: dict[int, int], after: dict[int, int]) -> dict[str, int]:
-        """Return the bytes sent per message kind between two readings of the traffic counters."""
-        deltas = {KIND_NAMES[number]: size - before.get(number, 0) for number, size in sorted(after.items())}
-        return {name: size for name, size in deltas.items() if size}
-
     def read(self) -> SimulationMetrics:
         """Return the traffic since the meter was created."""
         recorder = self._cluster.recorder

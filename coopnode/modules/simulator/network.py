@@ -221,10 +221,9 @@ class SimulatedNetwork:
         self._endpoints[dialer.number].append(local)
         self._endpoints[number].append(remote)
         remote.host.on_connected(remote)
-        self.scheduler.call_later(delay_us, self._complete_dial, (local, attempt))
+        self.scheduler.call_later(delay_us, self._complete_dial, local, attempt)
 
-    def _complete_dial(self, dialed: tuple[ConnectionEndpoint, _DialAttempt]) -> None:
-        local, attempt = dialed
+    def _complete_dial(self, local: ConnectionEndpoint, attempt: _DialAttempt) -> None:
         if local.closed:
             self._fail_dial(attempt)
         elif local.is_live:
@@ -307,7 +306,7 @@ class SimulatedNetwork:
                 return
         # Preserve the order of messages.
         endpoint.arrives_us = max(arrives_us, endpoint.arrives_us)
-        self.scheduler.call_at(endpoint.arrives_us, self._deliver, (endpoint, batch))
+        self.scheduler.call_at(endpoint.arrives_us, self._deliver, endpoint, batch)
 
     def _draw_retransmit_delay_us(self, endpoint: ConnectionEndpoint, packets: int) -> int:
         """Return the delay caused by packet loss, or a large negative value if the connection breaks."""
@@ -324,8 +323,7 @@ class SimulatedNetwork:
             worst_us = max(worst_us, delay_us)
         return worst_us
 
-    def _deliver(self, sent: tuple[ConnectionEndpoint, list[bytes] | None]) -> None:
-        endpoint, batch = sent
+    def _deliver(self, endpoint: ConnectionEndpoint, batch: list[bytes] | None) -> None:
         remote = endpoint.remote
         host = remote.host
         if endpoint.blocked_batches is None and self._is_blocked(endpoint.host.number, host.number):
@@ -355,16 +353,15 @@ class SimulatedNetwork:
             duplicates = [data for data in batch if data[1] in DUPLICABLE_KINDS]
             if duplicates:
                 self.scheduler.call_later(
-                    int(self._random.random() * MAX_DUPLICATE_DELAY_US), self._deliver_duplicate, (remote, duplicates)
+                    int(self._random.random() * MAX_DUPLICATE_DELAY_US), self._deliver_duplicate, remote, duplicates
                 )
         host.receive(remote, batch)
         if endpoint.pipe.is_broken:
             self._reset(remote)
             self.scheduler.call_later(endpoint.delay_us, self._reset, endpoint)
 
-    def _deliver_duplicate(self, sent: tuple[ConnectionEndpoint, list[bytes]]) -> None:
+    def _deliver_duplicate(self, remote: ConnectionEndpoint, duplicates: list[bytes]) -> None:
         """Deliver a duplicate copy of earlier messages if the connection is still open."""
-        remote, duplicates = sent
         if remote.is_live:
             self.duplicate_count += len(duplicates)
             remote.host.receive(remote, duplicates)
@@ -426,7 +423,7 @@ class SimulatedNetwork:
     def _release(self, endpoint: ConnectionEndpoint) -> None:
         batches, endpoint.blocked_batches = endpoint.blocked_batches or [], None
         for batch in batches:
-            self._deliver((endpoint, batch))
+            self._deliver(endpoint, batch)
 
     def _is_blocked(self, sender: int, receiver: int) -> bool:
         """Return whether messages from *sender* to *receiver* are blocked."""

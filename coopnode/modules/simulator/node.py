@@ -241,8 +241,7 @@ class SimulatedNode(SimulatedHost):
             if connection.deadline_us < self._timer_us:
                 self.arm_timer(connection.deadline_us)
 
-    def _on_timer(self, set_for: tuple[int, int]) -> None:
-        incarnation, time_us = set_for
+    def _on_timer(self, incarnation: int, time_us: int) -> None:
         if not self.is_up or incarnation != self.incarnation or time_us != self._timer_us:
             return
         now_us = self.scheduler.now_us

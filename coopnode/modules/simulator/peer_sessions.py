@@ -103,10 +103,9 @@ class SimulatedSync:
         other.probe = on_result
         other.probe_nonce = PROBE_NONCE_BASE + self._node.scheduler.now_us
         self._node.send(other, PingMessage(other.probe_nonce))
-        self._node.scheduler.call_later(PROBE_TIMEOUT_US, self._on_probe_timeout, (self._node.incarnation, on_result))
+        self._node.scheduler.call_later(PROBE_TIMEOUT_US, self._on_probe_timeout, self._node.incarnation, on_result)
 
-    def _on_probe_timeout(self, probe: tuple[int, Callable[[bool], None]]) -> None:
-        incarnation, on_result = probe
+    def _on_probe_timeout(self, incarnation: int, on_result: Callable[[bool], None]) -> None:
         if self._node.is_up and incarnation == self._node.incarnation:
             on_result(False)
             self._node.flush()
@@ -155,7 +154,7 @@ class SimulatedSync:
             return
         salt = self._node.env.random.randbytes(16)
         catch_up = start_catch_up(self._node.tx.as_transaction(), connection.peer, connection.store_nonce, salt)
-        exchange = SimulatedCatchUp(catch_up, catch_up.checkpoint, lambda: self._on_caught_up(connection))
+        exchange = SimulatedCatchUp(catch_up, catch_up.checkpoint)
         self._node.recorder.exchanges += 1
         self._continue_exchange(connection, exchange)
 
@@ -179,7 +178,10 @@ class SimulatedSync:
         if catch_up.checkpoint is not None and catch_up.checkpoint != exchange.saved_cursor:
             self._node.tx.peers.set_cursor(connection.peer, *catch_up.checkpoint)
         self._node.recorder.rounds += catch_up.rounds
-        exchange.on_done()
+        if connection.is_visit and connection.is_open:
+            idle_since_us = max(connection.last_request_us, self._node.scheduler.now_us)
+            connection.visit_end_us = idle_since_us + VISIT_IDLE_TIMEOUT_US
+            self._node.arm_timer(connection.visit_end_us)
 
     def on_response(self, connection: SimulatedConnection, request: PeerRequest, response: PeerResponse) -> None:
         exchange = connection.exchanges.pop(request.request, None)
@@ -192,10 +194,3 @@ class SimulatedSync:
             return
         on_done = partial(self._continue_exchange, connection, exchange)
         self._writer.receive_items(connection, received, pushed=False, on_done=on_done)
-
-    def _on_caught_up(self, connection: SimulatedConnection) -> None:
-        if connection.is_visit and connection.is_open:
-            connection.visit_end_us = (
-                max(connection.last_request_us, self._node.scheduler.now_us) + VISIT_IDLE_TIMEOUT_US
-            )
-            self._node.arm_timer(connection.visit_end_us)

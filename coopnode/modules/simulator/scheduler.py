@@ -9,7 +9,7 @@ from collections.abc import Callable
 from heapq import heappop, heappush
 from typing import Any
 
-EventCallback = Callable[[Any], None]
+EventCallback = Callable[..., None]
 MS = 1_000
 SECOND = 1_000_000
 LIVELOCK_EVENTS = 200_000
@@ -28,22 +28,22 @@ class EventScheduler:
         self.event_count = 0
         """Number of events processed."""
         self._sequence = 0
-        self._queue: list[tuple[int, int, EventCallback, Any]] = []
+        self._queue: list[tuple[int, int, EventCallback, tuple[Any, ...]]] = []
 
     @property
     def now_ms(self) -> int:
         """Virtual time in milliseconds."""
         return self.now_us // MS
 
-    def call_at(self, time_us: int, action: EventCallback, argument: Any = None) -> None:
-        """Schedule *action(argument)* at *time_us*, or now if that time has passed."""
+    def call_at(self, time_us: int, action: EventCallback, *args: Any) -> None:
+        """Schedule `action(*args)` at *time_us*, or now if that time has passed."""
         self._sequence += 1
-        heappush(self._queue, (max(time_us, self.now_us), self._sequence, action, argument))
+        heappush(self._queue, (max(time_us, self.now_us), self._sequence, action, args))
 
-    def call_later(self, delay_us: int, action: EventCallback, argument: Any = None) -> None:
-        """Schedule *action(argument)* after *delay_us*."""
+    def call_later(self, delay_us: int, action: EventCallback, *args: Any) -> None:
+        """Schedule `action(*args)` after *delay_us*."""
         self._sequence += 1
-        heappush(self._queue, (self.now_us + delay_us, self._sequence, action, argument))
+        heappush(self._queue, (self.now_us + delay_us, self._sequence, action, args))
 
     def run_until(self, time_us: int) -> None:
         """Process all events up to *time_us* and advance the clock to it. Raises LivelockError."""
@@ -51,9 +51,9 @@ class EventScheduler:
         processed = 0
         last_check_us = -1
         while queue and queue[0][0] <= time_us:
-            self.now_us, _, action, argument = heappop(queue)
+            self.now_us, _, action, args = heappop(queue)
             processed += 1
-            action(argument)
+            action(*args)
             if processed % LIVELOCK_EVENTS == 0:
                 if self.now_us == last_check_us:
                     raise LivelockError(f"Livelock at {self.now_us / SECOND:.3f} s: a node keeps rescheduling itself.")

@@ -245,10 +245,6 @@ class MemoryPeerTable:
 class MemoryBlockTable:
     """Stub of `BlockTable` for a co-op without blocks."""
 
-    def get_genesis(self) -> bytes | None:
-        """Return None; the simulator never requests the co-op's founding record (genesis)."""
-        return None
-
     def list_after(self, slot: int, limit: int) -> list[bytes]:
         """Return an empty list, since there are no blocks."""
         return []

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from coopnode.modules.simulator import metrics
-from coopnode.modules.simulator.cluster import SimulatedCluster
+from coopnode.modules.simulator.cluster import CONVERGENCE_TIMEOUT_S, SimulatedCluster
 from coopnode.modules.simulator.metrics import SimulationMetrics, TrafficMeter
 from coopnode.modules.simulator.node import SimulatedNode
 from coopnode.modules.simulator.parameters import SimulationParameters
@@ -13,8 +13,6 @@ from coopnode.modules.simulator.recorder import BroadcastTrace
 from coopnode.protocol.limits import MIN_CONNECTIONS, MIN_OUTBOUND_CONNECTIONS
 from coopnode.protocol.p2p.overlay import is_full_mesh
 
-CONVERGENCE_TIMEOUT_S = 180.0
-"""How long a run waits for outstanding deliveries."""
 MetricBounds = dict[str, float]
 
 
@@ -22,9 +20,7 @@ def finish_run(
     cluster: SimulatedCluster, traces: list[BroadcastTrace], meter: TrafficMeter, bounds: MetricBounds
 ) -> SimulationMetrics:
     """Run the simulation until all nodes have converged, and return the metrics."""
-    traffic_at_delivery: SimulationMetrics | None = None
-    if cluster.run_until(lambda: cluster.is_fully_delivered(traces), CONVERGENCE_TIMEOUT_S):
-        traffic_at_delivery = meter.read()
+    traffic_at_delivery = meter.read() if cluster.run_until_delivered(traces) else None
     cluster.run_until(lambda: cluster.count_frontiers() == 1, CONVERGENCE_TIMEOUT_S)
     return {
         "broadcast": metrics.collect_broadcast_metrics(cluster, traces),
@@ -45,9 +41,9 @@ def _run_broadcast(
     warmup_publishers = list(select_publishers(cluster, params.warmup_items))
     # Publish one item first: it prunes the all-eager overlay into the tree that later items share.
     cluster.publish_all(warmup_publishers[:1], 0)
-    cluster.run_until(lambda: cluster.is_fully_delivered(cluster.recorder.traces.values()), CONVERGENCE_TIMEOUT_S)
+    cluster.run_until_delivered()
     cluster.publish_all(warmup_publishers[1:], params.interval_ms)
-    cluster.run_until(lambda: cluster.is_fully_delivered(cluster.recorder.traces.values()), CONVERGENCE_TIMEOUT_S)
+    cluster.run_until_delivered()
     cluster.run_for(2)
     meter = TrafficMeter(cluster)
     traces = cluster.publish_all(select_publishers(cluster, params.items), interval_ms)

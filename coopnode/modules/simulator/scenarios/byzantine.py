@@ -16,7 +16,7 @@ from coopnode.modules.simulator.metrics import SimulationMetrics, TrafficMeter
 from coopnode.modules.simulator.node import ControlMessage, SimulatedNode
 from coopnode.modules.simulator.parameters import InvalidSimulationError, SimulationParameters
 from coopnode.modules.simulator.peer_sessions import SimulatedSync
-from coopnode.modules.simulator.scenarios.broadcast import CONVERGENCE_TIMEOUT_S, finish_run
+from coopnode.modules.simulator.scenarios.broadcast import finish_run
 from coopnode.modules.simulator.scheduler import SECOND
 from coopnode.modules.simulator.storage import MemoryTransaction
 from coopnode.p2p.request_handlers import handle_request
@@ -258,7 +258,7 @@ def run_byzantine(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
     cluster.publish_randomly(params.warmup_items, params.interval_ms)
     meter = TrafficMeter(cluster)
     traces = cluster.publish_randomly(params.items, params.interval_ms)
-    all_delivered = cluster.run_until(lambda: cluster.is_fully_delivered(traces), CONVERGENCE_TIMEOUT_S)
+    all_delivered = cluster.run_until_delivered(traces)
     traffic = meter.read()
     # Stop the attackers, so that the honest nodes' states can be compared.
     for number in kinds:

@@ -20,7 +20,6 @@ from coopnode.modules.simulator.cluster import SimulatedCluster
 from coopnode.modules.simulator.metrics import SimulationMetrics, TrafficMeter
 from coopnode.modules.simulator.node import SimulatedNode
 from coopnode.modules.simulator.parameters import SimulationParameters
-from coopnode.modules.simulator.scenarios.broadcast import CONVERGENCE_TIMEOUT_S
 from coopnode.modules.simulator.scenarios.byzantine import BYZANTINE_KINDS
 from coopnode.modules.simulator.scheduler import SECOND
 from coopnode.protocol.catalog.head import StreamVersion
@@ -162,9 +161,7 @@ def run_chaos(params: SimulationParameters) -> tuple[SimulatedCluster, Simulatio
     calm = replace(params, skew_ms=NORMAL_SKEW_MS, loss=min(params.loss, 0.001))
     cluster = SimulatedCluster(calm, lambda number: kinds.get(number, SimulatedNode))
     cluster.recorder.future_heads_are_forged = False
-    cluster.start()
-    cluster.publish_randomly(params.warmup_items, params.interval_ms)
-    cluster.run_until(lambda: cluster.is_fully_delivered(cluster.recorder.traces.values()), CONVERGENCE_TIMEOUT_S)
+    cluster.warm_up()
     meter = TrafficMeter(cluster)
     injector = ChaosInjector(cluster, profile, params.skew_ms)
     injector.start()

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from coopnode.modules.simulator import metrics as simulator_metrics
 from coopnode.modules.simulator.cluster import SimulatedCluster
 from coopnode.modules.simulator.metrics import SimulationMetrics, TrafficMeter
 from coopnode.modules.simulator.node import SimulatedNode
 from coopnode.modules.simulator.parameters import SimulationParameters
 from coopnode.modules.simulator.recorder import BroadcastTrace
-from coopnode.modules.simulator.scenarios.broadcast import CONVERGENCE_TIMEOUT_S, finish_run
+from coopnode.modules.simulator.scenarios.broadcast import finish_run
 from coopnode.modules.simulator.scheduler import MS, SECOND
 from coopnode.protocol.limits import MIN_OUTBOUND_CONNECTIONS
 
@@ -20,18 +22,10 @@ MAX_RECONNECT_S = 25.0
 """Time after a mass crash by which surviving nodes must have reconnected, well before dead connections time out."""
 
 
-def start_warm_cluster(params: SimulationParameters) -> SimulatedCluster:
-    """Return a connected cluster with an established broadcast tree."""
-    cluster = SimulatedCluster(params)
-    cluster.start()
-    cluster.publish_randomly(params.warmup_items, params.interval_ms)
-    cluster.run_until(lambda: cluster.is_fully_delivered(cluster.recorder.traces.values()), CONVERGENCE_TIMEOUT_S)
-    return cluster
-
-
 def run_crash(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
     """Crash a fraction of the nodes at once, half by kill and half by power loss, while the rest publish."""
-    cluster = start_warm_cluster(params)
+    cluster = SimulatedCluster(params)
+    cluster.warm_up()
     victims = cluster.random.sample(cluster.nodes, int(params.nodes * params.share))
     crashed = {node.number for node in victims}
     survivors = [node for node in cluster.nodes if node.number not in crashed]
@@ -41,7 +35,7 @@ def run_crash(params: SimulationParameters) -> tuple[SimulatedCluster, Simulatio
     # One item is in flight during the crash, and publishing continues afterwards.
     cluster.publish_later(0.1 - 2 * params.commit_ms / 1_000, authors[0])
     for number, node in enumerate(victims):
-        cluster.scheduler.call_at(crash_us, _crash_node, (node, number % 2 == 0))
+        cluster.scheduler.call_at(crash_us, partial(node.crash, resets=number % 2 == 0))
     traces = cluster.publish_all([cluster.random.choice(authors) for _ in range(params.items)], params.interval_ms)
     metrics = finish_run(cluster, traces, meter, {"fault timed_out": 1.0, "last_hop": 60})
     early = [trace for trace in traces if trace.published_us <= crash_us + SECOND]
@@ -73,14 +67,10 @@ def _count_live_connections(cluster: SimulatedCluster, node: SimulatedNode) -> i
     return len(live_ids & node.get_connections().keys())
 
 
-def _crash_node(args: tuple[SimulatedNode, bool]) -> None:
-    node, resets = args
-    node.crash(resets=resets)
-
-
 def run_partition(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
     """Split the network in half for a while, with both halves publishing."""
-    cluster = start_warm_cluster(params)
+    cluster = SimulatedCluster(params)
+    cluster.warm_up()
     halves = [0] * params.nodes
     for number in cluster.random.sample(range(params.nodes), params.nodes // 2):
         halves[number] = 1
@@ -124,18 +114,20 @@ def run_partition(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
 
 def run_churn(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
     """Let nodes leave and rejoin, with a mean uptime of `minutes` and a mean downtime of 30 s."""
-    cluster = start_warm_cluster(params)
+    cluster = SimulatedCluster(params)
+    cluster.warm_up()
     churning_nodes = cluster.random.sample(cluster.nodes, int(params.nodes * params.share))
     churning_numbers = {node.number for node in churning_nodes}
     authors = [node for node in cluster.authors if node.number not in churning_numbers] or [
         node for node in cluster.nodes if node.number not in churning_numbers
     ]
     ends_us = cluster.scheduler.now_us + int(params.items * params.interval_ms * MS)
-    departures = [0]
+    departures = 0
 
     def leave(node: SimulatedNode) -> None:
+        nonlocal departures
         if cluster.scheduler.now_us < ends_us and node.is_up:
-            departures[0] += 1
+            departures += 1
             node.crash(resets=cluster.random.random() < 0.5)
             cluster.scheduler.call_later(int(cluster.random.expovariate(1 / 30) * SECOND), rejoin, node)
 
@@ -150,7 +142,7 @@ def run_churn(params: SimulationParameters) -> tuple[SimulatedCluster, Simulatio
     cluster.run_until(lambda: all(node.is_up for node in cluster.nodes), 600)
     cluster.run_for(20)  # let the last node to rejoin establish its connections
     metrics = finish_run(cluster, traces, meter, {**ALLOWED_FAULTS, "anti_entropy_share": 1.0})
-    metrics["scenario_metrics"] = {"churning_nodes": len(churning_nodes), "departures": departures[0]}
+    metrics["scenario_metrics"] = {"churning_nodes": len(churning_nodes), "departures": departures}
     return cluster, metrics
 
 
@@ -160,9 +152,7 @@ def run_nat(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationM
     unreachable = set(cluster.random.sample(range(params.nodes), int(params.nodes * params.share)))
     for number in unreachable:
         cluster.network.reachable[number] = False
-    cluster.start()
-    cluster.publish_randomly(params.warmup_items, params.interval_ms)
-    cluster.run_until(lambda: cluster.is_fully_delivered(cluster.recorder.traces.values()), CONVERGENCE_TIMEOUT_S)
+    cluster.warm_up()
     nat_authors = [node for node in cluster.authors if node.number in unreachable]
     public_authors = [node for node in cluster.authors if node.number not in unreachable]
     meter = TrafficMeter(cluster)

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from coopnode.modules.simulator.circuit_relays import CircuitNode
-from coopnode.modules.simulator.cluster import SimulatedCluster
+from coopnode.modules.simulator.cluster import CONVERGENCE_TIMEOUT_S, SimulatedCluster
 from coopnode.modules.simulator.metrics import SimulationMetrics, TrafficMeter
 from coopnode.modules.simulator.parameters import InvalidSimulationError, SimulationParameters
-from coopnode.modules.simulator.scenarios.broadcast import CONVERGENCE_TIMEOUT_S, finish_run
+from coopnode.modules.simulator.scenarios.broadcast import finish_run
 from coopnode.modules.simulator.scenarios.faults import ALLOWED_FAULTS
 from coopnode.modules.simulator.scheduler import SECOND
 from coopnode.p2p.circuits.client import WANTED_RELAYS

@@ -30,7 +30,6 @@ from coopnode.modules.simulator.recorder import SimulationRecorder
 from coopnode.modules.simulator.scheduler import MS, SECOND, EventScheduler
 from coopnode.modules.simulator.storage import SharedItems
 from coopnode.protocol.durations import DAY_MS, WEEK_MS
-from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import DEFAULT_RULES, ORDINARY
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import PollOutcome
@@ -74,22 +73,13 @@ class SoakWorkload:
     def sign(self, node: SimulatedNode, kind: str, fields: dict[str, Any]) -> SignedStatement:
         """Sign a member's statement, such as a ballot, with a revision higher than all earlier ones."""
         self._revision += 1
-        member, coop = node.member, self.cluster.coop
-        return statements.sign_statement(
-            kind,
-            member_id=member.member_id,
-            epoch=1,
-            revision=self._revision,
-            coop_id=coop.coop_id,
-            seed=member.seed,
-            fields=fields,
-        )
+        return self.cluster.coop.sign_statement(node.member, kind, self._revision, fields)
 
-    def publish_statement(self, args: tuple[SimulatedNode, str, dict[str, Any]]) -> None:
+    def publish_statement(self, node: SimulatedNode, kind: str, fields: dict[str, Any]) -> None:
         """Make a node publish a signed statement, such as a ballot, if the node is up."""
-        if args[0].is_up:
+        if node.is_up:
             self.statement_count += 1
-            args[0].publish_statement(self.sign(*args).signed.to_bytes())
+            node.publish_statement(self.sign(node, kind, fields).signed.to_bytes())
 
     def open_poll(self, week: int) -> None:
         """Close the previous poll and open the next one on all nodes."""
@@ -151,10 +141,10 @@ class SoakWorkload:
                 cluster.scheduler.call_later(draw_delay_us(), cluster.publish, node)
             if rng.random() < 0.2:
                 contact = {"name": f"Member {node.number}", "endpoints": [], "relays": []}
-                cluster.scheduler.call_later(draw_delay_us(), self.publish_statement, (node, CONTACT, contact))
+                cluster.scheduler.call_later(draw_delay_us(), self.publish_statement, node, CONTACT, contact)
             for _ in range(rng.choice((0, 1, 1, 1, 2))):  # some members change their vote
                 ballot = {"proposal": self._poll.poll_id, "choice": rng.choice(("yes", "no", "abstain"))}
-                cluster.scheduler.call_later(draw_delay_us(), self.publish_statement, (node, BALLOT, ballot))
+                cluster.scheduler.call_later(draw_delay_us(), self.publish_statement, node, BALLOT, ballot)
             if node.number % LONG_LIVED_NODE_STRIDE and (week % UPGRADE_INTERVAL_WEEKS == 0 or rng.random() < 0.05):
                 cluster.scheduler.call_later(draw_delay_us(), self.restart, node)
         cluster.run_for(seconds)
@@ -164,9 +154,7 @@ class SoakWorkload:
         if node.is_up:
             self.restarts += 1
             node.crash(resets=True)
-            self.cluster.scheduler.call_later(
-                int((1 + 9 * self.cluster.random.random()) * SECOND), lambda stopped: stopped.start(), node
-            )
+            self.cluster.scheduler.call_later(int((1 + 9 * self.cluster.random.random()) * SECOND), node.start)
 
     def skip_time(self, duration_ms: int) -> None:
         """Advance all wall clocks without running timers."""

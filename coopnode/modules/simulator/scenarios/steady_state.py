@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from coopnode.modules.simulator import metrics
-from coopnode.modules.simulator.cluster import SimulatedCluster
+from coopnode.modules.simulator.cluster import CONVERGENCE_TIMEOUT_S, SimulatedCluster
 from coopnode.modules.simulator.metrics import SimulationMetrics, TrafficMeter
 from coopnode.modules.simulator.node import SimulatedNode
 from coopnode.modules.simulator.parameters import InvalidSimulationError, SimulationParameters
-from coopnode.modules.simulator.scenarios.broadcast import CONVERGENCE_TIMEOUT_S, finish_run, get_fault_free_bounds
-from coopnode.modules.simulator.scenarios.faults import start_warm_cluster
+from coopnode.modules.simulator.scenarios.broadcast import finish_run, get_fault_free_bounds
 from coopnode.modules.simulator.scheduler import SECOND
 from coopnode.protocol.durations import DAY_S
 from coopnode.protocol.limits import ANTI_ENTROPY_INTERVAL_MS
@@ -51,7 +52,7 @@ def run_reconnect(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
     for member in streams:
         data = cluster.coop.sign_head(member, 1_000_000 + member.number, b"stored %d" % member.number)
         for node in (first, second):
-            _preload_head(cluster, node, data)
+            _preload_head(node, data)
     seqs = {node: node.tx.gossip_items.get_last_seq() for node in (first, second)}
     changes = min(100, params.stored_heads)
     results: SimulationMetrics = {}
@@ -70,7 +71,7 @@ def run_reconnect(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
             node.tx.peers.set_cursor(peer.member.member_id, nonce, seqs[peer])
         for member in streams[:changed_count]:
             rev = 2_000_000_000 + cluster.scheduler.now_us + member.number
-            _preload_head(cluster, second, cluster.coop.sign_head(member, rev, b"changed %d" % rev))
+            _preload_head(second, cluster.coop.sign_head(member, rev, b"changed %d" % rev))
         if name == "heads_lost":
             for item in first.tx.gossip_items.list_by_kind(ItemKind.HEAD)[: params.stored_heads * 9 // 10]:
                 first.tx.gossip_items.delete(item.item_id)
@@ -93,28 +94,24 @@ def run_reconnect(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
     return cluster, metrics
 
 
-def _preload_head(cluster: SimulatedCluster, node: SimulatedNode, data: bytes) -> None:
+def _preload_head(node: SimulatedNode, data: bytes) -> None:
     """Store a signed catalog head on a node as if it had been received earlier."""
     node.ingest.ingest(node.tx.as_transaction(), ItemKind.HEAD, data)
 
 
 def _measure_reconnect(cluster: SimulatedCluster, first: SimulatedNode, second: SimulatedNode) -> SimulationMetrics:
     """Start two nodes, let them sync with each other, and measure the traffic after the handshake."""
-    before = dict(cluster.recorder.bytes_by_number)
-    rounds = cluster.recorder.rounds
+    meter, rounds = TrafficMeter(cluster), cluster.recorder.rounds
     redundant = cluster.recorder.redundant_sync_items
-    passive_env = cluster.get_passive_env()
-    for node in (first, second):
-        node.env = passive_env
-    second.start()
-    second.dialer.pause()
-    first.start()
-    first.dialer.pause()
+    for node in (second, first):
+        node.env = replace(cluster.env, anti_entropy=False, auto_dial=False)
+        node.start()
+        node.dialer.pause()
     cluster.network.dial(first, second.number, lambda _number: None)
     start_us = cluster.scheduler.now_us
     cluster.run_until(lambda: first.tx.gossip_items.get_frontier() == second.tx.gossip_items.get_frontier(), 60)
     cluster.run_for(2)
-    after = TrafficMeter.difference(before, dict(cluster.recorder.bytes_by_number))
+    after = {name: counts["bytes"] for name, counts in meter.read()["kinds"].items()}
     session_bytes = sum(after.get(name, 0) for name in ("HelloMessage", "AuthMessage", "PingMessage", "PongMessage"))
     for node in (first, second):
         node.crash(resets=True)
@@ -145,7 +142,8 @@ def collect_pair_metrics(cluster: SimulatedCluster, nodes: tuple[SimulatedNode, 
 
 def run_cost(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
     """Measure steady-state bandwidth while members publish at random at the given rate."""
-    cluster = start_warm_cluster(params)
+    cluster = SimulatedCluster(params)
+    cluster.warm_up()
     members = params.members or params.nodes
     per_second = members * params.heads_per_day / DAY_S
     # Exclude startup traffic: building the broadcast tree and the first anti-entropy rounds.

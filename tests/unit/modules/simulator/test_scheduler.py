@@ -27,7 +27,7 @@ def test_events_run_by_time_then_insertion_order() -> None:
 def test_event_scheduled_in_the_past_runs_now() -> None:
     scheduler = EventScheduler()
     times: list[int] = []
-    scheduler.call_at(50, lambda _: scheduler.call_at(10, lambda _: times.append(scheduler.now_us)))
+    scheduler.call_at(50, lambda: scheduler.call_at(10, lambda: times.append(scheduler.now_us)))
     scheduler.run_until(100)
     assert times == [50]
 
