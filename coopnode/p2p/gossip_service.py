@@ -91,10 +91,11 @@ class GossipService:
         """
         role = session.SessionRole.LISTENER if url is None else session.SessionRole.DIALER
         membership = self._context.require_membership()
-        keys, get_recorded_id = (
-            self._context.keys,
-            lambda member_id: get_recorded_identity_id(self._context.require_roster(), member_id),
-        )
+        keys = self._context.keys
+
+        def get_recorded_id(member_id: bytes) -> bytes | None:
+            return get_recorded_identity_id(self._context.require_roster(), member_id)
+
         local_peer = session.LocalPeer(
             membership.coop_id, keys.identity, keys.signing_seed, self._context.publisher.instance, get_recorded_id
         )
@@ -240,9 +241,8 @@ class GossipService:
         match message:
             case messages.StatusMessage():
                 self._spawn(self._on_status(connection, message), "status")
-            case messages.PushMessage() if self._is_member(
-                connection
-            ):  # catch-up covers what a new member pushes too early
+            # Catch-up covers what a new member pushes too early.
+            case messages.PushMessage() if self._is_member(connection):
                 await self._ingest_received(
                     connection, ReceivedItems(message.identities, message.statements, message.heads), pushed=True
                 )
@@ -376,9 +376,8 @@ class GossipService:
         await connection.drain()
         if not connection.is_open:
             return
-        if isinstance(
-            request, messages.BlocksRequest
-        ):  # served before admission: the peer may need blocks to recognize us
+        # Served before admission: the peer may need blocks to recognize us.
+        if isinstance(request, messages.BlocksRequest):
             entry = self._context.require_roster().members.get(connection.peer or b"")
             connection.send(await self._host.read(handle_blocks_request, request, entry))
             return

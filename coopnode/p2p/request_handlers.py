@@ -103,9 +103,8 @@ def _handle_walk_trie(tx: Transaction, request: messages.TrieRequest) -> message
     if not request.collection:
         return messages.TrieResponse(request.request, None, trie.encode_state_body(stream_state.all_summaries), [])
     if request.collection in stream_state.remote_summaries:
-        return messages.TrieResponse(
-            request.request, None, b"", []
-        )  # not replicated here; the peer must ask another node
+        # Not replicated here; the peer must ask another node.
+        return messages.TrieResponse(request.request, None, b"", [])
     return messages.TrieResponse(request.request, None, b"", _load_trie_nodes(tx, stream_state, request))
 
 

@@ -193,9 +193,8 @@ def check_fields(
         if check is not None:
             check(item, name)
         elif not allow_extra:
-            raise ProtocolError(
-                RejectionReason.WRONG_SHAPE, f"unknown field {name[:40]!a}"
-            )  # The name is untrusted input.
+            # The name is untrusted input.
+            raise ProtocolError(RejectionReason.WRONG_SHAPE, f"unknown field {name[:40]!a}")
 
 
 def check_row(value: Any, checks: tuple[tuple[str, FieldValidator], ...]) -> list[Any]:

@@ -39,10 +39,8 @@ MERKLE_PATH_FIELDS: tuple[tuple[str, validation.FieldValidator], ...] = (
 """Path from a leaf to the root, as returned by `build_merkle_path`."""
 _COLLECTION = validation.tuple_of(
     ("collection", validation.text(1, MAX_COLLECTION_BYTES)),
-    (
-        "count",
-        validation.integer(1, MAX_INT),
-    ),  # Empty collections are not allowed, or a proof could be padded with them.
+    # Empty collections are not allowed, or a proof could be padded with them.
+    ("count", validation.integer(1, MAX_INT)),
     ("size", _COUNT),
     ("root", validation.binary(32)),
 )

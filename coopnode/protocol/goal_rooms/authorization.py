@@ -54,9 +54,8 @@ class EntryAuthorizer:
             uses = room.key_uses.setdefault(member_id, {})
             uses[key_number] = uses.get(key_number, 0) | bit
             if any(_is_valid_change(ChangeKind.NEW_KEY, change) for change in _get_changes(payloads[entry.entry_id])):
-                is_repeat = bool(
-                    room.key_rotations.get(member_id, {}).get(key_number)
-                )  # A repeated announcement may have seen more.
+                # A repeated announcement may have seen more.
+                is_repeat = bool(room.key_rotations.get(member_id, {}).get(key_number))
                 is_sequential = is_sequential and not is_repeat and self._causal_order.has_seen_all(entry.entry_id)
                 masks = rotations.setdefault(member_id, {})
                 masks[key_number] = masks.get(key_number, 0) | bit

@@ -94,9 +94,8 @@ def decode_testimonial(data: bytes) -> SignedTestimonial:
     value = decode(signed.body, MAX_TESTIMONIAL_BYTES)
     validation.check_version(value, "a testimonial")
     validation.check_fields(value, _FIELDS)
-    if (
-        get_party_member_id(value["buyer"]) == value["subject"]
-    ):  # Includes the member's guests, since it signs for them.
+    # Includes the member's guests, since it signs for them.
+    if get_party_member_id(value["buyer"]) == value["subject"]:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "members cannot write testimonials about themselves")
     return SignedTestimonial(
         signed,

@@ -326,9 +326,8 @@ class PlumtreeBroadcast(Generic[ConnectionT]):
 
     def _on_announcement(self, connection: ConnectionT, link_state: PlumtreeLink, short_id: bytes, now_ms: int) -> None:
         if short_id in self._seen:
-            link_state.items_relayed += link_state.discard_queued(
-                short_id, self._recent.get(short_id)
-            )  # Credit the peer only if we were about to send it the item.
+            # Credit the peer only if we were about to send it the item.
+            link_state.items_relayed += link_state.discard_queued(short_id, self._recent.get(short_id))
             if short_id in self._deferred:
                 self._deferred[short_id].holders.add(connection)
             return

@@ -415,13 +415,11 @@ class PeerSession:
         if request_type is None or not isinstance(response, messages.RESPONSE_TYPES[request_type]):
             raise ProtocolError(RejectionReason.UNSOLICITED, "received an unsolicited response")
         if request is None:
-            del self._timed_out[
-                response.request
-            ]  # A late but legitimate response; the request was already retried elsewhere.
+            # A late but legitimate response; the request was already retried elsewhere.
+            del self._timed_out[response.request]
             return []
-        del self._in_flight[
-            response.request
-        ]  # Delete only after validation, so that closing on error still reports the request as failed.
+        # Delete only after validation, so that closing on error still reports the request as failed.
+        del self._in_flight[response.request]
         self._send_queued_requests(now_ms)
         return [ResponseReceived(request, response)]
 

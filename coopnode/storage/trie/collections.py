@@ -324,10 +324,8 @@ class CollectionStore:
             old_prefixes = outline.list_chunks_under(prefix)
             for old_prefix in old_prefixes:
                 if not is_urgent:
-                    old_rows, new_records = (
-                        self.get_records_by_prefix(collection_id, old_prefix),
-                        self._load_body(chunk_id),
-                    )
+                    old_rows = self.get_records_by_prefix(collection_id, old_prefix)
+                    new_records = self._load_body(chunk_id)
                     changed.removed.extend(key for key, _ in old_rows if key not in new_records)
                 self._remove_chunk(collection_id, outline, old_prefix, keep_records=is_urgent)
                 dirty.add(prefix)

@@ -89,10 +89,8 @@ def _load_staging(tx: Transaction, state: StreamState) -> _Staging | None:
 
 
 def _plan_staging(tx: Transaction, state: StreamState) -> _Staging:
-    staging, counts = (
-        _Staging(state.root, tx.pending_edits.get_bulk_version(), {}, []),
-        tx.pending_edits.count_bulk_edits(),
-    )
+    staging = _Staging(state.root, tx.pending_edits.get_bulk_version(), {}, [])
+    counts = tx.pending_edits.count_bulk_edits()
     for collection in counts if sum(counts.values()) >= MIN_STAGED_EDITS else ():
         record_count = state.collections[collection].summary.count if collection in state.collections else 0
         prefixes = split_key_space(max(counts[collection], record_count), STEP_RECORDS)

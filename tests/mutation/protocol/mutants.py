@@ -96,8 +96,8 @@ MUTANTS: tuple[Mutant, ...] = (
         (
             "request items already seen",
             "gossip 5",
-            "if short_id in self._seen:\n            link_state.items_relayed",
-            "if False:\n            link_state.items_relayed",
+            "if short_id in self._seen:\n            # Credit the peer",
+            "if False:\n            # Credit the peer",
             REQUIRED,
             "random",
         ),

@@ -214,9 +214,8 @@ class PostgresConnection:
         except PostgresError as error:
             if error.code != "55P03" or self._writer_number is None:
                 raise
-            raise WrappedStorageError(
-                StorageUnavailableError(_LOCK_HELD_MESSAGE)
-            ) from None  # Probably held by our own lost connection.
+            # Probably held by our own lost connection.
+            raise WrappedStorageError(StorageUnavailableError(_LOCK_HELD_MESSAGE)) from None
         driver.execute_script("SET lock_timeout = 0")
         if driver.execute("SELECT to_regproc('next_seq')::text").rows == [(None,)]:
             self._writer_number = 0  # The schema has not been created yet.

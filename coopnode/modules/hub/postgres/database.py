@@ -40,9 +40,8 @@ class PostgresDatabase(Database):
         super().__init__(path)
 
     def _connect(self, cache_kb: int) -> sqlite3.Connection:
-        return cast(
-            sqlite3.Connection, PostgresConnection(self._url)
-        )  # Implements the subset of the sqlite3 API that this package uses.
+        # Implements the subset of the sqlite3 API that this package uses.
+        return cast(sqlite3.Connection, PostgresConnection(self._url))
 
     def _migrate(self, connection: sqlite3.Connection) -> None:
         apply_migrations(cast(PostgresConnection, connection))

@@ -51,9 +51,8 @@ def translate_batch_sql(sql: str) -> str | None:
     into, name, column_list, rest = match.groups()
     table = get_table_layouts()[name]
     columns = table.columns if column_list is None else tuple(column.strip() for column in column_list.split(","))
-    arrays = ", ".join(
-        f"?::{table.types.get(column, 'BIGINT')}[]" for column in columns
-    )  # rowid is not among the declared columns.
+    # rowid is not among the declared columns.
+    arrays = ", ".join(f"?::{table.types.get(column, 'BIGINT')}[]" for column in columns)
     return translate_sql(f"{into} SELECT * FROM unnest({arrays}){rest}")
 
 

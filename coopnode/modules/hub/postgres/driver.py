@@ -128,10 +128,8 @@ class PostgresDriver:
 
     def wait_for_notification(self, seconds: float) -> bool:
         """Wait for a NOTIFY and return whether one arrived. Raises PostgresError."""
-        notifications, poller = (
-            self._connection.notifications,
-            select.poll(),
-        )  # select() supports only descriptors below 1,024.
+        notifications = self._connection.notifications
+        poller = select.poll()  # select() supports only descriptors below 1,024.
         poller.register(self._socket, select.POLLIN)
         if not notifications and poller.poll(seconds * 1_000):
             self.execute_script("SELECT")  # pg8000 processes notifications only while reading a response.

@@ -109,9 +109,8 @@ async def follow_node(node: NodeRuntime, pipe: asyncio.StreamReader) -> None:
             stream, stock, profile_changed = ipc.decode_change(message)
             await asyncio.to_thread(watcher.apply_change, stream, stock, profile_changed=profile_changed)
             continue
-        if (
-            context.membership is None or message["block"] != context.membership.roster.slot
-        ):  # the node may have just joined a co-op
+        # The node may have just joined a co-op.
+        if context.membership is None or message["block"] != context.membership.roster.slot:
             await node.read(context.reload)
         await asyncio.to_thread(watcher.advance_to, message["searchable_seq"], message["index_version"])
 

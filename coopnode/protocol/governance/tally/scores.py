@@ -48,9 +48,8 @@ def count_approval(question: PollQuestion, ballot_counts: BallotCounts) -> Metho
         sum(count for choice, count in ballot_counts.items() if option in choice)
         for option in range(question.option_count)
     )
-    order = sorted(
-        question.tie_break_order, key=lambda option: -approvals[option]
-    )  # The stable sort preserves the tie-break order.
+    # The stable sort preserves the tie-break order.
+    order = sorted(question.tie_break_order, key=lambda option: -approvals[option])
     chosen = tuple(option for option in order[: question.seats] if approvals[option])
     return bool(chosen), chosen, (("approvals", (), chosen, approvals),)
 
