@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from contextlib import closing
 from pathlib import Path
 
 import click
@@ -88,21 +89,15 @@ def migrate_database(data_dir: DataDirectory, target_url: str, *, replace: bool)
     if os.environ.get(f"{config.ENV_PREFIX}DATABASE_URL") is not None:
         raise NodeError("The database is set by the environment variable COOPNODE_DATABASE_URL. Unset it first.")
     staging_path = data_dir.database.with_name("node.db.migrating")
-    source = open_database(data_dir.database, current_url)
-    try:
+    with closing(open_database(data_dir.database, current_url)) as source:
         source.write(lambda _: None)  # in PostgreSQL this locks out other nodes
         check_not_rolled_back(source)
-        target = open_database(data_dir.database if target_url else staging_path, target_url)
-        try:
+        with closing(open_database(data_dir.database if target_url else staging_path, target_url)) as target:
             check_not_rolled_back(target)
             if replace:
                 clear_database(target)
             with output.show_progress("Copying rows", None) as advance:
                 rows = transfer_database(source, target, lambda _, count: advance(count))
-        finally:
-            target.close()
-    finally:
-        source.close()
     previous_path = data_dir.database.with_name("node.db.previous")
     if not target_url:
         if data_dir.database.exists():

@@ -87,10 +87,9 @@ class PostgresConnection:
     def execute(self, sql: str, values: Sequence[Any] = ()) -> Any:
         """Execute one SQLite statement. Raises WrappedStorageError."""
         handler = _EMULATED_STATEMENTS.get(sql)
-        if handler is not None:
-            with _translate_errors():
-                return handler(self)
         with _translate_errors():
+            if handler is not None:
+                return handler(self)
             if sql.startswith("SELECT /* many */"):
                 return self._iter_rows(translate_sql(sql), values)
             result = self._get_driver().execute(translate_sql(sql), values)

@@ -7,8 +7,8 @@ migrations. The storage tests run against both backends.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
 from functools import cache
+from itertools import count
 
 from coopnode.storage.table_layouts import ROWID, get_table_layouts, has_implicit_rowid
 
@@ -151,14 +151,6 @@ def _keep_last_per_key(select: str, columns: tuple[str, ...], key: tuple[str, ..
 
 def _number_placeholders(sql: str) -> str:
     """Replace `?` placeholders with $1, $2, ..."""
-    count = 0
-
-    def replace_placeholder(match: re.Match[str]) -> str:
-        nonlocal count
-        if match[0] != "?":
-            return match[0]  # A string literal.
-        count += 1
-        return f"${count}"
-
-    replacer: Callable[[re.Match[str]], str] = replace_placeholder
-    return re.sub(r"'[^']*'|\?", replacer, sql)
+    numbers = count(1)
+    # String literals are matched too, so that a question mark in one is left alone.
+    return re.sub(r"'[^']*'|\?", lambda match: f"${next(numbers)}" if match[0] == "?" else match[0], sql)

@@ -49,10 +49,7 @@ def transfer_database(source: Database, target: Database, on_progress: ProgressC
         if progress[1] and index < names.index(progress[1]):
             continue
         after = progress[2] if name == progress[1] else None
-        while True:
-            rows = source.read(_read_batch, name, layouts[name], after)
-            if not rows:
-                break
+        while rows := source.read(_read_batch, name, layouts[name], after):
             after = list(rows[-1][: len(layouts[name].order_key)])
             target.write(_write_batch, name, layouts[name], rows, [fingerprint, name, after])
             on_progress(name, len(rows))
@@ -167,17 +164,7 @@ def _verify_transfer(source: Database, target: Database) -> int:
                 f"{old - new:,} rows of table '{name}' were not copied. The source is unchanged; run the command again."
             )
         total += new
-    roots = [
-        database.read(
-            lambda tx: {
-                state.stream: (state.head, state.root) for state in tx.catalogs.list_streams(include_incomplete=True)
-            }
-        )
-        for database in (source, target)
-    ]
-    if roots[0] != roots[1] or source.read(lambda old: old.gossip_items.get_frontier()) != target.read(
-        lambda new: new.gossip_items.get_frontier()
-    ):
+    if source.read(_read_signed_state) != target.read(_read_signed_state):
         raise StorageError(
             "The copy does not match the source. The source is unchanged; run the command again with --replace."
         )
@@ -187,6 +174,12 @@ def _verify_transfer(source: Database, target: Database) -> int:
             "--repair` first."
         )
     return total
+
+
+def _read_signed_state(tx: Transaction) -> object:
+    """Return each catalog's signed version and root hash, and the hash of all gossip item IDs."""
+    streams = tx.catalogs.list_streams(include_incomplete=True)
+    return {state.stream: (state.head, state.root) for state in streams}, tx.gossip_items.get_frontier()
 
 
 def _finish_transfer(target: Transaction, last_seq: int) -> None:

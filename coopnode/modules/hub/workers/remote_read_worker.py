@@ -14,8 +14,7 @@ import signal
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
-from functools import partial
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
@@ -44,7 +43,6 @@ from coopnode.web.shop import catalog as catalog_pages
 from coopnode.web.shutdown import SHUTDOWN_TIMEOUT_S
 
 log = logging.getLogger(__name__)
-T = TypeVar("T")
 NONCE_META_KEY = "store_nonce"
 POLL_INTERVAL_S, DEBOUNCE_S, RETRY_DELAY_S = 1.0, 0.02, 1.0
 """Polling interval, time to let changes accumulate, and delay before retrying after an error."""
@@ -90,9 +88,12 @@ class RemoteWorker:
 
     async def follow_changes(self) -> None:
         """Watch the database for changes. Raises if it is taken over by another node or its schema version changes."""
+        loop = asyncio.get_running_loop()
         while True:
             try:
-                notified = await _run_in(self._listen_executor, self.database.wait_for_change, POLL_INTERVAL_S)
+                notified = await loop.run_in_executor(
+                    self._listen_executor, self.database.wait_for_change, POLL_INTERVAL_S
+                )
                 changes, has_new_block = await self.node.read(self._poll_changes)
                 for change in changes:  # do this before anything else can fail, as these changes are not returned again
                     self.node.indexer.submit_change(*change)
@@ -144,9 +145,8 @@ def create_app(worker: RemoteWorker) -> web.Application:
 
     async def readyz(_: web.Request) -> web.Response:
         """Readiness probe: report whether this worker can serve requests itself."""
-        return (
-            _text_response(" ".join(worker.unready_reasons), 503) if worker.unready_reasons else _text_response("ready")
-        )
+        reasons = worker.unready_reasons
+        return _text_response(" ".join(reasons), 503) if reasons else _text_response("ready")
 
     middlewares: list[Middleware] = [
         fair_queue.create_fair_queue_middleware(),
@@ -233,10 +233,6 @@ def _discard_foreign_index(data_dir: DataDirectory, nonce: bytes) -> None:
     if not marker_file.exists() or marker_file.read_text("utf-8") != nonce.hex():
         shutil.rmtree(data_dir.index, ignore_errors=True)
         marker_file.write_text(nonce.hex(), "utf-8")
-
-
-async def _run_in(executor: ThreadPoolExecutor, function: Callable[..., T], *args: object) -> T:
-    return await asyncio.get_running_loop().run_in_executor(executor, partial(function, *args))
 
 
 def _text_response(text: str, status: int = 200) -> web.Response:
