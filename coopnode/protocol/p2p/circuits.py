@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from enum import StrEnum
-from typing import ClassVar
+from typing import Annotated, ClassVar
 
 from msgspec import Struct
 
@@ -57,30 +57,26 @@ class ReserveMessage(Struct, frozen=True):
     """Asks the peer to relay callers to the sender for as long as this session lasts."""
 
     number: ClassVar[int] = 34
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = ()
 
 
 class ReservationMessage(Struct, frozen=True):
     """Answers a `ReserveMessage` with a `ReservationStatus`. Also sent when the relay ends a reservation."""
 
-    status: str
+    status: Annotated[str, validation.one_of(*map(str, ReservationStatus))]
     number: ClassVar[int] = 35
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (validation.one_of(*map(str, ReservationStatus)),)
 
 
 class ReleaseMessage(Struct, frozen=True):
     """Gives up the sender's reservation."""
 
     number: ClassVar[int] = 36
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = ()
 
 
 class CallerMessage(Struct, frozen=True):
     """Announces a caller that waits at the relay. `token` picks it up, once and within CIRCUIT_TOKEN_TTL_MS."""
 
-    token: bytes
+    token: Annotated[bytes, validation.binary(CIRCUIT_TOKEN_BYTES)]
     number: ClassVar[int] = 37
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (validation.binary(CIRCUIT_TOKEN_BYTES),)
 
 
 CircuitMessage = ReserveMessage | ReservationMessage | ReleaseMessage | CallerMessage

@@ -8,7 +8,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterable
 from enum import StrEnum
-from typing import ClassVar
+from typing import Annotated, ClassVar
 
 from msgspec import Struct
 
@@ -35,27 +35,18 @@ class DialBackOutcome(StrEnum):
 class DialBackRequest(Struct, frozen=True):
     """Request to open a channel to `url` and check that the node there knows `secret`."""
 
-    request: int
-    url: str
-    secret: bytes
+    request: Annotated[int, U32]
+    url: Annotated[str, validation.text(1, MAX_ENDPOINT_BYTES)]
+    secret: Annotated[bytes, validation.binary(SECRET_BYTES)]
     number: ClassVar[int] = 32
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
-        U32,
-        validation.text(1, MAX_ENDPOINT_BYTES),
-        validation.binary(SECRET_BYTES),
-    )
 
 
 class DialBackResponse(Struct, frozen=True):
     """The result of a dial-back. `outcome` is a `DialBackOutcome` value."""
 
-    request: int
-    outcome: str
+    request: Annotated[int, U32]
+    outcome: Annotated[str, validation.one_of(*(outcome.value for outcome in DialBackOutcome))]
     number: ClassVar[int] = 33
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
-        U32,
-        validation.one_of(*(outcome.value for outcome in DialBackOutcome)),
-    )
 
 
 def compute_dial_back_proof(secret: bytes, handshake_hash: bytes, *, is_dialer: bool) -> bytes:

@@ -1,16 +1,16 @@
 """Peer-to-peer wire messages and their encoding.
 
 A message is a MessagePack array that starts with its type number. Unlike signed objects it need not be canonical, but
-every field is validated on decoding. See protocol/spec/gossip.md.
+every field is validated on decoding, by the validator in its annotation. See protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, ClassVar, get_args
+from typing import Annotated, Any, ClassVar, get_args, get_type_hints
 
 import msgpack
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from coopnode.protocol import validation
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
@@ -54,28 +54,20 @@ from coopnode.protocol.p2p.message_fields import (
 class HelloMessage(Struct, frozen=True):
     """First handshake message: the sender's identity and process instance."""
 
-    version: int
-    coop_id: bytes
-    member_id: bytes
-    instance: bytes
-    log: list[bytes]
+    version: Annotated[int, validation.integer(0, 255)]
+    coop_id: Annotated[bytes, HASH]
+    member_id: Annotated[bytes, MEMBER]
+    instance: Annotated[bytes, SHORT_ID]
+    log: Annotated[list[bytes], IDENTITY_LOG]
     """The sender's signed key changes, so that a node that does not know the sender can verify its handshake."""
     number: ClassVar[int] = 1
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
-        validation.integer(0, 255),
-        HASH,
-        MEMBER,
-        SHORT_ID,
-        IDENTITY_LOG,
-    )
 
 
 class AuthMessage(Struct, frozen=True):
     """Signature over both hellos, proving possession of the key for this session."""
 
-    signature: bytes
+    signature: Annotated[bytes, validation.binary(64)]
     number: ClassVar[int] = 2
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (validation.binary(64),)
 
 
 class StatusMessage(Struct, frozen=True):
@@ -85,32 +77,23 @@ class StatusMessage(Struct, frozen=True):
     `replica` says how much of other members' catalogs the sender stores. It defaults to everything.
     """
 
-    slot: int
-    block_id: bytes
-    store_nonce: bytes
-    your_heads: list[bytes]
-    time_ms: int = 0
+    slot: Annotated[int, U64]
+    block_id: Annotated[bytes, HASH]
+    store_nonce: Annotated[bytes, SHORT_ID]
+    your_heads: Annotated[list[bytes], validation.array(HEAD, 0, MAX_STREAM + 1)]
+    time_ms: Annotated[int, U64] = 0
     """The sender's wall clock, or 0 if it does not say."""
-    replica: str = ReplicaMode.FULL
+    replica: Annotated[str, REPLICA] = ReplicaMode.FULL
     number: ClassVar[int] = 10
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
-        U64,
-        HASH,
-        SHORT_ID,
-        validation.array(HEAD, 0, MAX_STREAM + 1),
-        U64,
-        REPLICA,
-    )
 
 
 class PushMessage(Struct, frozen=True):
     """Pushes new signed objects: catalog heads (versions), statements such as ballots, and key changes."""
 
-    heads: list[bytes]
-    statements: list[bytes]
-    identities: list[bytes]
+    heads: Annotated[list[bytes], HEADS]
+    statements: Annotated[list[bytes], STATEMENTS]
+    identities: Annotated[list[bytes], STATEMENTS]
     number: ClassVar[int] = 11
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (HEADS, STATEMENTS, STATEMENTS)
 
 
 class ChangesRequest(Struct, frozen=True):
@@ -119,48 +102,36 @@ class ChangesRequest(Struct, frozen=True):
     `store_nonce` identifies the database in which that position is valid.
     """
 
-    request: int
-    store_nonce: bytes
-    cursor: int
-    frontier: bytes
+    request: Annotated[int, U32]
+    store_nonce: Annotated[bytes, SHORT_ID]
+    cursor: Annotated[int, U64]
+    frontier: Annotated[bytes, HASH]
     number: ClassVar[int] = 12
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U32, SHORT_ID, U64, HASH)
 
 
 class ChangesResponse(Struct, frozen=True):
     """Gossip items in the order stored, up to `cursor`. `is_in_sync` is set if both nodes hold the same items."""
 
-    request: int
-    store_nonce: bytes
-    cursor: int
-    is_in_sync: bool
-    has_more: bool
-    heads: list[bytes]
-    statements: list[bytes]
-    identities: list[bytes]
+    request: Annotated[int, U32]
+    store_nonce: Annotated[bytes, SHORT_ID]
+    cursor: Annotated[int, U64]
+    is_in_sync: Annotated[bool, validation.boolean]
+    has_more: Annotated[bool, validation.boolean]
+    heads: Annotated[list[bytes], HEADS]
+    statements: Annotated[list[bytes], STATEMENTS]
+    identities: Annotated[list[bytes], STATEMENTS]
     number: ClassVar[int] = 13
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
-        U32,
-        SHORT_ID,
-        U64,
-        validation.boolean,
-        validation.boolean,
-        HEADS,
-        STATEMENTS,
-        STATEMENTS,
-    )
 
 
 class DeltaRequest(Struct, frozen=True):
     """Request for the changes to a member's catalog since the version (`epoch`, `from_rev`)."""
 
-    request: int
-    member_id: bytes
-    stream: int
-    epoch: int
-    from_rev: int
+    request: Annotated[int, U32]
+    member_id: Annotated[bytes, MEMBER]
+    stream: Annotated[int, STREAM]
+    epoch: Annotated[int, U64]
+    from_rev: Annotated[int, U64]
     number: ClassVar[int] = 14
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U32, MEMBER, STREAM, U64, U64)
 
 
 class DeltaResponse(Struct, frozen=True):
@@ -170,15 +141,10 @@ class DeltaResponse(Struct, frozen=True):
     comparing Merkle tries. `head` is None if the responder does not have the catalog.
     """
 
-    request: int
-    head: bytes | None
-    segments: list[list[Any]]
+    request: Annotated[int, U32]
+    head: Annotated[bytes | None, validation.nullable(HEAD)]
+    segments: Annotated[list[list[Any]], validation.array(SEGMENT, 0, MAX_ITEMS)]
     number: ClassVar[int] = 15
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
-        U32,
-        validation.nullable(HEAD),
-        validation.array(SEGMENT, 0, MAX_ITEMS),
-    )
 
 
 class TrieRequest(Struct, frozen=True):
@@ -187,21 +153,13 @@ class TrieRequest(Struct, frozen=True):
     An empty `collection` asks for the list of collections instead.
     """
 
-    request: int
-    member_id: bytes
-    stream: int
-    state_root: bytes
-    collection: str
-    prefixes: list[str]
+    request: Annotated[int, U32]
+    member_id: Annotated[bytes, MEMBER]
+    stream: Annotated[int, STREAM]
+    state_root: Annotated[bytes, HASH]
+    collection: Annotated[str, COLLECTION]
+    prefixes: Annotated[list[str], validation.array(validate_prefix, 0, MAX_TRIE_PREFIXES)]
     number: ClassVar[int] = 16
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
-        U32,
-        MEMBER,
-        STREAM,
-        HASH,
-        COLLECTION,
-        validation.array(validate_prefix, 0, MAX_TRIE_PREFIXES),
-    )
 
 
 class TrieResponse(Struct, frozen=True):
@@ -210,58 +168,43 @@ class TrieResponse(Struct, frozen=True):
     If the responder does not have the requested catalog version, it returns only its own signed version, `head`.
     """
 
-    request: int
-    head: bytes | None
-    state: bytes
-    items: list[list[Any]]
+    request: Annotated[int, U32]
+    head: Annotated[bytes | None, validation.nullable(HEAD)]
+    state: Annotated[bytes, validation.blob(0, 128 * MAX_COLLECTIONS)]
+    items: Annotated[list[list[Any]], validation.array(validate_trie_node, 0, MAX_TRIE_PREFIXES)]
     number: ClassVar[int] = 17
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
-        U32,
-        validation.nullable(HEAD),
-        validation.blob(0, 128 * MAX_COLLECTIONS),
-        validation.array(validate_trie_node, 0, MAX_TRIE_PREFIXES),
-    )
 
 
 class BlocksRequest(Struct, frozen=True):
     """Request for the finalized blocks after consensus round `after_slot`."""
 
-    request: int
-    after_slot: int
+    request: Annotated[int, U32]
+    after_slot: Annotated[int, U64]
     number: ClassVar[int] = 18
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U32, U64)
 
 
 class BlocksResponse(Struct, frozen=True):
     """Blocks with the votes that finalized them, and the signed key changes needed to verify those votes."""
 
-    request: int
-    has_more: bool
-    certificates: list[bytes]
-    identities: list[bytes]
+    request: Annotated[int, U32]
+    has_more: Annotated[bool, validation.boolean]
+    certificates: Annotated[list[bytes], validation.array(validation.blob(1, MAX_MESSAGE_BYTES), 0, MAX_ITEMS)]
+    identities: Annotated[list[bytes], STATEMENTS]
     number: ClassVar[int] = 19
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
-        U32,
-        validation.boolean,
-        validation.array(validation.blob(1, MAX_MESSAGE_BYTES), 0, MAX_ITEMS),
-        STATEMENTS,
-    )
 
 
 class PingMessage(Struct, frozen=True):
     """Liveness probe."""
 
-    nonce: int
+    nonce: Annotated[int, U64]
     number: ClassVar[int] = 20
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U64,)
 
 
 class PongMessage(Struct, frozen=True):
     """Reply to a ping."""
 
-    nonce: int
+    nonce: Annotated[int, U64]
     number: ClassVar[int] = 21
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U64,)
 
 
 class DuplicateNodeMessage(Struct, frozen=True):
@@ -270,33 +213,26 @@ class DuplicateNodeMessage(Struct, frozen=True):
     `instance` is that node's random process ID, and `proof` is its signed handshake.
     """
 
-    instance: bytes
-    proof: bytes = b""
+    instance: Annotated[bytes, SHORT_ID]
+    proof: Annotated[bytes, HANDSHAKE_PROOF] = b""
     number: ClassVar[int] = 22
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (SHORT_ID, HANDSHAKE_PROOF)
 
 
 class CloseMessage(Struct, frozen=True):
     """Closes the session. `reason` is a rejection reason or 'leaving'."""
 
-    reason: str
-    detail: str
+    reason: Annotated[str, validation.text(1, 40)]
+    detail: Annotated[str, validation.text(0, 500)]
     number: ClassVar[int] = 23
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (validation.text(1, 40), validation.text(0, 500))
 
 
 class ReconcileRequest(Struct, frozen=True):
     """Set reconciliation request. Each key range is skipped, fingerprinted or listed."""
 
-    request: int
-    salt: bytes
-    ranges: list[list[Any]]
+    request: Annotated[int, U32]
+    salt: Annotated[bytes, validation.binary(16)]
+    ranges: Annotated[list[list[Any]], make_ranges_validator(validation.validate_nil, RANGE_FINGERPRINT, RECON_KEYS)]
     number: ClassVar[int] = 24
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
-        U32,
-        validation.binary(16),
-        make_ranges_validator(validation.validate_nil, RANGE_FINGERPRINT, RECON_KEYS),
-    )
 
 
 class ReconcileResponse(Struct, frozen=True):
@@ -306,71 +242,62 @@ class ReconcileResponse(Struct, frozen=True):
     lacks]`. `cursor` is the responder's current position in its change log.
     """
 
-    request: int
-    store_nonce: bytes
-    cursor: int
-    ranges: list[list[Any]]
-    number: ClassVar[int] = 25
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
-        U32,
-        SHORT_ID,
-        U64,
+    request: Annotated[int, U32]
+    store_nonce: Annotated[bytes, SHORT_ID]
+    cursor: Annotated[int, U64]
+    ranges: Annotated[
+        list[list[Any]],
         make_ranges_validator(
             validation.validate_nil, RANGE_FINGERPRINT, IDS, validation.tuple_of(("have", IDS), ("need", RECON_KEYS))
         ),
-    )
+    ]
+    number: ClassVar[int] = 25
 
 
 class ItemsRequest(Struct, frozen=True):
     """Request for gossip items (signed catalog versions, statements and key changes) by ID."""
 
-    request: int
-    ids: list[bytes]
+    request: Annotated[int, U32]
+    ids: Annotated[list[bytes], validation.array(HASH, 1, MAX_ITEMS)]
     number: ClassVar[int] = 26
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U32, validation.array(HASH, 1, MAX_ITEMS))
 
 
 class ItemsResponse(Struct, frozen=True):
     """The requested gossip items that the responder still has, possibly not all of them."""
 
-    request: int
-    heads: list[bytes]
-    statements: list[bytes]
-    identities: list[bytes]
+    request: Annotated[int, U32]
+    heads: Annotated[list[bytes], HEADS]
+    statements: Annotated[list[bytes], STATEMENTS]
+    identities: Annotated[list[bytes], STATEMENTS]
     number: ClassVar[int] = 27
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U32, HEADS, STATEMENTS, STATEMENTS)
 
 
 class HaveMessage(Struct, frozen=True):
     """Plumtree IHAVE: announces gossip items by their shortened IDs instead of sending them."""
 
-    ids: bytes
+    ids: Annotated[bytes, SHORT_IDS]
     number: ClassVar[int] = 28
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (SHORT_IDS,)
 
 
 class GraftMessage(Struct, frozen=True):
     """Plumtree GRAFT: requests announced gossip items, and asks for future ones in full (eager push)."""
 
-    ids: bytes
+    ids: Annotated[bytes, SHORT_IDS]
     number: ClassVar[int] = 29
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (SHORT_IDS,)
 
 
 class PruneMessage(Struct, frozen=True):
     """Plumtree PRUNE: asks the peer to only announce future gossip instead of sending it in full (lazy push)."""
 
     number: ClassVar[int] = 30
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = ()
 
 
 class BusyMessage(Struct, frozen=True):
     """Declines a request because of load. Ask another peer or retry after `retry_ms`."""
 
-    request: int
-    retry_ms: int
+    request: Annotated[int, U32]
+    retry_ms: Annotated[int, validation.integer(1, MAX_RETRY_MS)]
     number: ClassVar[int] = 31
-    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U32, validation.integer(1, MAX_RETRY_MS))
 
 
 WireMessage = (
@@ -416,13 +343,17 @@ RESPONSE_TYPES: dict[type[PeerRequest], type[PeerResponse]] = {
     DialBackRequest: DialBackResponse,
 }
 
+
+def _get_shape(kind: type[WireMessage]) -> tuple[tuple[str, validation.FieldValidator], ...]:
+    """Return the name and validator of each of a message's fields, in wire order."""
+    hints = get_type_hints(kind, include_extras=True)
+    return tuple((name, hints[name].__metadata__[0]) for name in kind.__struct_fields__)
+
+
 MESSAGE_TYPES: dict[int, Callable[..., WireMessage]] = {kind.number: kind for kind in get_args(WireMessage)}
 OPTIONAL_LAST_FIELD_TYPES: tuple[type[WireMessage], ...] = (StatusMessage, DuplicateNodeMessage)
 """Messages whose last field is optional and omitted when it has its default value."""
-_FIELD_NAMES = {kind.number: kind.__struct_fields__ for kind in get_args(WireMessage)}
-_SHAPES = {
-    kind.number: tuple(zip(_FIELD_NAMES[kind.number], kind.checks, strict=True)) for kind in get_args(WireMessage)
-}
+_SHAPES = {kind.number: _get_shape(kind) for kind in get_args(WireMessage)}
 # Shape without the optional last field, and that field's default.
 _SHORT_FORMS = {
     kind.number: (_SHAPES[kind.number][:-1], kind.__struct_defaults__[-1]) for kind in OPTIONAL_LAST_FIELD_TYPES
@@ -433,8 +364,7 @@ _pack = msgpack.Packer(use_bin_type=True).pack
 
 def encode_wire_message(message: WireMessage) -> bytes:
     """Encode a wire message."""
-    names = _FIELD_NAMES[message.number]
-    row = [message.number, *[getattr(message, name) for name in names]]
+    row = [message.number, *structs.astuple(message)]
     if message.number in _SHORT_FORMS and row[-1] == _SHORT_FORMS[message.number][1]:
         row.pop()
     return bytes(_pack(row))

@@ -20,6 +20,7 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from enum import Enum, auto
+from typing import get_args
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -42,20 +43,16 @@ from coopnode.protocol.limits import (
     SESSION_TIMEOUT_MS,
     SUSPECT_AFTER_MS,
 )
-from coopnode.protocol.p2p import circuits, messages
-from coopnode.protocol.p2p.dial_back import DialBackRequest, DialBackResponse
+from coopnode.protocol.p2p import messages
 from coopnode.protocol.p2p.messages import (
     AuthMessage,
     BusyMessage,
     CloseMessage,
-    DuplicateNodeMessage,
     HelloMessage,
     PeerRequest,
     PeerResponse,
     PingMessage,
     PongMessage,
-    PushMessage,
-    StatusMessage,
     WireMessage,
 )
 
@@ -85,36 +82,7 @@ class SessionState(Enum):
 ALLOWED_MESSAGES: dict[SessionState, tuple[type[WireMessage], ...]] = {
     SessionState.HELLO: (HelloMessage, CloseMessage),
     SessionState.PROOF: (AuthMessage, CloseMessage),
-    SessionState.OPEN: (
-        StatusMessage,
-        PushMessage,
-        messages.ChangesRequest,
-        messages.ChangesResponse,
-        messages.DeltaRequest,
-        messages.DeltaResponse,
-        messages.TrieRequest,
-        messages.TrieResponse,
-        messages.BlocksRequest,
-        messages.BlocksResponse,
-        messages.ReconcileRequest,
-        messages.ReconcileResponse,
-        messages.ItemsRequest,
-        messages.ItemsResponse,
-        DialBackRequest,
-        DialBackResponse,
-        messages.HaveMessage,
-        messages.GraftMessage,
-        messages.PruneMessage,
-        BusyMessage,
-        circuits.ReserveMessage,
-        circuits.ReservationMessage,
-        circuits.ReleaseMessage,
-        circuits.CallerMessage,
-        PingMessage,
-        PongMessage,
-        DuplicateNodeMessage,
-        CloseMessage,
-    ),
+    SessionState.OPEN: tuple(kind for kind in get_args(WireMessage) if kind not in (HelloMessage, AuthMessage)),
     SessionState.CLOSED: (),
 }
 
