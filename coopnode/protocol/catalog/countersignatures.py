@@ -100,7 +100,8 @@ def decode_witness_list(key: bytes, value: bytes) -> WitnessList:
         raise ProtocolError(
             RejectionReason.RECORD_KEY, "the key must consist of an office, a member ID and a part number"
         )
-    fields = _decode_fields(COUNTERSIGNED, key, value, _LIST_FIELDS)
+    fields = records.decode_record(COUNTERSIGNED, key, value)
+    records.check_record_fields(fields, _LIST_FIELDS, {})
     joined = fields["digests"]
     digests = frozenset(joined[offset : offset + DIGEST_BYTES] for offset in range(0, len(joined), DIGEST_BYTES))
     return WitnessList(office, bytes.fromhex(member), fields["at_ms"], digests)
@@ -121,24 +122,14 @@ def decode_record_copy(author_id: bytes, key: bytes, value: bytes) -> RawRecord:
 
     Raises ProtocolError (record_key, record_value, or an encoding error).
     """
-    fields = _decode_fields(RECORD_COPIES, key, value, _COPY_FIELDS)
+    fields = records.decode_record(RECORD_COPIES, key, value)
+    records.check_record_fields(fields, _COPY_FIELDS, {})
     row = fields["collection"], fields["key"], fields["value"]
     if key != make_copy_key(author_id, compute_record_digest(*row)):
         raise ProtocolError(
             RejectionReason.RECORD_KEY, "the key must consist of the member ID and the digest of the copied record"
         )
     return row
-
-
-def _decode_fields(
-    collection: str, key: bytes, value: bytes, rules: dict[str, validation.FieldValidator]
-) -> dict[str, Any]:
-    fields = records.decode_record(collection, key, value)
-    try:
-        validation.check_fields(dict(fields), rules, allow_extra=True)
-    except ProtocolError as error:
-        raise ProtocolError(RejectionReason.RECORD_VALUE, error.detail) from error
-    return fields
 
 
 # Evaluation

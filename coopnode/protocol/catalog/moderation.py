@@ -66,9 +66,6 @@ def decode_hiding_record(key: bytes, value: bytes) -> HidingRecord:
     if sku:
         records.check_record_key(records.LISTING, sku)
     fields = records.decode_record(records.HIDDEN, key, value)
-    try:
-        validation.check_fields(fields, _REQUIRED, _OPTIONAL, allow_extra=True)
-    except ProtocolError as error:
-        raise ProtocolError(RejectionReason.RECORD_VALUE, error.detail) from error
+    records.check_record_fields(fields, _REQUIRED, _OPTIONAL)
     target = ModerationTarget(member_id, sku.decode(), tuple(fields.get("fingerprints", ())))
     return HidingRecord(target, fields["reason"], fields["at_ms"], fields.get("ended_ms", 0))

@@ -97,10 +97,7 @@ def decode_office_record(author_id: bytes, collection: str, key: bytes, value: b
 
 def check_office_record(collection: str, fields: Mapping[str, Any]) -> None:
     """Raise ProtocolError (record_value) if a shared document, such as a guide or brand, violates its schema."""
-    try:
-        validation.check_fields(dict(fields), *_SCHEMAS[collection], allow_extra=True)
-    except ProtocolError as error:
-        raise ProtocolError(RejectionReason.RECORD_VALUE, error.detail) from error
+    records.check_record_fields(dict(fields), *_SCHEMAS[collection])
 
 
 def group_valid_records(

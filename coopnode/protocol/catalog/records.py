@@ -7,8 +7,8 @@ preserved and ignored for forward compatibility. See protocol/spec/catalog.md.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
-from functools import lru_cache
+from collections.abc import Callable, Collection, Mapping
+from functools import lru_cache, partial
 from itertools import pairwise
 from typing import Any, cast
 
@@ -215,17 +215,19 @@ def _with_type_check(check: validation.FieldValidator | None) -> validation.Fiel
 
 def check_record_value(collection: str, value: Any) -> None:
     """Raise ProtocolError (record_value) if a decoded catalog record violates the schema of its record type."""
-    schema = _SCHEMAS.get(collection)
+    check_record_fields(value, *_SCHEMAS.get(collection, ({}, {})))
+    for check in _CROSS_FIELD_CHECKS.get(collection, ()):
+        check(value)
+
+
+def check_record_fields(
+    value: Any, required: dict[str, validation.FieldValidator], optional: dict[str, validation.FieldValidator]
+) -> None:
+    """Raise ProtocolError (record_value) unless a record's known fields are valid and the required ones are present."""
     try:
-        if schema is None:
-            validation.check_fields(value, {}, allow_extra=True)
-            return
-        required, optional = schema
         validation.check_fields(value, required, optional, allow_extra=True)
     except ProtocolError as error:
         raise ProtocolError(RejectionReason.RECORD_VALUE, error.detail) from error
-    for check in _CROSS_FIELD_CHECKS.get(collection, ()):
-        check(value)
 
 
 def encode_record(collection: str, key: bytes, value: Mapping[str, Any]) -> bytes:
@@ -516,9 +518,12 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
 
 
 # Cross-field checks use only field names, given as the map itself or as a tuple.
-def _check_price_currency(value: Collection[str]) -> None:
-    if ("price_minor" in value) != ("currency" in value):
-        raise ProtocolError(RejectionReason.RECORD_VALUE, "'price_minor' and 'currency' must be set together")
+def _check_together(first: str, second: str, value: Collection[str]) -> None:
+    if (first in value) != (second in value):
+        raise ProtocolError(RejectionReason.RECORD_VALUE, f"'{first}' and '{second}' must be set together")
+
+
+def _check_price_tiers(value: Collection[str]) -> None:
     if "price_tiers" in value and "price_minor" not in value:
         raise ProtocolError(RejectionReason.RECORD_VALUE, "'price_tiers' requires 'price_minor'")
 
@@ -538,27 +543,17 @@ def _check_discount_type(value: Collection[str]) -> None:
         )
 
 
-def _check_budget_currency(value: Collection[str]) -> None:
-    if ("budget_minor" in value) != ("currency" in value):
-        raise ProtocolError(RejectionReason.RECORD_VALUE, "'budget_minor' and 'currency' must be set together")
-
-
-def _check_related_listing(value: Collection[str]) -> None:
-    if ("relation" in value) != ("related_listing" in value):
-        raise ProtocolError(RejectionReason.RECORD_VALUE, "'relation' and 'related_listing' must be set together")
-
-
 def _check_stock_type(value: Collection[str]) -> None:
     if ("quantity_milli" in value) == ("available" in value):
         raise ProtocolError(RejectionReason.RECORD_VALUE, "stock must have either 'quantity_milli' or 'available'")
 
 
 _MONEY_FIELDS = frozenset({"fee_minor", "free_from_minor", "minimum_minor", "per_km_minor", "per_stop_minor"})
-_CROSS_FIELD_CHECKS = {
-    LISTING: (_check_price_currency,),
+_CROSS_FIELD_CHECKS: dict[str, tuple[Callable[[Collection[str]], None], ...]] = {
+    LISTING: (partial(_check_together, "price_minor", "currency"), _check_price_tiers),
     STOCK: (_check_stock_type,),
     POLICY: (_check_money_currency,),
-    SECTION: (_check_related_listing,),
-    RFQ: (_check_budget_currency,),
+    SECTION: (partial(_check_together, "relation", "related_listing"),),
+    RFQ: (partial(_check_together, "budget_minor", "currency"),),
     "discount": (_check_discount_type,),
 }
