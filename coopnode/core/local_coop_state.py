@@ -175,7 +175,7 @@ def load_identities(
 
 
 def _load_identity_logs(tx: Transaction, member_id: bytes | None = None) -> dict[bytes, list[IdentityStatement]]:
-    return state_proofs.group_by_member(
+    return identity.group_by_member(
         identity.decode_identity_statement(item.data)
         for item in tx.gossip_items.list_by_kind(ItemKind.IDENTITY, member_id)
     )

@@ -275,6 +275,18 @@ def resolve_identity(
         log.append(best)
 
 
+def group_by_member(log: Iterable[IdentityStatement]) -> dict[bytes, list[IdentityStatement]]:
+    """Group signed key changes by member, following each back to the first entry of its key log."""
+    by_id = {statement.statement_id: statement for statement in log}
+    logs: dict[bytes, list[IdentityStatement]] = {}
+    for statement in by_id.values():
+        first = statement
+        while first.prev in by_id:
+            first = by_id[first.prev]
+        logs.setdefault(first.member_id, []).append(statement)
+    return logs
+
+
 def check_recordable(log: Sequence[IdentityStatement], known: Iterable[IdentityStatement], recorded_id: bytes) -> None:
     """Check that a block may record the key changes in `log`, given the member's `known` statements.
 

@@ -224,13 +224,7 @@ def _verify_founder_signature(signed: SignedObject, coop_id: bytes, founder: Mem
 
 def resolve_identities(log: Iterable[bytes]) -> dict[bytes, MemberIdentity]:
     """Decode the signed key changes of several members and return their identities by member ID."""
-    by_statement = {statement.statement_id: statement for statement in map(identity.decode_identity_statement, log)}
-    logs: dict[bytes, list[identity.IdentityStatement]] = {}
-    for statement in by_statement.values():
-        first = statement
-        while first.prev is not None and first.prev in by_statement:
-            first = by_statement[first.prev]
-        logs.setdefault(first.member_id, []).append(statement)
+    logs = identity.group_by_member(map(identity.decode_identity_statement, log))
     return {member_id: identity.resolve_identity(member_log, member_id) for member_id, member_log in logs.items()}
 
 

@@ -218,7 +218,7 @@ def replay_state_proof(data: bytes, coop_id: bytes | None) -> StateProofVerifier
     coop_id = blocks.compute_coop_id(bundle) if coop_id is None else coop_id
     genesis = blocks.verify_genesis(bundle, coop_id)
     founder_statements = [statement for founder in genesis.founders for statement in founder.log]
-    logs = group_by_member([*founder_statements, *map(crypto_identity.decode_identity_statement, log)])
+    logs = crypto_identity.group_by_member([*founder_statements, *map(crypto_identity.decode_identity_statement, log)])
     verifier = StateProofVerifier(genesis, logs)
     for step in parse_steps(steps):
         verifier.apply_step(step)
@@ -237,25 +237,13 @@ def verify_roster_proof(data: bytes, coop_id: bytes) -> tuple[CoopState, dict[by
     """
     state_proof, rows, log = validation.check_row(decode(data, MAX_ROSTER_PROOF_BYTES), _ROSTER_PROOF)
     state = replay_state_proof(state_proof, coop_id).restore_public_state(rows)
-    logs = group_by_member(map(crypto_identity.decode_identity_statement, log))
+    logs = crypto_identity.group_by_member(map(crypto_identity.decode_identity_statement, log))
     identities = {}
     for member_id, entry in state.members.items():
         if all(statement.statement_id != entry.identity_id for statement in logs.get(member_id, ())):
             raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the roster proof lacks the identity of a member")
         identities[member_id] = crypto_identity.resolve_identity(logs[member_id], member_id, entry.identity_id)
     return state, identities
-
-
-def group_by_member(log: Iterable[IdentityStatement]) -> dict[bytes, list[IdentityStatement]]:
-    """Group signed key changes by member, following each back to the first entry of its key log."""
-    by_id = {statement.statement_id: statement for statement in log}
-    logs: dict[bytes, list[IdentityStatement]] = {}
-    for statement in by_id.values():
-        first = statement
-        while first.prev in by_id:
-            first = by_id[first.prev]
-        logs.setdefault(first.member_id, []).append(statement)
-    return logs
 
 
 class StateProofVerifier:
