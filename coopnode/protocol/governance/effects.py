@@ -38,7 +38,13 @@ from coopnode.protocol.governance.effect_types import (
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import CoopState, PolicyEntry
 from coopnode.protocol.governance.statements import SignedStatement
-from coopnode.protocol.limits import MAX_NAME_BYTES, MAX_OPTIONS, MAX_POLICY_PARAMETERS, MAX_PRICE_MINOR
+from coopnode.protocol.limits import (
+    MAX_NAME_BYTES,
+    MAX_OPTIONS,
+    MAX_POLICY_PARAMETERS,
+    MAX_PRICE_MINOR,
+    MAX_SIGNED_BYTES,
+)
 
 TELLERS_OFFICE = "tellers"
 """The elected office whose holders validate blocks."""
@@ -221,6 +227,7 @@ def _enact_resolution(effect: Resolution | Spending, poll: PollState, state: Coo
 
 
 _OFFICE = validation.text(1, MAX_NAME_BYTES)
+_SIGNED = validation.blob(65, MAX_SIGNED_BYTES)
 EFFECTS: dict[str, EffectDefinition[Any]] = {
     "resolve": EffectDefinition[Resolution]({}, charter.ORDINARY, _enact_resolution, methods=()),
     "set_parameter": EffectDefinition[ParameterChange](
@@ -267,10 +274,13 @@ EFFECTS: dict[str, EffectDefinition[Any]] = {
         optional_fields={"payee": _MEMBER},
     ),
     "admit": EffectDefinition[Admission](
-        member_effects.ADMIT_FIELDS, charter.ADMISSION, member_effects.enact_admit, member_effects.check_admit
+        {"application": _SIGNED}, charter.ADMISSION, member_effects.enact_admit, member_effects.check_admit
     ),
     "suspend": EffectDefinition[Suspension](
-        member_effects.SUSPEND_FIELDS, charter.SUSPENSION, member_effects.enact_suspend, member_effects.check_suspend
+        {"member": _MEMBER, "for_ms": validation.integer(1, member_effects.MAX_SUSPENSION_MS)},
+        charter.SUSPENSION,
+        member_effects.enact_suspend,
+        member_effects.check_not_last_voter,
     ),
     "hold": EffectDefinition[ListingHold](
         holds.HOLD_FIELDS,
@@ -280,7 +290,7 @@ EFFECTS: dict[str, EffectDefinition[Any]] = {
         optional_fields=holds.OPTIONAL_HOLD_FIELDS,
     ),
     "expel": EffectDefinition[Expulsion](
-        {"member": _MEMBER}, charter.EXPULSION, member_effects.enact_expel, member_effects.check_expel
+        {"member": _MEMBER}, charter.EXPULSION, member_effects.enact_expel, member_effects.check_not_last_voter
     ),
     "appeal": EffectDefinition[Appeal](
         {"poll": validation.binary(32)}, charter.APPEAL, member_effects.enact_appeal, member_effects.check_appeal
@@ -292,6 +302,9 @@ EFFECTS: dict[str, EffectDefinition[Any]] = {
         {"member": _MEMBER}, charter.ADMISSION, probation.enact_grant, probation.check_grant
     ),
     "rekey": EffectDefinition[KeyReplacement](
-        member_effects.REKEY_FIELDS, charter.ADMISSION, member_effects.enact_rekey, member_effects.check_rekey
+        {"member": _MEMBER, "statement": _SIGNED},
+        charter.ADMISSION,
+        member_effects.enact_rekey,
+        member_effects.check_rekey,
     ),
 }

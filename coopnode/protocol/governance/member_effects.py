@@ -8,9 +8,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from coopnode.protocol import validation
 from coopnode.protocol.crypto import identity
-from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, IdentityStatement
+from coopnode.protocol.crypto.identity import IdentityStatement
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import holds
@@ -26,19 +25,9 @@ from coopnode.protocol.governance.effect_types import (
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import ACTIVE, DORMANT, EXPELLED, NEWCOMER, CoopState
 from coopnode.protocol.governance.statements import SignedStatement
-from coopnode.protocol.limits import EPOCHS_PER_ERA, MAX_SIGNED_BYTES
+from coopnode.protocol.limits import EPOCHS_PER_ERA
 
 MAX_SUSPENSION_MS = 180 * DAY_MS
-_MEMBER = validation.binary(MEMBER_ID_BYTES)
-ADMIT_FIELDS: dict[str, validation.FieldValidator] = {"application": validation.blob(65, MAX_SIGNED_BYTES)}
-SUSPEND_FIELDS: dict[str, validation.FieldValidator] = {
-    "member": _MEMBER,
-    "for_ms": validation.integer(1, MAX_SUSPENSION_MS),
-}
-REKEY_FIELDS: dict[str, validation.FieldValidator] = {
-    "member": _MEMBER,
-    "statement": validation.blob(65, MAX_SIGNED_BYTES),
-}
 
 
 def check_admit(effect: Admission, proposal: SignedStatement, state: CoopState) -> None:
@@ -52,12 +41,17 @@ def enact_admit(effect: Admission, poll: PollState, state: CoopState) -> CoopSta
     return admit_member(state, newcomer, application, poll.proposal.member_id)
 
 
-def check_suspend(effect: Suspension, proposal: SignedStatement, state: CoopState) -> None:
-    """Require that the target of a suspension is a member and not the only voter.
+def check_not_last_voter(effect: Suspension | Expulsion, proposal: SignedStatement, state: CoopState) -> None:
+    """Require that the target of a suspension or an expulsion is a member and not the only voter.
 
     Raises ProtocolError (not_member, bad_action).
     """
-    _check_not_last_voter(effect["member"], state)
+    member_id = effect["member"]
+    state.require_member(member_id)
+    if state.active == (member_id,):
+        raise ProtocolError(
+            RejectionReason.BAD_ACTION, "the member is the only voter: no further block could be finalized"
+        )
 
 
 def enact_suspend(effect: Suspension, poll: PollState, state: CoopState) -> CoopState:
@@ -65,22 +59,6 @@ def enact_suspend(effect: Suspension, poll: PollState, state: CoopState) -> Coop
     entry = state.require_member(effect["member"])
     until_ms = max(state.time_ms + effect["for_ms"], entry.suspended_until_ms)
     return state.with_member(replace(entry, suspended_until_ms=until_ms))
-
-
-def check_expel(effect: Expulsion, proposal: SignedStatement, state: CoopState) -> None:
-    """Require that the target of an expulsion is a member and not the only voter.
-
-    Raises ProtocolError (not_member, bad_action).
-    """
-    _check_not_last_voter(effect["member"], state)
-
-
-def _check_not_last_voter(member_id: bytes, state: CoopState) -> None:
-    state.require_member(member_id)
-    if state.active == (member_id,):
-        raise ProtocolError(
-            RejectionReason.BAD_ACTION, "the member is the only voter: no further block could be finalized"
-        )
 
 
 def enact_expel(effect: Expulsion, poll: PollState, state: CoopState) -> CoopState:
