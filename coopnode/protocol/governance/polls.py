@@ -197,9 +197,7 @@ class PollState(Struct, frozen=True, dict=True):
             list(self.tie_break_order),
             [self.low, self.high],
             self.count_index,
-            None
-            if self.last_count is None
-            else [*self.last_count[:2], list(self.last_count.chosen), self.last_count.voters],
+            None if self.last_count is None else list(self.last_count),
             self.is_extended,
             self.is_reopened,
             self.enact_at_ms,
@@ -207,7 +205,7 @@ class PollState(Struct, frozen=True, dict=True):
             self.revisions.to_row(),
             self.interested_id,
             [list(pair) for pair in self.proxies],
-            None if self.secret is None else self.secret.to_row(),
+            msgspec.to_builtins(self.secret, builtin_types=(bytes,)),
         ]
 
 

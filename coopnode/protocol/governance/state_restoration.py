@@ -11,6 +11,8 @@ import struct
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+import msgspec
+
 from coopnode.protocol.catalog import trie
 from coopnode.protocol.catalog.moderation import ModerationTarget
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
@@ -21,7 +23,7 @@ from coopnode.protocol.governance.blocks import BlockHeader, CoopGenesis
 from coopnode.protocol.governance.charter import parse_rule
 from coopnode.protocol.governance.polls import InterimResult, PollResult, PollState
 from coopnode.protocol.governance.revisions import parse_revisions, revise_proposal
-from coopnode.protocol.governance.secret_ballots.progress import parse_progress
+from coopnode.protocol.governance.secret_ballots.progress import SecretProgress
 from coopnode.protocol.governance.state import (
     ABSENCES_KEY,
     PROXIES_KEY,
@@ -163,22 +165,9 @@ def _parse_outcome(poll_id: bytes, row: list[Any]) -> PollOutcome:
 
 
 def _parse_poll(row: list[Any]) -> PollState:
-    (
-        proposal,
-        decision,
-        rule,
-        slot,
-        opens_ms,
-        closes_ms,
-        extension_ms,
-        voters,
-        tie_break_order,
-        bounds,
-        count_index,
-        last_count,
-        *rest,
-    ) = row
-    is_extended, is_reopened, enact_ms, chosen, revisions_row, interested_id, proxies, secret = rest
+    proposal, decision, rule, slot, opens_ms, closes_ms, extension_ms, voters, tie_break_order, bounds, *rest = row
+    count_index, last_count, is_extended, is_reopened, enact_ms, chosen, *rest = rest
+    revisions_row, interested_id, proxies, secret = rest
     revisions = parse_revisions(revisions_row)
     return PollState(
         proposal=revise_proposal(
@@ -195,9 +184,7 @@ def _parse_poll(row: list[Any]) -> PollState:
         low=bounds[0],
         high=bounds[1],
         count_index=count_index,
-        last_count=None
-        if last_count is None
-        else InterimResult(last_count[0], last_count[1], tuple(last_count[2]), last_count[3]),
+        last_count=None if last_count is None else msgspec.convert(last_count, InterimResult),
         is_extended=is_extended,
         is_reopened=is_reopened,
         enact_at_ms=enact_ms,
@@ -205,5 +192,5 @@ def _parse_poll(row: list[Any]) -> PollState:
         revisions=revisions,
         interested_id=interested_id,
         proxies=tuple(map(tuple, proxies)),
-        secret=None if secret is None else parse_progress(secret),
+        secret=None if secret is None else msgspec.convert(secret, SecretProgress),
     )

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from enum import StrEnum
-from typing import Any
 
 from msgspec import Struct
 
@@ -30,8 +29,8 @@ KEY_GENERATION_STEPS = (SecretStep.KEYS, SecretStep.COMMIT, SecretStep.DEAL, Sec
 TRUSTEE_STEPS = (*KEY_GENERATION_STEPS, SecretStep.DECRYPT)
 
 
-class SecretProgress(Struct, frozen=True):
-    """The part of a poll's state that only secret polls have."""
+class SecretProgress(Struct, frozen=True, array_like=True):
+    """The part of a poll's state that only secret polls have. The co-op state stores the fields in this order."""
 
     values: tuple[int, ...]
     """The numbers that a ballot can choose from, ascending; empty unless the poll is numeric."""
@@ -74,38 +73,3 @@ class SecretProgress(Struct, frozen=True):
     def names_message(self, statement_id: bytes) -> bool:
         """Return whether a block has made this trustee message part of the current attempt."""
         return any(statement_id in ids for ids in self.message_ids)
-
-    def to_row(self) -> list[Any]:
-        """Return the fields as the list that is stored in the co-op state."""
-        return [
-            list(self.values),
-            self.deadline_ms,
-            self.attempt,
-            list(self.excluded),
-            self.step.value,
-            list(self.trustees),
-            [list(ids) for ids in self.message_ids],
-            self.public_key,
-            list(self.verification_keys),
-            self.period_ms,
-            self.ballots_hash,
-            self.voted,
-            self.encrypted_sum,
-        ]
-
-
-def parse_progress(row: list[Any]) -> SecretProgress:
-    """Reverse `SecretProgress.to_row`. The row must come from a state whose hash was verified."""
-    values, deadline_ms, attempt, excluded, step, trustees, message_ids, public_key, verification_keys, *rest = row
-    return SecretProgress(
-        tuple(values),
-        deadline_ms,
-        attempt,
-        tuple(excluded),
-        SecretStep(step),
-        tuple(trustees),
-        tuple(map(tuple, message_ids)),
-        public_key,
-        tuple(verification_keys),
-        *rest,
-    )
