@@ -89,7 +89,6 @@ class RejectionReason(StrEnum):
     QUOTE_MISMATCH = "quote_mismatch"
     TOTAL_MISMATCH = "total_mismatch"
     LIMIT_EXCEEDED = "limit_exceeded"
-    # Goal rooms
 
 
 class InternalError(Exception):

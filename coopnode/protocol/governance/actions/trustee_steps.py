@@ -1,7 +1,7 @@
 """The block action that ends a step of a secret poll's key generation or decryption.
 
 The action names the trustees' messages by ID, which keeps them out of blocks. Applying it needs none of them, and
-`secret_ballots.step_results` derives the action from them. See protocol/spec/secret-ballots.md.
+`secret_ballots.trustees` derives the action from them. See protocol/spec/secret-ballots.md.
 """
 
 from __future__ import annotations

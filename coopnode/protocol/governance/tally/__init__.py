@@ -26,7 +26,7 @@ from coopnode.protocol.governance.tally.shared_types import (
 from coopnode.protocol.limits import MAX_OPTIONS
 
 __all__ = ["ABSTAIN", "METHODS", "BallotChoice", "CountResult", "CountRound", "PollQuestion", "VotingMethod"]
-__all__ += ["check_choice", "check_question", "count"]
+__all__ += ["check_choice", "check_question", "count_choices"]
 
 
 class VotingMethod(Struct, frozen=True):
