@@ -15,17 +15,10 @@ from msgspec import Struct
 
 from coopnode.common import i18n
 from coopnode.core.context import NodeContext
-from coopnode.governance import labels
+from coopnode.governance import labels, schemas
 from coopnode.governance.block_summary import BlockChange, summarize_block
 from coopnode.governance.labels import NameResolver, PhraseRenderer
 from coopnode.governance.procedure.history import compare_wording
-from coopnode.governance.schemas import (
-    LaterDecisionSchema,
-    MinutesBlockSchema,
-    MinutesEntrySchema,
-    ProposalWordingSchema,
-    TallySchema,
-)
 from coopnode.governance.supersession import DecisionLog
 from coopnode.protocol.governance import block_validation, blocks, reconvene, statements, visibility
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
@@ -165,9 +158,9 @@ def replay_certificate(
 
 def serialize_block(
     summary: BlockSummary, decisions: DecisionLog, renderer: PhraseRenderer, *, all_voters: bool = True
-) -> MinutesBlockSchema:
+) -> schemas.MinutesBlockSchema:
     """Render a block as minutes. Long voter lists are omitted unless `all_voters` is set."""
-    return MinutesBlockSchema(
+    return schemas.MinutesBlockSchema(
         block=summary.slot,
         id=summary.block_id.hex(),
         time_ms=summary.time_ms,
@@ -181,24 +174,24 @@ def serialize_block(
     )
 
 
-def serialize_recorded_tally(change: BlockChange, get_name: NameResolver) -> TallySchema | None:
+def serialize_recorded_tally(change: BlockChange, get_name: NameResolver) -> schemas.TallySchema | None:
     """Return the vote count that an entry of the minutes records, if any."""
     if change.poll is None or change.tally is None:
         return None
     return labels.serialize_tally(change.tally, labels.with_candidate_names(change.poll.proposal.fields, get_name))
 
 
-def serialize_successors(decisions: DecisionLog, poll_id: bytes) -> tuple[LaterDecisionSchema, ...]:
+def serialize_successors(decisions: DecisionLog, poll_id: bytes) -> tuple[schemas.LaterDecisionSchema, ...]:
     """Return the decisions that replaced all or part of a poll's decision, oldest first."""
     return tuple(
-        LaterDecisionSchema(id=later.poll_id.hex(), title=later.title, block=later.slot)
+        schemas.LaterDecisionSchema(id=later.poll_id.hex(), title=later.title, block=later.slot)
         for later in decisions.successors.get(poll_id, ())
     )
 
 
 def _serialize_change(
     change: BlockChange, decisions: DecisionLog, renderer: PhraseRenderer, *, all_voters: bool
-) -> MinutesEntrySchema:
+) -> schemas.MinutesEntrySchema:
     poll, voted, absent = change.poll, None, None
     holders: dict[bytes, bytes] = {}
     if poll is not None and change.tally is not None and (all_voters or len(poll.voters) <= MAX_LISTED_VOTERS):
@@ -207,7 +200,7 @@ def _serialize_change(
         holders = poll.get_represented(voter_ids)
         absent = renderer.get_sorted_names(poll.electorate - voter_ids - holders.keys())
     enacted_id = poll.poll_id if poll is not None and change.kind == "enacted" else None
-    return MinutesEntrySchema(
+    return schemas.MinutesEntrySchema(
         kind=change.kind,
         text=renderer.render(change.phrase),
         poll=None if poll is None else poll.poll_id.hex(),
@@ -228,8 +221,8 @@ def _serialize_change(
     )
 
 
-def _serialize_wording(poll: PollState, get_name: NameResolver) -> ProposalWordingSchema:
+def _serialize_wording(poll: PollState, get_name: NameResolver) -> schemas.ProposalWordingSchema:
     fields = labels.with_candidate_names(poll.proposal.fields, get_name)
-    return ProposalWordingSchema(
+    return schemas.ProposalWordingSchema(
         text=fields["text"], effect=labels.serialize_effect(poll.effect, get_name), options=tuple(fields["options"])
     )

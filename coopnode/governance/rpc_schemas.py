@@ -8,17 +8,8 @@ from msgspec import Struct
 
 from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
+from coopnode.governance import schemas
 from coopnode.governance.parsing import BallotChoice
-from coopnode.governance.schemas import (
-    CharterRuleSchema,
-    MinutesBlockSchema,
-    PolicyHistoryResponse,
-    PolicyParameterSchema,
-    ProposalDetailSchema,
-    ProposalSchema,
-    TallySchema,
-    WordingChangeSchema,
-)
 
 # Proposal effects, as entered by a user. Members are given by name or ID. See protocol/spec/voting.md.
 
@@ -154,7 +145,7 @@ class PendingAmendment(Struct):
 
     id: str
     author_name: str
-    changes: tuple[WordingChangeSchema, ...]
+    changes: tuple[schemas.WordingChangeSchema, ...]
     """Compared with the current wording."""
     support: str
     """Who supports it, and what its adoption needs."""
@@ -166,7 +157,7 @@ class AdoptedAmendment(Struct):
 
     block: int
     text: str
-    changes: tuple[WordingChangeSchema, ...]
+    changes: tuple[schemas.WordingChangeSchema, ...]
 
 
 class ElectionCandidate(Struct):
@@ -236,10 +227,10 @@ class RecordedTally(Struct):
 
     block: int
     time_ms: int
-    tally: TallySchema
+    tally: schemas.TallySchema
 
 
-class ProposalView(ProposalDetailSchema, frozen=True, kw_only=True):
+class ProposalView(schemas.ProposalDetailSchema, frozen=True, kw_only=True):
     """A proposal with the details that concern only this node's member, such as their ballot status."""
 
     own_ballot: BallotStatus
@@ -358,8 +349,8 @@ class ExportSecretPoll(RpcRequest[SecretPollExport], tag="vote.export"):
 class ProposalList(Struct):
     """All proposals, and the open polls in which this member has not voted."""
 
-    proposals: list[ProposalSchema]
-    awaiting_ballot: list[ProposalSchema]
+    proposals: list[schemas.ProposalSchema]
+    awaiting_ballot: list[schemas.ProposalSchema]
 
 
 class ListProposals(RpcRequest[ProposalList], tag="vote.list"):
@@ -397,8 +388,8 @@ class OperatorAlert(Struct):
 class PolicyList(Struct):
     """The co-op's policy parameters and the voting rule for each type of decision."""
 
-    policy: tuple[PolicyParameterSchema, ...]
-    charter: tuple[CharterRuleSchema, ...]
+    policy: tuple[schemas.PolicyParameterSchema, ...]
+    charter: tuple[schemas.CharterRuleSchema, ...]
 
 
 class ListPolicy(RpcRequest[PolicyList], tag="policy.list"):
@@ -407,10 +398,10 @@ class ListPolicy(RpcRequest[PolicyList], tag="policy.list"):
     permission = Permission.GOVERNANCE_READ
 
 
-class PolicyParameterView(PolicyHistoryResponse, frozen=True, kw_only=True):
+class PolicyParameterView(schemas.PolicyHistoryResponse, frozen=True, kw_only=True):
     """A policy parameter with its history and the rule for changing it."""
 
-    rule: CharterRuleSchema | None
+    rule: schemas.CharterRuleSchema | None
 
 
 class GetPolicyParameter(RpcRequest[PolicyParameterView], tag="policy.show"):
@@ -430,7 +421,7 @@ class MinutesView(Struct):
     total: int
     """The number of blocks in the complete minutes."""
     is_complete: bool
-    blocks: list[MinutesBlockSchema]
+    blocks: list[schemas.MinutesBlockSchema]
 
 
 class GetMinutes(RpcRequest[MinutesView], tag="minutes.show"):

@@ -14,20 +14,7 @@ import aiohttp
 from msgspec.structs import replace
 
 from coopnode.core.context import NodeContext
-from coopnode.p2p.address_policy import (
-    AddressKind,
-    AddressNotAllowedError,
-    AddressPolicy,
-    AddressSource,
-    HostLookup,
-    IpAddress,
-    classify_ip,
-    get_address_policy,
-    open_client,
-    parse_ip,
-    parse_strict_url,
-    resolve_host,
-)
+from coopnode.p2p import address_policy
 from coopnode.p2p.connection import NoResponseError, PeerConnection
 from coopnode.p2p.secure_socket import ConnectionOrigin, SecureSocket, dial_channel
 from coopnode.protocol.limits import DIAL_BACK_TIMEOUT_MS, MAX_DIAL_BACKS_PER_MINUTE
@@ -52,13 +39,13 @@ MAX_MEMBERS_ASKED = 9
 class DialBackService:
     """Requests dial-backs for this node and performs them for other members."""
 
-    def __init__(self, context: NodeContext, lookup: HostLookup = resolve_host) -> None:
+    def __init__(self, context: NodeContext, lookup: address_policy.HostLookup = address_policy.resolve_host) -> None:
         self._context = context
         self._lookup = lookup
         self._has_arrived: dict[bytes, bool] = {}
         """For the secret of each open request, whether its dial-back has arrived."""
         self._served_ms: dict[bytes, deque[int]] = {}
-        self.policy = AddressPolicy(frozenset({AddressKind.PUBLIC}))
+        self.policy = address_policy.AddressPolicy(frozenset({address_policy.AddressKind.PUBLIC}))
         """The addresses that members may have this node dial."""
 
     # Requester
@@ -79,8 +66,10 @@ class DialBackService:
         self._has_arrived[secret] = False
         try:
             async with asyncio.timeout(TIMEOUT_S):
-                return await self._exchange_proofs(url, secret, get_address_policy(AddressSource.OPERATOR, url))
-        except (AddressNotAllowedError, aiohttp.ClientError, OSError, ValueError) as error:
+                return await self._exchange_proofs(
+                    url, secret, address_policy.get_address_policy(address_policy.AddressSource.OPERATOR, url)
+                )
+        except (address_policy.AddressNotAllowedError, aiohttp.ClientError, OSError, ValueError) as error:
             log.debug("This node cannot reach itself at %s: %r", url, error)
             return False
         finally:
@@ -127,7 +116,7 @@ class DialBackService:
             async with asyncio.timeout(TIMEOUT_S):
                 # A URL that we have dialed ourselves may resolve to another address each time, as with a CDN.
                 outcome = await self._dial_back(request, None if request.url == connection.url else address)
-        except AddressNotAllowedError as error:
+        except address_policy.AddressNotAllowedError as error:
             log.debug("Not dialing %r back: %s", connection, error)
             outcome = DialBackOutcome.DECLINED
         except (aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
@@ -135,17 +124,17 @@ class DialBackService:
             outcome = DialBackOutcome.FAILED
         return DialBackResponse(request.request, outcome.value)
 
-    async def _dial_back(self, request: DialBackRequest, address: IpAddress | None) -> DialBackOutcome:
+    async def _dial_back(self, request: DialBackRequest, address: address_policy.IpAddress | None) -> DialBackOutcome:
         self.policy.check_url(request.url)
         if address is not None and (outcome := await self._compare_address(request.url, address)):
             return outcome
         is_requester = await self._exchange_proofs(request.url, request.secret, replace(self.policy, only_ip=address))
         return DialBackOutcome.REACHED if is_requester else DialBackOutcome.FAILED
 
-    async def _exchange_proofs(self, url: str, secret: bytes, policy: AddressPolicy) -> bool:
+    async def _exchange_proofs(self, url: str, secret: bytes, policy: address_policy.AddressPolicy) -> bool:
         """Dial *url* and return whether the node there knows *secret*."""
         coop_id, env = self._context.require_membership().coop_id, self._context.env
-        async with open_client(policy, self._lookup) as client:
+        async with address_policy.open_client(policy, self._lookup) as client:
             socket = await dial_channel(client, url, coop_id, ChannelService.DIAL_BACK, env)
             try:
                 await socket.send(compute_dial_back_proof(secret, socket.handshake_hash, is_dialer=True))
@@ -154,16 +143,16 @@ class DialBackService:
                 await socket.close()
         return proof == compute_dial_back_proof(secret, socket.handshake_hash, is_dialer=False)
 
-    async def _compare_address(self, url: str, address: IpAddress) -> DialBackOutcome | None:
+    async def _compare_address(self, url: str, address: address_policy.IpAddress) -> DialBackOutcome | None:
         """Return None if *url* leads to the requester's *address*, and otherwise the outcome to report."""
-        host, _ = parse_strict_url(url)
-        host_ip = parse_ip(host)
+        host, _ = address_policy.parse_strict_url(url)
+        host_ip = address_policy.parse_ip(host)
         if host_ip == address:
             return None
-        if classify_ip(address) is not AddressKind.PUBLIC:
+        if address_policy.classify_ip(address) is not address_policy.AddressKind.PUBLIC:
             # The requester is on our own network, or a reverse proxy hides its address.
             return DialBackOutcome.DECLINED
-        targets = [host_ip] if host_ip else [parse_ip(text) for text in await self._lookup(host)]
+        targets = [host_ip] if host_ip else [address_policy.parse_ip(text) for text in await self._lookup(host)]
         if address in targets:
             return None
         is_comparable = any(target is not None and target.version == address.version for target in targets)

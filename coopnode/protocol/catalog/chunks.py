@@ -14,17 +14,10 @@ from collections.abc import Mapping, Sequence
 import msgpack
 from msgspec import Struct
 
+from coopnode.protocol import limits
 from coopnode.protocol.catalog.records import check_collection
 from coopnode.protocol.encoding import check_value_count, deflate, encode, inflate, unpack
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.limits import (
-    CHUNK_ENTRIES,
-    MAX_CHUNK_BYTES,
-    MAX_DELTA_BYTES,
-    MAX_DELTA_OPS,
-    MAX_KEY_BYTES,
-    MAX_VALUE_BYTES,
-)
 
 _sha256 = hashlib.sha256
 PART_BYTES = 32 * 1024
@@ -82,8 +75,8 @@ def read_chunk_value(packed: bytes, key: bytes, value_hash: bytes, position: flo
 
 def _find_in_part(part: bytes, key: bytes) -> bytes | None:
     try:
-        raw = zlib.decompressobj(-zlib.MAX_WBITS).decompress(part, MAX_CHUNK_BYTES)
-        unpacker = msgpack.Unpacker(max_buffer_size=MAX_CHUNK_BYTES)
+        raw = zlib.decompressobj(-zlib.MAX_WBITS).decompress(part, limits.MAX_CHUNK_BYTES)
+        unpacker = msgpack.Unpacker(max_buffer_size=limits.MAX_CHUNK_BYTES)
         unpacker.feed(raw)
         flat = list(unpacker)
     except (zlib.error, ValueError, msgpack.UnpackException):
@@ -105,20 +98,20 @@ def decode_chunk(packed: bytes, prefix: str) -> RecordChunk:
     Raises ProtocolError: chunk_mismatch if a record is out of order or outside the prefix, record_key for an invalid
     key, or an encoding error.
     """
-    raw = inflate(packed, MAX_CHUNK_BYTES + CHUNK_ENTRIES * _OVERHEAD_BYTES)
+    raw = inflate(packed, limits.MAX_CHUNK_BYTES + limits.CHUNK_ENTRIES * _OVERHEAD_BYTES)
     check_value_count(raw)
     flat = unpack(raw)
-    if type(flat) is not list or len(flat) % 2 or len(flat) > 2 * CHUNK_ENTRIES:
+    if type(flat) is not list or len(flat) % 2 or len(flat) > 2 * limits.CHUNK_ENTRIES:
         raise ProtocolError(
-            RejectionReason.WRONG_SHAPE, f"a chunk must be a list of at most {CHUNK_ENTRIES} key-value pairs"
+            RejectionReason.WRONG_SHAPE, f"a chunk must be a list of at most {limits.CHUNK_ENTRIES} key-value pairs"
         )
     if not set(map(type, flat)) <= {bytes}:
         raise ProtocolError(RejectionReason.WRONG_SHAPE, "a chunk may only contain byte strings")
     keys, values = flat[::2], flat[1::2]
-    if keys and (max(map(len, keys)) > MAX_KEY_BYTES or min(map(len, keys)) == 0):
-        raise ProtocolError(RejectionReason.RECORD_KEY, f"a key must be 1 to {MAX_KEY_BYTES} bytes long")
-    if values and max(map(len, values)) > MAX_VALUE_BYTES:
-        raise ProtocolError(RejectionReason.TOO_LARGE, f"a record exceeds {MAX_VALUE_BYTES} bytes")
+    if keys and (max(map(len, keys)) > limits.MAX_KEY_BYTES or min(map(len, keys)) == 0):
+        raise ProtocolError(RejectionReason.RECORD_KEY, f"a key must be 1 to {limits.MAX_KEY_BYTES} bytes long")
+    if values and max(map(len, values)) > limits.MAX_VALUE_BYTES:
+        raise ProtocolError(RejectionReason.TOO_LARGE, f"a record exceeds {limits.MAX_VALUE_BYTES} bytes")
     key_hashes = [_sha256(key).digest() for key in keys]
     # The hashes are strictly ascending, so only the first and last need a prefix check.
     if any(map(bytes.__ge__, key_hashes, key_hashes[1:])):
@@ -184,8 +177,8 @@ def decode_delta(bodies: Mapping[str, bytes]) -> dict[str, dict[bytes, bytes | N
     for name, body in bodies.items():
         check_collection(name)
         size += len(body)
-        if size > MAX_DELTA_BYTES:
-            raise ProtocolError(RejectionReason.TOO_LARGE, f"the delta exceeds {MAX_DELTA_BYTES} bytes")
+        if size > limits.MAX_DELTA_BYTES:
+            raise ProtocolError(RejectionReason.TOO_LARGE, f"the delta exceeds {limits.MAX_DELTA_BYTES} bytes")
         check_value_count(body)
         flat = unpack(body)
         if type(flat) is not list or len(flat) % 2 or not flat:
@@ -196,9 +189,9 @@ def decode_delta(bodies: Mapping[str, bytes]) -> dict[str, dict[bytes, bytes | N
             raise ProtocolError(RejectionReason.NOT_CANONICAL, "the delta is not canonically encoded")
         total += len(keys)
         delta[name] = dict(zip(keys, values, strict=True))
-    if total > MAX_DELTA_OPS:
+    if total > limits.MAX_DELTA_OPS:
         raise ProtocolError(
-            RejectionReason.TOO_LARGE, f"a delta may have at most {MAX_DELTA_OPS} operations, got {total}"
+            RejectionReason.TOO_LARGE, f"a delta may have at most {limits.MAX_DELTA_OPS} operations, got {total}"
         )
     return delta
 
@@ -210,10 +203,10 @@ def _check_operations(keys: list[object], values: list[object]) -> None:
             raise ProtocolError(
                 RejectionReason.WRONG_SHAPE, "an operation must have a bytes key and a bytes or nil value"
             )
-        if not 1 <= len(key) <= MAX_KEY_BYTES:
-            raise ProtocolError(RejectionReason.RECORD_KEY, f"a key must be 1 to {MAX_KEY_BYTES} bytes long")
+        if not 1 <= len(key) <= limits.MAX_KEY_BYTES:
+            raise ProtocolError(RejectionReason.RECORD_KEY, f"a key must be 1 to {limits.MAX_KEY_BYTES} bytes long")
         if key <= previous:
             raise ProtocolError(RejectionReason.NOT_CANONICAL, "operations must be sorted by key, without duplicates")
-        if value is not None and len(value) > MAX_VALUE_BYTES:
-            raise ProtocolError(RejectionReason.TOO_LARGE, f"a record exceeds {MAX_VALUE_BYTES} bytes")
+        if value is not None and len(value) > limits.MAX_VALUE_BYTES:
+            raise ProtocolError(RejectionReason.TOO_LARGE, f"a record exceeds {limits.MAX_VALUE_BYTES} bytes")
         previous = key

@@ -12,29 +12,21 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-from coopnode.protocol import validation
+from coopnode.protocol import limits, validation
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, MemberIdentity
 from coopnode.protocol.crypto.signing import SignedObject
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.limits import (
-    MAX_CLOCK_SKEW_MS,
-    MAX_DELTA_BYTES,
-    MAX_DELTA_OPS,
-    MAX_HEAD_BYTES,
-    MAX_INT,
-    MAX_STREAM,
-)
 
 HEAD_DOMAIN = "head"
 ZERO_HASH = bytes(32)
-_U64 = validation.integer(0, MAX_INT)
+_U64 = validation.integer(0, limits.MAX_INT)
 _HASH = validation.binary(32)
 _ROW: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("v", validation.integer(1, 1)),
     ("member", validation.binary(MEMBER_ID_BYTES)),
-    ("stream", validation.integer(0, MAX_STREAM)),
+    ("stream", validation.integer(0, limits.MAX_STREAM)),
     ("epoch", validation.integer(0, 2**48)),
     ("rev", _U64),
     ("instance", validation.binary(8)),
@@ -44,8 +36,8 @@ _ROW: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("bytes", _U64),
     ("since_rev", _U64),
     ("delta_root", _HASH),
-    ("delta_op_count", validation.integer(0, MAX_DELTA_OPS)),
-    ("delta_bytes", validation.integer(0, MAX_DELTA_BYTES)),
+    ("delta_op_count", validation.integer(0, limits.MAX_DELTA_OPS)),
+    ("delta_bytes", validation.integer(0, limits.MAX_DELTA_BYTES)),
     ("flags", validation.integer(0, 0)),
 )
 
@@ -139,8 +131,8 @@ def encode_head_body(
 @lru_cache(maxsize=128)  # A head is decoded for its quota, for storing, and again when the next one arrives.
 def decode_head(data: bytes) -> SignedHead:
     """Decode a catalog head without checking its signature. Raises ProtocolError (wrong_version, encoding errors)."""
-    signed = signing.parse_signed_object(data, MAX_HEAD_BYTES)
-    value = decode(signed.body, MAX_HEAD_BYTES)
+    signed = signing.parse_signed_object(data, limits.MAX_HEAD_BYTES)
+    value = decode(signed.body, limits.MAX_HEAD_BYTES)
     if type(value) is list and value and type(value[0]) is int and value[0] != 1:
         raise ProtocolError(RejectionReason.WRONG_VERSION, f"unsupported head version {value[0]}")
     row = validation.check_row(value, _ROW)
@@ -181,7 +173,7 @@ def check_head_supersedes(new: SignedHead, current: SignedHead | None) -> None:
 def check_not_future(head: SignedHead, now_ms: int) -> None:
     """Raise ProtocolError (future) if a catalog head is dated over 5 minutes ahead. Retry it later; do not relay it."""
     ahead_ms = head.version.rev // 1000 - now_ms
-    if ahead_ms > MAX_CLOCK_SKEW_MS:
+    if ahead_ms > limits.MAX_CLOCK_SKEW_MS:
         raise ProtocolError(
             RejectionReason.FUTURE, f"the head is dated {ahead_ms // 1000} seconds ahead of this node's clock"
         )

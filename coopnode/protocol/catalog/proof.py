@@ -13,40 +13,32 @@ from typing import Any
 
 from msgspec import Struct
 
-from coopnode.protocol import validation
+from coopnode.protocol import limits, validation
 from coopnode.protocol.catalog import trie
 from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
-from coopnode.protocol.limits import (
-    LEAF_ENTRIES,
-    MAX_COLLECTION_BYTES,
-    MAX_COLLECTIONS,
-    MAX_INT,
-    MAX_PROOF_BYTES,
-    MAX_TRIE_DEPTH,
-)
 
 _sha256 = hashlib.sha256
-_COUNT = validation.integer(0, MAX_INT)
+_COUNT = validation.integer(0, limits.MAX_INT)
 _LEVEL = validation.tuple_of(
     ("count", _COUNT), ("size", _COUNT), ("siblings", validation.array(validation.binary(32), 4, 4))
 )
 MERKLE_PATH_FIELDS: tuple[tuple[str, validation.FieldValidator], ...] = (
-    ("levels", validation.array(_LEVEL, 0, MAX_TRIE_DEPTH)),
-    ("leaf", validation.blob(0, LEAF_ENTRIES * trie.ENTRY_BYTES)),
+    ("levels", validation.array(_LEVEL, 0, limits.MAX_TRIE_DEPTH)),
+    ("leaf", validation.blob(0, limits.LEAF_ENTRIES * trie.ENTRY_BYTES)),
 )
 """Path from a leaf to the root, as returned by `build_merkle_path`."""
 _COLLECTION = validation.tuple_of(
-    ("collection", validation.text(1, MAX_COLLECTION_BYTES)),
+    ("collection", validation.text(1, limits.MAX_COLLECTION_BYTES)),
     # Empty collections are not allowed, or a proof could be padded with them.
-    ("count", validation.integer(1, MAX_INT)),
+    ("count", validation.integer(1, limits.MAX_INT)),
     ("size", _COUNT),
     ("root", validation.binary(32)),
 )
 _ROW: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("v", validation.integer(1, 1)),
-    ("collections", validation.array(_COLLECTION, 0, MAX_COLLECTIONS)),
+    ("collections", validation.array(_COLLECTION, 0, limits.MAX_COLLECTIONS)),
     *MERKLE_PATH_FIELDS,
 )
 
@@ -97,7 +89,7 @@ def build_merkle_path(
     levels: list[list[Any]] = []
     depth = 0
     node = get_summary("")
-    while node.count > LEAF_ENTRIES:
+    while node.count > limits.LEAF_ENTRIES:
         children = [get_summary(key_hex[:depth] + nibble) for nibble in trie.HEX]
         if trie.join_summaries(children) != node:
             raise InternalError("the trie summaries are inconsistent")
@@ -113,7 +105,7 @@ def verify_record_proof(proof: bytes, head: SignedHead, collection: str, key: by
 
     The caller must have verified the head's signature. Raises ProtocolError (proof_mismatch) or for invalid encoding.
     """
-    value = validation.check_row(decode(proof, MAX_PROOF_BYTES), _ROW)
+    value = validation.check_row(decode(proof, limits.MAX_PROOF_BYTES), _ROW)
     rows, levels, leaf = value[1], value[2], value[3]
     collections = {name: trie.SubtreeSummary(count, size, root) for name, count, size, root in rows}
     names = [row[0] for row in rows]
@@ -133,9 +125,9 @@ def compute_root(levels: list[list[Any]], leaf: bytes, key: bytes) -> tuple[trie
     """
     depth, key_hex = len(levels), _sha256(key).hexdigest()
     entry_count = trie.count_entries(leaf)
-    if len(leaf) % trie.ENTRY_BYTES or entry_count > LEAF_ENTRIES:
+    if len(leaf) % trie.ENTRY_BYTES or entry_count > limits.LEAF_ENTRIES:
         raise ProtocolError(
-            RejectionReason.PROOF_MISMATCH, f"a leaf must have at most {LEAF_ENTRIES} entries of 68 bytes"
+            RejectionReason.PROOF_MISMATCH, f"a leaf must have at most {limits.LEAF_ENTRIES} entries of 68 bytes"
         )
     hashes = [leaf[i : i + 32] for i in range(0, len(leaf), trie.ENTRY_BYTES)]
     if any(low >= high for low, high in pairwise(hashes)):
@@ -149,7 +141,7 @@ def compute_root(levels: list[list[Any]], leaf: bytes, key: bytes) -> tuple[trie
     )
     for level in range(depth - 1, -1, -1):
         count, size, siblings = levels[level]
-        if count <= LEAF_ENTRIES or count < node.count or size < node.size:
+        if count <= limits.LEAF_ENTRIES or count < node.count or size < node.size:
             raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the counts on the Merkle path are inconsistent")
         node = trie.SubtreeSummary(
             count, size, _hash_with_siblings(node.hash, siblings, int(key_hex[level], 16), count, size)

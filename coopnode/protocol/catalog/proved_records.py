@@ -10,34 +10,24 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from coopnode.protocol import validation
+from coopnode.protocol import limits, validation
 from coopnode.protocol.catalog import head, proof
 from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.encoding import check_value_count, decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.limits import (
-    MAX_COLLECTION_BYTES,
-    MAX_HEAD_BYTES,
-    MAX_INT,
-    MAX_KEY_BYTES,
-    MAX_PROOF_BYTES,
-    MAX_PROVED_BYTES,
-    MAX_PROVED_ROWS,
-    MAX_VALUE_BYTES,
-)
 
 _ROWS = validation.tuple_of(
-    ("head", validation.integer(0, MAX_PROVED_ROWS - 1)),
-    ("collection", validation.text(1, MAX_COLLECTION_BYTES)),
-    ("key", validation.blob(1, MAX_KEY_BYTES)),
-    ("value", validation.nullable(validation.blob(0, MAX_VALUE_BYTES))),
-    ("proof", validation.blob(1, MAX_PROOF_BYTES)),
+    ("head", validation.integer(0, limits.MAX_PROVED_ROWS - 1)),
+    ("collection", validation.text(1, limits.MAX_COLLECTION_BYTES)),
+    ("key", validation.blob(1, limits.MAX_KEY_BYTES)),
+    ("value", validation.nullable(validation.blob(0, limits.MAX_VALUE_BYTES))),
+    ("proof", validation.blob(1, limits.MAX_PROOF_BYTES)),
 )
 _BUNDLE: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("v", validation.integer(1, 1)),
-    ("total", validation.integer(0, MAX_INT)),
-    ("heads", validation.array(validation.blob(65, MAX_HEAD_BYTES + 64), 0, MAX_PROVED_ROWS)),
-    ("rows", validation.array(_ROWS, 0, MAX_PROVED_ROWS)),
+    ("total", validation.integer(0, limits.MAX_INT)),
+    ("heads", validation.array(validation.blob(65, limits.MAX_HEAD_BYTES + 64), 0, limits.MAX_PROVED_ROWS)),
+    ("rows", validation.array(_ROWS, 0, limits.MAX_PROVED_ROWS)),
 )
 
 
@@ -84,7 +74,7 @@ def encode_proved_records(total: int, rows: Sequence[ProvedRecord]) -> bytes:
 def decode_proved_records(data: bytes) -> ProvedRecordBundle:
     """Decode catalog records and their Merkle proofs without verifying them. Raises ProtocolError if malformed."""
     check_value_count(data)
-    value = validation.check_row(decode(data, MAX_PROVED_BYTES), _BUNDLE)
+    value = validation.check_row(decode(data, limits.MAX_PROVED_BYTES), _BUNDLE)
     decoded_heads = [head.decode_head(encoded) for encoded in value[2]]
     rows = []
     for index, collection, key, record, record_proof in value[3]:

@@ -12,7 +12,7 @@ from functools import lru_cache, partial
 from itertools import pairwise
 from typing import Any, cast
 
-from coopnode.protocol import validation
+from coopnode.protocol import limits, validation
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import QUANTITY_PLACES, decimal_validator, validate_quantity, validate_tax_rate
 from coopnode.protocol.encoding import check_types, decode, encode, encode_checked, try_unpack_shortest
@@ -22,26 +22,6 @@ from coopnode.protocol.fields import validate_coordinates as validate_coordinate
 from coopnode.protocol.fields import validate_currency as validate_currency  # Re-exported for order validation.
 from coopnode.protocol.fields import validate_gtin, validate_unit_code, validate_url
 from coopnode.protocol.fields import validate_region as validate_region
-from coopnode.protocol.limits import (
-    GROUP_BUY_PART_PRODUCTS,
-    MAX_COLLECTION_BYTES,
-    MAX_CRITERION_BYTES,
-    MAX_DEPTH,
-    MAX_GROUP_BUY_SHARES,
-    MAX_KEY_BYTES,
-    MAX_LEGAL_PART_BYTES,
-    MAX_LOCATION_BYTES,
-    MAX_NAME_BYTES,
-    MAX_PRICE_MINOR,
-    MAX_QUANTITY_MILLI,
-    MAX_SKU_BYTES,
-    MAX_TESTIMONIAL_BYTES,
-    MAX_TEXT_BYTES,
-    MAX_TITLE_BYTES,
-    MAX_VALUE_BYTES,
-    STREAM_MEMBERS,
-    STREAM_PUBLIC,
-)
 
 LISTING, STOCK, PROFILE, STOREFRONT, POLICY = "listing", "stock", "profile", "storefront", "policy"
 RFQ, SECTION, TESTIMONIAL = "rfq", "section", "testimonial"
@@ -71,14 +51,14 @@ _HEX = frozenset(b"0123456789abcdef")
 
 def get_stream_number(collection: str) -> int:
     """Return which of a member's catalogs holds a collection (record type): 0 (public) or 1 (members only)."""
-    return STREAM_MEMBERS if collection in MEMBERS_ONLY_COLLECTIONS else STREAM_PUBLIC
+    return limits.STREAM_MEMBERS if collection in MEMBERS_ONLY_COLLECTIONS else limits.STREAM_PUBLIC
 
 
 def check_collection(name: Any) -> None:
     """Raise ProtocolError (record_key) unless the name matches `[a-z][a-z0-9-]{0,31}`."""
     if (
         type(name) is not str
-        or not 1 <= len(name) <= MAX_COLLECTION_BYTES
+        or not 1 <= len(name) <= limits.MAX_COLLECTION_BYTES
         or name[0] not in _LOWER
         or not _NAME_CHARS.issuperset(name)
     ):
@@ -91,8 +71,10 @@ def check_collection(name: Any) -> None:
 def check_sku(sku: str) -> None:
     """Raise ProtocolError (record_key) if the SKU is empty, too long, padded or has control characters."""
     size = len(sku) if sku.isascii() else _utf8_length(sku)
-    if not 1 <= size <= MAX_SKU_BYTES:
-        raise ProtocolError(RejectionReason.RECORD_KEY, f"a SKU must be 1 to {MAX_SKU_BYTES} bytes long, not {size}")
+    if not 1 <= size <= limits.MAX_SKU_BYTES:
+        raise ProtocolError(
+            RejectionReason.RECORD_KEY, f"a SKU must be 1 to {limits.MAX_SKU_BYTES} bytes long, not {size}"
+        )
     if sku != sku.strip() or (not sku.isprintable() and any(map(validation.is_control, sku))):
         raise ProtocolError(
             RejectionReason.RECORD_KEY, "a SKU must not start or end with a space or contain control characters"
@@ -108,10 +90,10 @@ def make_listing_key(sku: str) -> bytes:
 def make_stock_key(sku: str, location: str = "") -> bytes:
     """Return the record key for stock at a location. The empty location is the default one."""
     check_sku(sku)
-    if _utf8_length(location) > MAX_LOCATION_BYTES or any(map(validation.is_control, location)):
+    if _utf8_length(location) > limits.MAX_LOCATION_BYTES or any(map(validation.is_control, location)):
         raise ProtocolError(
             RejectionReason.RECORD_KEY,
-            f"a location must be at most {MAX_LOCATION_BYTES} bytes long, without control characters",
+            f"a location must be at most {limits.MAX_LOCATION_BYTES} bytes long, without control characters",
         )
     return f"{sku}\0{location}".encode()
 
@@ -129,8 +111,8 @@ def split_stock_key(key: bytes) -> tuple[str, str]:
 
 def check_record_key(collection: str, key: Any) -> None:
     """Raise ProtocolError (record_key) if a catalog record's key is invalid for its collection (record type)."""
-    if type(key) is not bytes or not 1 <= len(key) <= MAX_KEY_BYTES:
-        raise ProtocolError(RejectionReason.RECORD_KEY, f"a key must be 1 to {MAX_KEY_BYTES} bytes long")
+    if type(key) is not bytes or not 1 <= len(key) <= limits.MAX_KEY_BYTES:
+        raise ProtocolError(RejectionReason.RECORD_KEY, f"a key must be 1 to {limits.MAX_KEY_BYTES} bytes long")
     if collection in (LISTING, GROUP_BUY):
         check_sku(_decode_key(key))
     elif collection == STOCK:
@@ -151,7 +133,7 @@ def decode_record(collection: str, key: bytes, value: bytes) -> dict[str, Any]:
     if unpacked is not None and _is_valid_fast(collection, unpacked):
         return unpacked
     # Slow path: check the rules in specification order to report the right reason.
-    decoded: dict[str, Any] = decode(value, MAX_VALUE_BYTES)
+    decoded: dict[str, Any] = decode(value, limits.MAX_VALUE_BYTES)
     check_record_value(collection, decoded)
     return decoded
 
@@ -206,7 +188,7 @@ def _with_type_check(check: validation.FieldValidator | None) -> validation.Fiel
         return check
 
     def check_both(value: Any, name: str) -> None:
-        check_types(value, MAX_DEPTH - 1)
+        check_types(value, limits.MAX_DEPTH - 1)
         if check is not None:
             check(value, name)
 
@@ -240,9 +222,9 @@ def encode_record(collection: str, key: bytes, value: Mapping[str, Any]) -> byte
     else:  # It is invalid, or a map in it needs sorting.
         check_record_value(collection, value)
         encoded = encode(value)
-    if len(encoded) > MAX_VALUE_BYTES:
+    if len(encoded) > limits.MAX_VALUE_BYTES:
         raise ProtocolError(
-            RejectionReason.TOO_LARGE, f"a record may have at most {MAX_VALUE_BYTES} bytes, not {len(encoded)}"
+            RejectionReason.TOO_LARGE, f"a record may have at most {limits.MAX_VALUE_BYTES} bytes, not {len(encoded)}"
         )
     return encoded
 
@@ -269,14 +251,14 @@ def _validate_price_tiers(value: Any, name: str) -> None:
 
 _PRICE_TIERS = validation.array(
     validation.tuple_of(
-        ("quantity", validation.integer(2, 10**9)), ("price_minor", validation.integer(0, MAX_PRICE_MINOR))
+        ("quantity", validation.integer(2, 10**9)), ("price_minor", validation.integer(0, limits.MAX_PRICE_MINOR))
     ),
     1,
     16,
 )
 _WEIGHT_RATES = validation.array(
     validation.tuple_of(
-        ("weight_g", validation.integer(1, 10**9)), ("fee_minor", validation.integer(0, MAX_PRICE_MINOR))
+        ("weight_g", validation.integer(1, 10**9)), ("fee_minor", validation.integer(0, limits.MAX_PRICE_MINOR))
     ),
     1,
     32,
@@ -284,13 +266,13 @@ _WEIGHT_RATES = validation.array(
 _TAX_CLASS = validation.text(1, 40)
 _SHORT = validation.text(1, 500)
 _LABEL = validation.text(1, 100)
-_NAME = validation.text(1, MAX_NAME_BYTES)
-_TEXT = validation.text(0, MAX_TEXT_BYTES, multiline=True)
+_NAME = validation.text(1, limits.MAX_NAME_BYTES)
+_TEXT = validation.text(0, limits.MAX_TEXT_BYTES, multiline=True)
 _MS = validation.integer(0, 2**53)
 _COUNT = validation.integer(1, 10**9)
-_MINOR = validation.integer(0, MAX_PRICE_MINOR)
+_MINOR = validation.integer(0, limits.MAX_PRICE_MINOR)
 _MEMBER = validation.binary(20)
-_SKU = validation.text(1, MAX_SKU_BYTES)
+_SKU = validation.text(1, limits.MAX_SKU_BYTES)
 _ALLERGENS = validation.array(validation.one_of(*ALLERGENS), 1, len(ALLERGENS))
 _CONTACT = validation.text(1, 500, multiline=True)
 _NOTICE = validation.text(1, 2_000, multiline=True)
@@ -299,7 +281,7 @@ _ATTRIBUTES = validation.string_map(32, 100, 500)
 _MAP_CHECKS = (_ATTRIBUTES, validate_coordinates)
 """Validators that accept a map. None of them checks key order."""
 
-_LISTING_REQUIRED: dict[str, validation.FieldValidator] = {"title": validation.text(1, MAX_TITLE_BYTES)}
+_LISTING_REQUIRED: dict[str, validation.FieldValidator] = {"title": validation.text(1, limits.MAX_TITLE_BYTES)}
 _LISTING_OPTIONAL: dict[str, validation.FieldValidator] = {
     "allergen_traces": _ALLERGENS,
     "allergens": _ALLERGENS,
@@ -308,7 +290,7 @@ _LISTING_OPTIONAL: dict[str, validation.FieldValidator] = {
     "brand": _LABEL,
     "category": validation.array(_LABEL, 1, 8),
     "currency": validate_currency,
-    "deposit_minor": validation.integer(0, MAX_PRICE_MINOR),
+    "deposit_minor": validation.integer(0, limits.MAX_PRICE_MINOR),
     "exemption_reason": _SHORT,
     "fulfillment": validation.one_of(*FULFILLMENT_KINDS),
     "gtin": validate_gtin,
@@ -317,14 +299,14 @@ _LISTING_OPTIONAL: dict[str, validation.FieldValidator] = {
     "manufacturer": _CONTACT,
     "min_quantity": validation.integer(1, 10**9),
     "mpn": _LABEL,
-    "pack_milli": validation.integer(1, MAX_QUANTITY_MILLI),
+    "pack_milli": validation.integer(1, limits.MAX_QUANTITY_MILLI),
     "image_alts": validation.array(validation.text(0, 500), 1, 32),
     "image_urls": validation.array(validate_url, 1, 16),
     "images": validation.array(validation.binary(32), 1, 16),
-    "price_minor": validation.integer(0, MAX_PRICE_MINOR),
+    "price_minor": validation.integer(0, limits.MAX_PRICE_MINOR),
     "price_tiers": _validate_price_tiers,
     "quantity_step": validate_quantity,
-    "regular_price_minor": validation.integer(0, MAX_PRICE_MINOR),
+    "regular_price_minor": validation.integer(0, limits.MAX_PRICE_MINOR),
     "responsible_person": _CONTACT,
     "safety_information": _NOTICE,
     "tags": validation.array(_LABEL, 1, 32),
@@ -335,7 +317,7 @@ _LISTING_OPTIONAL: dict[str, validation.FieldValidator] = {
     "text": _TEXT,
     "unit": validate_unit_code,
     "url": validate_url,
-    "variant_of": validation.text(1, MAX_SKU_BYTES),
+    "variant_of": validation.text(1, limits.MAX_SKU_BYTES),
     "weight_g": validation.integer(0, 10**9),
     "weight_tolerance_bp": validation.integer(0, 10_000),
 }
@@ -343,7 +325,7 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
     LISTING: (_LISTING_REQUIRED, _LISTING_OPTIONAL),
     STOCK: (
         {"updated_at_ms": _MS},
-        {"quantity_milli": validation.integer(0, MAX_QUANTITY_MILLI), "available": validation.boolean},
+        {"quantity_milli": validation.integer(0, limits.MAX_QUANTITY_MILLI), "available": validation.boolean},
     ),
     PROFILE: (
         {"name": _NAME},
@@ -361,7 +343,7 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
         },
     ),
     CATEGORY: ({"category": validation.array(_LABEL, 1, 8), "maps_to": validation.array(_LABEL, 1, 8)}, {}),
-    LEGAL: ({"text": validation.text(1, MAX_LEGAL_PART_BYTES, multiline=True)}, {}),
+    LEGAL: ({"text": validation.text(1, limits.MAX_LEGAL_PART_BYTES, multiline=True)}, {}),
     STOREFRONT: (
         {"name": _NAME},
         {
@@ -402,17 +384,17 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             "days": validation.tuple_of(
                 ("min_days", validation.integer(0, 365)), ("max_days", validation.integer(0, 365))
             ),
-            "fee_minor": validation.integer(0, MAX_PRICE_MINOR),
-            "free_from_minor": validation.integer(0, MAX_PRICE_MINOR),
+            "fee_minor": validation.integer(0, limits.MAX_PRICE_MINOR),
+            "free_from_minor": validation.integer(0, limits.MAX_PRICE_MINOR),
             "members": validation.array(_MEMBER, 1, 256),
-            "minimum_minor": validation.integer(0, MAX_PRICE_MINOR),
+            "minimum_minor": validation.integer(0, limits.MAX_PRICE_MINOR),
             "max_weight_g": validation.integer(1, 10**9),
             "name": _NAME,
             "due_days": validation.integer(0, 365),
             "members_only": validation.boolean,
             "method": validation.text(1, 40),
-            "per_km_minor": validation.integer(0, MAX_PRICE_MINOR),
-            "per_stop_minor": validation.integer(0, MAX_PRICE_MINOR),
+            "per_km_minor": validation.integer(0, limits.MAX_PRICE_MINOR),
+            "per_stop_minor": validation.integer(0, limits.MAX_PRICE_MINOR),
             "skus": validation.array(_SKU, 1, 128),
             "tag": _LABEL,
             "postcodes": validation.array(validation.text(1, 16), 1, 256),
@@ -426,14 +408,17 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             "within_m": validation.integer(1, 21_000_000),
         },
     ),
-    "cost": ({"currency": validate_currency, "monthly_minor": validation.integer(1, MAX_PRICE_MINOR)}, {"text": _TEXT}),
+    "cost": (
+        {"currency": validate_currency, "monthly_minor": validation.integer(1, limits.MAX_PRICE_MINOR)},
+        {"text": _TEXT},
+    ),
     "discount": (
         {"name": _NAME, "audience": validation.one_of("members", "criterion", "mutual")},
         {
             "category": validation.array(_LABEL, 1, 8),
-            "criterion": validation.text(1, MAX_CRITERION_BYTES),
+            "criterion": validation.text(1, limits.MAX_CRITERION_BYTES),
             "currency": validate_currency,
-            "unit_price_minor": validation.integer(0, MAX_PRICE_MINOR),
+            "unit_price_minor": validation.integer(0, limits.MAX_PRICE_MINOR),
             "min_quantity": validation.integer(1, 10**9),
             "discount_bp": validation.integer(1, 10_000),
             "applies_to_tiers": validation.boolean,
@@ -449,7 +434,7 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             "at_ms": _MS,
             "currency": validate_currency,
             "purchases": validation.array(
-                validation.tuple_of(("member", _MEMBER), ("net_minor", _MINOR)), 0, MAX_GROUP_BUY_SHARES + 1
+                validation.tuple_of(("member", _MEMBER), ("net_minor", _MINOR)), 0, limits.MAX_GROUP_BUY_SHARES + 1
             ),
             "supplier": _NAME,
         },
@@ -472,7 +457,7 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
                     ("listing", validation.blob(1, 2_000)),
                 ),
                 1,
-                GROUP_BUY_PART_PRODUCTS,
+                limits.GROUP_BUY_PART_PRODUCTS,
             )
         },
         {},
@@ -495,19 +480,19 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             "max_freight_bp": validation.integer(0, 10_000),
             "freight_minor": _MINOR,
             "sent_ms": _MS,
-            "shares": validation.array(validation.binary(8), 1, MAX_GROUP_BUY_SHARES),
+            "shares": validation.array(validation.binary(8), 1, limits.MAX_GROUP_BUY_SHARES),
         },
     ),
     # Signed by the buyer. The signature is verified by the testimonial module.
-    TESTIMONIAL: ({"signed": validation.blob(65, MAX_TESTIMONIAL_BYTES + 64)}, {}),
+    TESTIMONIAL: ({"signed": validation.blob(65, limits.MAX_TESTIMONIAL_BYTES + 64)}, {}),
     RFQ: (
         {"title": _LISTING_REQUIRED["title"], "updated_at_ms": _MS},
         {
-            "budget_minor": validation.integer(0, MAX_PRICE_MINOR),
+            "budget_minor": validation.integer(0, limits.MAX_PRICE_MINOR),
             "currency": validate_currency,
             "kind": validation.one_of("help", "offer"),
             "purpose": _TEXT,
-            "quantity_milli": validation.integer(1, MAX_QUANTITY_MILLI),
+            "quantity_milli": validation.integer(1, limits.MAX_QUANTITY_MILLI),
             "text": _TEXT,
             "unit": validate_unit_code,
             "until_ms": _MS,

@@ -12,21 +12,9 @@ from typing import Any
 
 from msgspec import Struct
 
-from coopnode.protocol import validation
+from coopnode.protocol import limits, validation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.limits import (
-    MAX_FILE_BYTES,
-    MAX_FILE_PARTS,
-    MAX_KEY_BYTES,
-    MAX_METRICS,
-    MAX_NAME_BYTES,
-    MAX_PRICE_MINOR,
-    MAX_PROMISES,
-    MAX_ROOM_ITEM_FIELDS,
-    MAX_TESTIMONIAL_BYTES,
-    MAX_TEXT_BYTES,
-)
 from coopnode.protocol.messaging.messages import PARTY_ID_BYTES
 
 ITEM_KEY_BYTES = 8
@@ -98,12 +86,12 @@ _PARTY = validation.binary(PARTY_ID_BYTES)
 _ENTRY = validation.binary(32)
 _MS = validation.integer(0, 2**53)
 _LINE = validation.text(1, 500)
-_NAME = validation.text(1, MAX_NAME_BYTES)
-_TEXT = validation.text(0, MAX_TEXT_BYTES, multiline=True)
-_NONEMPTY_TEXT = validation.text(1, MAX_TEXT_BYTES, multiline=True)
+_NAME = validation.text(1, limits.MAX_NAME_BYTES)
+_TEXT = validation.text(0, limits.MAX_TEXT_BYTES, multiline=True)
+_NONEMPTY_TEXT = validation.text(1, limits.MAX_TEXT_BYTES, multiline=True)
 _REASON = validation.text(0, 2_000, multiline=True)
 _NONEMPTY_REASON = validation.text(1, 2_000, multiline=True)
-_AMOUNT = validation.integer(0, MAX_PRICE_MINOR)
+_AMOUNT = validation.integer(0, limits.MAX_PRICE_MINOR)
 _DUE = validation.nullable(_MS)
 _ASSIGNEE = validation.nullable(_PARTY)
 
@@ -118,7 +106,7 @@ _METRIC_OPTIONAL: dict[str, validation.FieldValidator] = {
 
 def _check_metrics(value: Any, name: str) -> None:
     validation.array(
-        lambda metric, _: validation.check_fields(metric, _METRIC_REQUIRED, _METRIC_OPTIONAL), 0, MAX_METRICS
+        lambda metric, _: validation.check_fields(metric, _METRIC_REQUIRED, _METRIC_OPTIONAL), 0, limits.MAX_METRICS
     )(value, name)
     if len({metric["name"] for metric in value}) < len(value):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' must not contain duplicate metric names")
@@ -140,7 +128,7 @@ _FIELDS: dict[ChangeKind, tuple[dict[str, validation.FieldValidator], dict[str, 
     ChangeKind.CREATE: (
         {"title": _LINE, "name": _NAME},
         {
-            "rfq": validation.text(1, MAX_KEY_BYTES),  # key of the buyer's published RFQ
+            "rfq": validation.text(1, limits.MAX_KEY_BYTES),  # key of the buyer's published RFQ
             "buyer": validation.tuple_of(("party", _PARTY), ("name", _NAME)),  # if the author is a seller
         },
     ),
@@ -173,7 +161,7 @@ _FIELDS: dict[ChangeKind, tuple[dict[str, validation.FieldValidator], dict[str, 
             "party": _PARTY,
             "proposal": _ENTRY,
             "promises": validation.array(
-                validation.tuple_of(("text", _NONEMPTY_TEXT), ("due_ms", _DUE)), 0, MAX_PROMISES
+                validation.tuple_of(("text", _NONEMPTY_TEXT), ("due_ms", _DUE)), 0, limits.MAX_PROMISES
             ),
             "text": _TEXT,
         },
@@ -181,7 +169,10 @@ _FIELDS: dict[ChangeKind, tuple[dict[str, validation.FieldValidator], dict[str, 
     ),
     ChangeKind.ACKNOWLEDGE: ({"handover": _ENTRY}, {}),
     ChangeKind.NEW_KEY: ({}, {}),
-    ChangeKind.TESTIMONIAL: ({"party": _PARTY, "testimonial": validation.blob(65, MAX_TESTIMONIAL_BYTES + 64)}, {}),
+    ChangeKind.TESTIMONIAL: (
+        {"party": _PARTY, "testimonial": validation.blob(65, limits.MAX_TESTIMONIAL_BYTES + 64)},
+        {},
+    ),
 }
 
 # Items
@@ -237,9 +228,9 @@ ITEM_SCHEMAS: dict[str, RoomItemSchema] = {
     FILE: RoomItemSchema(
         {
             "name": _NAME,
-            "size": validation.integer(1, MAX_FILE_BYTES),
+            "size": validation.integer(1, limits.MAX_FILE_BYTES),
             "secret": validation.binary(32),
-            "parts": validation.array(validation.binary(32), 1, MAX_FILE_PARTS),
+            "parts": validation.array(validation.binary(32), 1, limits.MAX_FILE_PARTS),
         },
         {},
         is_author_only=True,
@@ -276,8 +267,10 @@ def _check_upsert(change: Mapping[str, Any]) -> None:
     if schema is None:
         raise ProtocolError(RejectionReason.UNKNOWN_EVENT, "unknown item kind")
     fields, validators = change["set"], {**schema.required, **schema.optional}
-    if len(fields) > MAX_ROOM_ITEM_FIELDS:
-        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"an item can have at most {MAX_ROOM_ITEM_FIELDS} fields")
+    if len(fields) > limits.MAX_ROOM_ITEM_FIELDS:
+        raise ProtocolError(
+            RejectionReason.OUT_OF_RANGE, f"an item can have at most {limits.MAX_ROOM_ITEM_FIELDS} fields"
+        )
     for name, value in fields.items():
         check = validation.boolean if name == DELETED_FIELD else validators.get(name)
         if check is None and schema.rows is not None and name.startswith(ROW_PREFIX):

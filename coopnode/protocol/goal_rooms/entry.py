@@ -13,19 +13,12 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import Any
 
-from coopnode.protocol import validation
+from coopnode.protocol import limits, validation
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.crypto.signing import SignedObject
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
-from coopnode.protocol.limits import (
-    EPOCHS_PER_KEY,
-    MAX_ENTRY_BYTES,
-    MAX_ENTRY_CHANGES,
-    MAX_ENTRY_PARENTS,
-    MAX_ENTRY_TEXT_BYTES,
-)
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import SALT_BYTES
 
@@ -37,13 +30,13 @@ _FIELDS: dict[str, validation.FieldValidator] = {
     "room": validation.nullable(validation.binary(ROOM_ID_BYTES)),
     "author": validation.binary(messages.PARTY_ID_BYTES),
     "epoch": validation.integer(0, 2**48),
-    "parents": validation.array(validation.binary(32), 0, MAX_ENTRY_PARENTS),
+    "parents": validation.array(validation.binary(32), 0, limits.MAX_ENTRY_PARENTS),
     "at_ms": validation.integer(0, 2**53),
     "is_chat": validation.boolean,
     "payload_hash": validation.binary(32),
 }
 _PAYLOAD = validation.array(
-    lambda value, name: validation.check_fields(value, {}, allow_extra=True), 1, MAX_ENTRY_CHANGES
+    lambda value, name: validation.check_fields(value, {}, allow_extra=True), 1, limits.MAX_ENTRY_CHANGES
 )
 
 
@@ -68,7 +61,7 @@ class RoomEntry:
     @property
     def key_number(self) -> int:
         """Which of the member's successive signing keys signed the entry. 0 is the first key."""
-        return self.epoch // EPOCHS_PER_KEY
+        return self.epoch // limits.EPOCHS_PER_KEY
 
 
 def sign_entry(
@@ -103,8 +96,8 @@ def decode_entry(data: bytes) -> RoomEntry:
     Raises ProtocolError: encoding errors, wrong_version, wrong_shape, out_of_range, or not_canonical (unsorted
     parents).
     """
-    signed = signing.parse_signed_object(data, MAX_ENTRY_BYTES)
-    value = decode(signed.body, MAX_ENTRY_BYTES)
+    signed = signing.parse_signed_object(data, limits.MAX_ENTRY_BYTES)
+    value = decode(signed.body, limits.MAX_ENTRY_BYTES)
     validation.check_version(value, "an entry")
     validation.check_fields(value, _FIELDS)
     if any(previous >= current for previous, current in pairwise(value["parents"])):
@@ -134,7 +127,7 @@ def verify_entry(entry: RoomEntry, coop_id: bytes, identity: MemberIdentity) -> 
     that the member has not introduced yet).
     """
     identity.verify(entry.signed, ROOM_ENTRY_KIND, coop_id, entry.epoch)
-    if entry.key_number > identity.current.epoch // EPOCHS_PER_KEY:
+    if entry.key_number > identity.current.epoch // limits.EPOCHS_PER_KEY:
         raise ProtocolError(RejectionReason.EPOCH_NOT_FENCED, "the epoch is reserved for the author's next key")
 
 
@@ -149,9 +142,9 @@ def encode_payload(changes: Iterable[Mapping[str, Any]], salt: bytes) -> bytes:
     if len(salt) != SALT_BYTES:
         raise InternalError("the salt must be 16 bytes")
     payload = salt + encode([dict(change) for change in changes])
-    if len(payload) > MAX_ENTRY_TEXT_BYTES:
+    if len(payload) > limits.MAX_ENTRY_TEXT_BYTES:
         raise ProtocolError(
-            RejectionReason.TOO_LARGE, f"an entry's payload can have at most {MAX_ENTRY_TEXT_BYTES} bytes"
+            RejectionReason.TOO_LARGE, f"an entry's payload can have at most {limits.MAX_ENTRY_TEXT_BYTES} bytes"
         )
     return payload
 
@@ -163,7 +156,7 @@ def count_changes(payload: bytes) -> int:
     """
     header = payload[SALT_BYTES : SALT_BYTES + 3]
     if header[:1] == b"\xdc":
-        return min(int.from_bytes(header[1:], "big"), MAX_ENTRY_CHANGES)
+        return min(int.from_bytes(header[1:], "big"), limits.MAX_ENTRY_CHANGES)
     return header[0] & 15 if header and header[0] >> 4 == 9 else 0
 
 
@@ -186,6 +179,6 @@ def decode_payload(entry: RoomEntry, payload: bytes) -> list[dict[str, Any]]:
     Raises ProtocolError: encoding errors, or proof_mismatch if this is not the signed payload.
     """
     check_payload(entry, payload)
-    value: list[dict[str, Any]] = decode(payload[SALT_BYTES:], MAX_ENTRY_TEXT_BYTES - SALT_BYTES)
+    value: list[dict[str, Any]] = decode(payload[SALT_BYTES:], limits.MAX_ENTRY_TEXT_BYTES - SALT_BYTES)
     _PAYLOAD(value, "payload")
     return value

@@ -16,16 +16,6 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.goal_rooms import changes, entry
 from coopnode.protocol.goal_rooms.authorization import EntryAuthorizer
 from coopnode.protocol.goal_rooms.causal_order import CausalOrder
-from coopnode.protocol.goal_rooms.changes import (
-    COMMITMENT,
-    DELETED_FIELD,
-    ITEM_SCHEMAS,
-    SCENARIO,
-    ChangeKind,
-    GoalResult,
-    RoomHistoryAccess,
-    RoomRole,
-)
 from coopnode.protocol.goal_rooms.entry import RoomEntry
 from coopnode.protocol.goal_rooms.models import (
     GoalOutcome,
@@ -164,22 +154,24 @@ def _apply_create(step: _ReducerStep, change: RoomChange) -> None:
     room = step.room
     if step.entry.parents or room.participants:
         raise ProtocolError(RejectionReason.INVALID_TRANSITION, "the room has already been created")
-    founders = [(step.author, change["name"], RoomRole.SELLER if "buyer" in change else RoomRole.BUYER)]
+    founders = [(step.author, change["name"], changes.RoomRole.SELLER if "buyer" in change else changes.RoomRole.BUYER)]
     if "buyer" in change:
         buyer, name = change["buyer"]
         member_id = get_party_member_id(buyer)
         if buyer == step.author or (member_id != step.member_id and buyer != make_party_id(member_id)):
             raise ProtocolError(RejectionReason.NOT_A_PARTY, "the buyer must be another member or the author's guest")
         room.buyer = buyer
-        founders.append((buyer, name, RoomRole.BUYER))
+        founders.append((buyer, name, changes.RoomRole.BUYER))
     room.title, room.rfq_key = change["title"], change.get("rfq", "")
     for party, name, role in founders:
-        room.participants[party] = RoomParticipant(party, name, role, RoomHistoryAccess.ALL, step.entry.entry_id, party)
+        room.participants[party] = RoomParticipant(
+            party, name, role, changes.RoomHistoryAccess.ALL, step.entry.entry_id, party
+        )
 
 
 def _apply_invite(step: _ReducerStep, change: RoomChange) -> None:
-    room, party, role = step.room, change["party"], RoomRole(change["role"])
-    if role is RoomRole.SELLER:
+    room, party, role = step.room, change["party"], changes.RoomRole(change["role"])
+    if role is changes.RoomRole.SELLER:
         step.require_buyer("invite sellers")
     if not room.is_signer(step.author):
         raise ProtocolError(RejectionReason.NOT_ENTITLED, "only the buyer and the sellers can invite")
@@ -198,9 +190,9 @@ def _apply_invite(step: _ReducerStep, change: RoomChange) -> None:
         party,
         change["name"],
         role,
-        RoomHistoryAccess(change["history_access"]),
+        changes.RoomHistoryAccess(change["history_access"]),
         step.entry.entry_id,
-        party if role is RoomRole.SELLER else step.author,
+        party if role is changes.RoomRole.SELLER else step.author,
     )
 
 
@@ -298,7 +290,7 @@ def _apply_close(step: _ReducerStep, change: RoomChange) -> None:
     room, room_entry = step.room, step.entry
     terms = None if room.adopted_proposal is None else room.adopted_proposal.terms
     room.outcome = GoalOutcome(
-        GoalResult(change["result"]), change["reason"], room_entry.at_ms, room_entry.entry_id, terms
+        changes.GoalResult(change["result"]), change["reason"], room_entry.at_ms, room_entry.entry_id, terms
     )
 
 
@@ -356,7 +348,7 @@ def _apply_upsert(step: _ReducerStep, change: RoomChange) -> None:
     _check_open(step)
     room, key = step.room, change["key"]
     item = room.items.get(key)
-    schema, fields = ITEM_SCHEMAS[change["kind"]], change["set"]
+    schema, fields = changes.ITEM_SCHEMAS[change["kind"]], change["set"]
     if item is None:
         if missing := schema.required.keys() - fields.keys():
             raise ProtocolError(RejectionReason.WRONG_SHAPE, f"a new item must have a '{min(missing)}'")
@@ -375,7 +367,7 @@ def _apply_upsert(step: _ReducerStep, change: RoomChange) -> None:
     room.items[key] = item  # No rejections after this point: a change is atomic.
     item.fields.update(fields)
     item.written_by.update(dict.fromkeys(fields, step.entry.entry_id))
-    if item.kind == COMMITMENT:
+    if item.kind == changes.COMMITMENT:
         item.is_answered = _is_answered(step, item)
 
 
@@ -391,30 +383,32 @@ def _is_answered(step: _ReducerStep, commitment: RoomItem) -> bool:
 
 def _check_permissions(step: _ReducerStep, item: RoomItem, fields: Mapping[str, Any]) -> None:
     """Reject writes to a room item's fields that only the buyer, its author or its assignee may change."""
-    if item.kind == SCENARIO and "chosen" in fields:
+    if item.kind == changes.SCENARIO and "chosen" in fields:
         step.require_buyer("choose a scenario")
-    is_deletion_by_buyer = step.author == step.room.buyer and fields == {DELETED_FIELD: True}
-    if ITEM_SCHEMAS[item.kind].is_author_only and step.author != item.author and not is_deletion_by_buyer:
+    is_deletion_by_buyer = step.author == step.room.buyer and fields == {changes.DELETED_FIELD: True}
+    if changes.ITEM_SCHEMAS[item.kind].is_author_only and step.author != item.author and not is_deletion_by_buyer:
         raise ProtocolError(RejectionReason.NOT_ENTITLED, "only its author can change this item")
-    if item.kind == COMMITMENT and "response" in fields and item.get("assignee") != step.author:
+    if item.kind == changes.COMMITMENT and "response" in fields and item.get("assignee") != step.author:
         raise ProtocolError(RejectionReason.NOT_ENTITLED, "only the assignee can accept or decline a commitment")
 
 
-_CHANGE_HANDLERS: dict[ChangeKind, Callable[[_ReducerStep, RoomChange], None]] = {
-    ChangeKind.CREATE: _apply_create,
-    ChangeKind.INVITE: _apply_invite,
-    ChangeKind.REMOVE: _apply_remove,
-    ChangeKind.LEAVE: _apply_leave,
-    ChangeKind.COMMENT: _apply_comment,
-    ChangeKind.UPSERT: _apply_upsert,
-    ChangeKind.PROPOSE: _apply_propose,
-    ChangeKind.AGREE: _apply_agree,
-    ChangeKind.DECLINE: _apply_decline,
-    ChangeKind.CLOSE: _apply_close,
-    ChangeKind.HANDOVER: _apply_handover,
-    ChangeKind.ACKNOWLEDGE: _apply_acknowledge,
-    ChangeKind.TESTIMONIAL: _apply_testimonial,
-    ChangeKind.NEW_KEY: _apply_new_key,
+_CHANGE_HANDLERS: dict[changes.ChangeKind, Callable[[_ReducerStep, RoomChange], None]] = {
+    changes.ChangeKind.CREATE: _apply_create,
+    changes.ChangeKind.INVITE: _apply_invite,
+    changes.ChangeKind.REMOVE: _apply_remove,
+    changes.ChangeKind.LEAVE: _apply_leave,
+    changes.ChangeKind.COMMENT: _apply_comment,
+    changes.ChangeKind.UPSERT: _apply_upsert,
+    changes.ChangeKind.PROPOSE: _apply_propose,
+    changes.ChangeKind.AGREE: _apply_agree,
+    changes.ChangeKind.DECLINE: _apply_decline,
+    changes.ChangeKind.CLOSE: _apply_close,
+    changes.ChangeKind.HANDOVER: _apply_handover,
+    changes.ChangeKind.ACKNOWLEDGE: _apply_acknowledge,
+    changes.ChangeKind.TESTIMONIAL: _apply_testimonial,
+    changes.ChangeKind.NEW_KEY: _apply_new_key,
 }
-_ADOPTION_TRIGGERS = frozenset({ChangeKind.PROPOSE, ChangeKind.AGREE, ChangeKind.REMOVE, ChangeKind.LEAVE})
+_ADOPTION_TRIGGERS = frozenset(
+    {changes.ChangeKind.PROPOSE, changes.ChangeKind.AGREE, changes.ChangeKind.REMOVE, changes.ChangeKind.LEAVE}
+)
 """Kinds of change after which a proposed goal may have all the signatures that it needs."""

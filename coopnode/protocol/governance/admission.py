@@ -13,23 +13,16 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters, statements
 from coopnode.protocol.governance.blocks import resolve_identities
 from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, NEWCOMER, AttestationEntry, CoopState, MemberEntry
-from coopnode.protocol.governance.statements import (
-    APPLICATION,
-    ATTESTATION,
-    INVITATION,
-    IdentityLookup,
-    SignedStatement,
-)
 from coopnode.protocol.limits import MAX_ATTESTED_NON_MEMBERS
 
 
-def verify_application(data: bytes, state: CoopState) -> tuple[MemberIdentity, SignedStatement]:
+def verify_application(data: bytes, state: CoopState) -> tuple[MemberIdentity, statements.SignedStatement]:
     """Decode and verify an application, and return the applicant's identity with it.
 
     Raises ProtocolError (unknown_author, identity_frozen), or bad_action for anyone already on the roster. Former
     members can only be reinstated by vote.
     """
-    application = statements.decode_statement_as(data, APPLICATION)
+    application = statements.decode_statement_as(data, statements.APPLICATION)
     identity = resolve_identities(application.fields["log"]).get(application.member_id)
     if identity is None:
         raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the application does not include the applicant's identity")
@@ -43,15 +36,15 @@ def verify_application(data: bytes, state: CoopState) -> tuple[MemberIdentity, S
 
 
 def check_invitation(
-    data: bytes, application: SignedStatement, state: CoopState, get_identity: IdentityLookup
-) -> SignedStatement:
+    data: bytes, application: statements.SignedStatement, state: CoopState, get_identity: statements.IdentityLookup
+) -> statements.SignedStatement:
     """Verify that the signed invitation in `data` is valid for a membership application, and return it decoded.
 
     The inviter may be a new member who cannot vote yet. An application stays valid if the inviter re-signs the
     invitation with a new key. Raises ProtocolError if the invitation is unusable (invitation_void) or its signature is
     invalid.
     """
-    invitation = statements.decode_statement_as(data, INVITATION)
+    invitation = statements.decode_statement_as(data, statements.INVITATION)
     inviter = state.members.get(invitation.member_id)
     if inviter is None or inviter.status not in (ACTIVE, NEWCOMER) or inviter.suspended_until_ms:
         raise ProtocolError(RejectionReason.INVITATION_VOID, "the invitation was not issued by an active member")
@@ -67,12 +60,12 @@ def check_invitation(
     return invitation
 
 
-def apply_attestations(state: CoopState, data: Iterable[bytes], get_identity: IdentityLookup) -> CoopState:
+def apply_attestations(state: CoopState, data: Iterable[bytes], get_identity: statements.IdentityLookup) -> CoopState:
     """Return the co-op state with new attestations that members meet a membership criterion.
 
     Raises ProtocolError if one is invalid.
     """
-    for attestation in (statements.decode_statement_as(encoded, ATTESTATION) for encoded in data):
+    for attestation in (statements.decode_statement_as(encoded, statements.ATTESTATION) for encoded in data):
         check_attestation(attestation, state)
         state.verify_statement(attestation, get_identity)
         key = attestation.fields["about"], attestation.fields["criterion"]
@@ -86,7 +79,7 @@ def apply_attestations(state: CoopState, data: Iterable[bytes], get_identity: Id
     return state
 
 
-def check_attestation(attestation: SignedStatement, state: CoopState) -> None:
+def check_attestation(attestation: statements.SignedStatement, state: CoopState) -> None:
     """Validate a member's attestation that someone meets a membership criterion, without checking its signature.
 
     The subject may be a non-member, such as an applicant, but each member can attest for only a limited number of
@@ -116,7 +109,9 @@ def check_attestation(attestation: SignedStatement, state: CoopState) -> None:
             )
 
 
-def admit_member(state: CoopState, identity: MemberIdentity, application: SignedStatement, sponsor: bytes) -> CoopState:
+def admit_member(
+    state: CoopState, identity: MemberIdentity, application: statements.SignedStatement, sponsor: bytes
+) -> CoopState:
     """Return the state with the applicant added. Raises ProtocolError (criteria_unmet)."""
     if parameters.get_int_parameter(state.policy, "attesters"):
         for criterion in parameters.get_criteria(state.policy):
@@ -139,7 +134,7 @@ def admit_member(state: CoopState, identity: MemberIdentity, application: Signed
     return replace(state, new_identity_statements=(*state.new_identity_statements, *log))
 
 
-def record_invitation_use(state: CoopState, invitation: SignedStatement) -> CoopState:
+def record_invitation_use(state: CoopState, invitation: statements.SignedStatement) -> CoopState:
     """Return the state with the invitation's use count incremented."""
     uses: Mapping[bytes, int] = {
         **state.invitation_uses,

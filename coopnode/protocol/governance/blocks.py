@@ -16,7 +16,7 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
-from coopnode.protocol import validation
+from coopnode.protocol import limits, validation
 from coopnode.protocol.crypto import identity, signing
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, MemberIdentity
 from coopnode.protocol.crypto.signing import SignedObject
@@ -25,17 +25,6 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import RuleRow, validate_charter
 from coopnode.protocol.governance.statements import BLOCK, FINAL, RECONVENE, STATEMENT_SCHEMAS, SignedStatement
-from coopnode.protocol.limits import (
-    MAX_CERTIFICATE_BLOCKS,
-    MAX_FOUNDERS,
-    MAX_MESSAGE_BYTES,
-    MAX_NAME_BYTES,
-    MAX_POLICY_TEXT_BYTES,
-    MAX_PREDECESSORS,
-    MAX_SIGNED_BYTES,
-    MAX_STATEMENT_BYTES,
-    MAX_TELLERS,
-)
 
 GENESIS_DOMAIN = "genesis"
 
@@ -51,7 +40,7 @@ def _validate_policy(value: Any, name: str) -> None:
 def validate_policy_value(value: Any, name: str) -> None:
     """Validate a policy parameter's value, which is a string or an integer."""
     if type(value) is str:
-        validation.text(0, MAX_POLICY_TEXT_BYTES)(value, name)
+        validation.text(0, limits.MAX_POLICY_TEXT_BYTES)(value, name)
     else:
         validation.integer(-(2**53), 2**53)(value, name)
 
@@ -59,26 +48,26 @@ def validate_policy_value(value: Any, name: str) -> None:
 _GENESIS: dict[str, validation.FieldValidator] = {
     "v": validation.integer(1, 1),
     "kind": validation.one_of(GENESIS_DOMAIN),
-    "name": validation.text(1, MAX_NAME_BYTES),
-    "founders": validation.array(validation.binary(MEMBER_ID_BYTES), 1, MAX_FOUNDERS),
+    "name": validation.text(1, limits.MAX_NAME_BYTES),
+    "founders": validation.array(validation.binary(MEMBER_ID_BYTES), 1, limits.MAX_FOUNDERS),
     "time_ms": validation.integer(0, 2**53),
     "nonce": validation.binary(16),
     "charter": validate_charter,
     "policy": _validate_policy,
 }
 _GENESIS_OPTIONAL = {
-    "names": validation.array(validation.text(1, MAX_NAME_BYTES), 1, MAX_FOUNDERS),
-    "predecessors": validation.array(validation.binary(32), 1, MAX_PREDECESSORS),
+    "names": validation.array(validation.text(1, limits.MAX_NAME_BYTES), 1, limits.MAX_FOUNDERS),
+    "predecessors": validation.array(validation.binary(32), 1, limits.MAX_PREDECESSORS),
 }
 _BUNDLE: tuple[tuple[str, validation.FieldValidator], ...] = (
-    ("body", validation.blob(1, MAX_STATEMENT_BYTES)),
-    ("signatures", validation.array(validation.binary(64), 1, MAX_FOUNDERS)),
-    ("identities", validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, 4 * MAX_FOUNDERS)),
+    ("body", validation.blob(1, limits.MAX_STATEMENT_BYTES)),
+    ("signatures", validation.array(validation.binary(64), 1, limits.MAX_FOUNDERS)),
+    ("identities", validation.array(validation.blob(65, limits.MAX_SIGNED_BYTES), 1, 4 * limits.MAX_FOUNDERS)),
 )
 _CERTIFICATE: tuple[tuple[str, validation.FieldValidator], ...] = (
-    ("blocks", validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, MAX_CERTIFICATE_BLOCKS)),
-    ("finals", validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, MAX_TELLERS)),
-    ("calls", validation.array(validation.blob(65, MAX_SIGNED_BYTES), 0, 10_000)),
+    ("blocks", validation.array(validation.blob(65, limits.MAX_SIGNED_BYTES), 1, limits.MAX_CERTIFICATE_BLOCKS)),
+    ("finals", validation.array(validation.blob(65, limits.MAX_SIGNED_BYTES), 1, limits.MAX_TELLERS)),
+    ("calls", validation.array(validation.blob(65, limits.MAX_SIGNED_BYTES), 0, 10_000)),
 )
 _HEADER: tuple[tuple[str, validation.FieldValidator], ...] = (
     *(
@@ -87,10 +76,10 @@ _HEADER: tuple[tuple[str, validation.FieldValidator], ...] = (
     ),
     ("body", validation.binary(32)),
 )
-HEADERS = validation.array(validation.tuple_of(*_HEADER), 0, MAX_CERTIFICATE_BLOCKS)
+HEADERS = validation.array(validation.tuple_of(*_HEADER), 0, limits.MAX_CERTIFICATE_BLOCKS)
 """Validates a list of results of `BlockHeader.to_row`."""
 _HEADER_CERTIFICATE: tuple[tuple[str, validation.FieldValidator], ...] = (
-    ("headers", validation.array(validation.tuple_of(*_HEADER), 1, MAX_CERTIFICATE_BLOCKS)),
+    ("headers", validation.array(validation.tuple_of(*_HEADER), 1, limits.MAX_CERTIFICATE_BLOCKS)),
     *_CERTIFICATE[1:],
 )
 
@@ -160,7 +149,7 @@ def encode_genesis_bundle(body: bytes, signatures: Sequence[bytes], identity_log
 
 def compute_coop_id(bundle: bytes) -> bytes:
     """Return the co-op ID of a signed founding document. The caller must compare it with the expected ID."""
-    body: bytes = validation.check_row(decode(bundle, MAX_MESSAGE_BYTES), _BUNDLE)[0]
+    body: bytes = validation.check_row(decode(bundle, limits.MAX_MESSAGE_BYTES), _BUNDLE)[0]
     return hashlib.sha256(body).digest()
 
 
@@ -170,10 +159,10 @@ def verify_genesis(bundle: bytes, coop_id: bytes) -> CoopGenesis:
     Raises ProtocolError (wrong_coop, wrong_version, not_canonical, unknown_author, bad_signature), or for invalid
     encoding or identities.
     """
-    body, signatures, log = validation.check_row(decode(bundle, MAX_MESSAGE_BYTES), _BUNDLE)
+    body, signatures, log = validation.check_row(decode(bundle, limits.MAX_MESSAGE_BYTES), _BUNDLE)
     if hashlib.sha256(body).digest() != coop_id:
         raise ProtocolError(RejectionReason.WRONG_COOP, "the genesis does not match the co-op ID")
-    value = decode(body, MAX_STATEMENT_BYTES)
+    value = decode(body, limits.MAX_STATEMENT_BYTES)
     validation.check_version(value, "a charter")
     validation.check_fields(value, _GENESIS, _GENESIS_OPTIONAL)
     if value["founders"] != sorted(set(value["founders"])):
@@ -209,7 +198,7 @@ def verify_founder_key(genesis: CoopGenesis, member_id: bytes, key: bytes) -> No
 
     `verify_genesis` also accepts a key that the founder has replaced, since it knows only the history in the bundle.
     """
-    body, signatures, _ = decode(genesis.bundle, MAX_MESSAGE_BYTES)
+    body, signatures, _ = decode(genesis.bundle, limits.MAX_MESSAGE_BYTES)
     index = [founder.member_id for founder in genesis.founders].index(member_id)
     signing.verify_object(SignedObject(signatures[index], body), GENESIS_DOMAIN, genesis.coop_id, key)
 
@@ -311,7 +300,7 @@ def encode_certificate(
 
 def decode_certificate(data: bytes) -> FinalityCertificate:
     """Decode a finality certificate without verifying it."""
-    blocks, finals, calls = validation.check_row(decode(data, MAX_MESSAGE_BYTES), _CERTIFICATE)
+    blocks, finals, calls = validation.check_row(decode(data, limits.MAX_MESSAGE_BYTES), _CERTIFICATE)
     return FinalityCertificate(
         tuple(map(parse_block, _decode_all(blocks, BLOCK))), _decode_all(finals, FINAL), _decode_all(calls, RECONVENE)
     )
@@ -325,7 +314,7 @@ def encode_header_certificate(certificate: HeaderCertificate) -> bytes:
 
 def decode_header_certificate(data: bytes) -> HeaderCertificate:
     """Decode a header certificate without verifying it."""
-    headers, finals, calls = validation.check_row(decode(data, MAX_MESSAGE_BYTES), _HEADER_CERTIFICATE)
+    headers, finals, calls = validation.check_row(decode(data, limits.MAX_MESSAGE_BYTES), _HEADER_CERTIFICATE)
     return HeaderCertificate(
         tuple(BlockHeader(*row) for row in headers), _decode_all(finals, FINAL), _decode_all(calls, RECONVENE)
     )

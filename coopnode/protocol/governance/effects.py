@@ -11,46 +11,21 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Any, Generic, TypeVar
 
-from coopnode.protocol import validation
+from coopnode.protocol import limits, validation
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.durations import DAY_MS, SECOND_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import charter, holds, member_effects, parameters, probation, versions
+from coopnode.protocol.governance import charter, effect_types, holds, member_effects, parameters, probation, versions
 from coopnode.protocol.governance.blocks import validate_policy_value
-from coopnode.protocol.governance.effect_types import (
-    Admission,
-    Appeal,
-    Effect,
-    Expulsion,
-    KeyReplacement,
-    ListingHold,
-    MedianChange,
-    OfficeElection,
-    OfficeRecall,
-    ParameterChange,
-    Reinstatement,
-    Resolution,
-    RuleChange,
-    Spending,
-    Suspension,
-    VoteGrant,
-)
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import CoopState, PolicyEntry
 from coopnode.protocol.governance.statements import SignedStatement
-from coopnode.protocol.limits import (
-    MAX_NAME_BYTES,
-    MAX_OPTIONS,
-    MAX_POLICY_PARAMETERS,
-    MAX_PRICE_MINOR,
-    MAX_SIGNED_BYTES,
-)
 
 TELLERS_OFFICE = "tellers"
 """The elected office whose holders validate blocks."""
 MAX_TERM_MS = 10 * 366 * DAY_MS
 MOTION, MEDIAN = "yes_no", "number"
-EffectT = TypeVar("EffectT", bound=Effect)
+EffectT = TypeVar("EffectT", bound=effect_types.Effect)
 _MEMBER = validation.binary(MEMBER_ID_BYTES)
 
 
@@ -118,7 +93,7 @@ def enact_poll(poll: PollState, state: CoopState) -> CoopState:
 # Policy and charter
 
 
-def _check_set(effect: ParameterChange, proposal: SignedStatement, state: CoopState) -> None:
+def _check_set(effect: effect_types.ParameterChange, proposal: SignedStatement, state: CoopState) -> None:
     parameters.check_parameter_value(state.policy, effect["name"], effect["value"])
     if not (version := versions.get_proposed_version(effect)):  # A full policy must not prevent upgrades.
         _check_policy_capacity(effect["name"], state)
@@ -126,7 +101,7 @@ def _check_set(effect: ParameterChange, proposal: SignedStatement, state: CoopSt
         raise ProtocolError(RejectionReason.BAD_ACTION, f"too few nodes support rules version {version}")
 
 
-def _check_number(effect: MedianChange, proposal: SignedStatement, state: CoopState) -> None:
+def _check_number(effect: effect_types.MedianChange, proposal: SignedStatement, state: CoopState) -> None:
     if effect["name"] == parameters.RULES_VERSION or not parameters.is_interpreted(state.policy, effect["name"]):
         raise ProtocolError(
             RejectionReason.OUT_OF_RANGE,
@@ -137,13 +112,14 @@ def _check_number(effect: MedianChange, proposal: SignedStatement, state: CoopSt
 
 
 def _check_policy_capacity(name: str, state: CoopState) -> None:
-    if name not in state.policy_entries and len(state.policy_entries) >= MAX_POLICY_PARAMETERS:
+    if name not in state.policy_entries and len(state.policy_entries) >= limits.MAX_POLICY_PARAMETERS:
         raise ProtocolError(
-            RejectionReason.OUT_OF_RANGE, f"the policy already has the maximum of {MAX_POLICY_PARAMETERS} parameters"
+            RejectionReason.OUT_OF_RANGE,
+            f"the policy already has the maximum of {limits.MAX_POLICY_PARAMETERS} parameters",
         )
 
 
-def _check_rule(effect: RuleChange, proposal: SignedStatement, state: CoopState) -> None:
+def _check_rule(effect: effect_types.RuleChange, proposal: SignedStatement, state: CoopState) -> None:
     charter.validate_charter({effect["decision"]: effect["rule"]}, "rule")
 
 
@@ -151,11 +127,11 @@ def _set_policy_value(state: CoopState, name: str, value: parameters.PolicyValue
     return replace(state, policy_entries={**state.policy_entries, name: PolicyEntry(value, state.slot, state.time_ms)})
 
 
-def _enact_set(effect: ParameterChange, poll: PollState, state: CoopState) -> CoopState:
+def _enact_set(effect: effect_types.ParameterChange, poll: PollState, state: CoopState) -> CoopState:
     return _set_policy_value(state, effect["name"], effect["value"])
 
 
-def _enact_number(effect: MedianChange, poll: PollState, state: CoopState) -> CoopState:
+def _enact_number(effect: effect_types.MedianChange, poll: PollState, state: CoopState) -> CoopState:
     """Set a policy parameter to the voted number, limited to its maximum change per vote.
 
     The limit applies to the current value, which other polls may have changed since this one opened.
@@ -164,14 +140,14 @@ def _enact_number(effect: MedianChange, poll: PollState, state: CoopState) -> Co
     return _set_policy_value(state, effect["name"], min(max(poll.chosen[0], low), high))
 
 
-def _enact_rule(effect: RuleChange, poll: PollState, state: CoopState) -> CoopState:
+def _enact_rule(effect: effect_types.RuleChange, poll: PollState, state: CoopState) -> CoopState:
     return replace(state, charter={**state.charter, effect["decision"]: charter.parse_rule(effect["rule"])})
 
 
 # Offices
 
 
-def _check_elect(effect: OfficeElection, proposal: SignedStatement, state: CoopState) -> None:
+def _check_elect(effect: effect_types.OfficeElection, proposal: SignedStatement, state: CoopState) -> None:
     candidates = effect["candidates"]
     if len(candidates) != len(proposal.fields["options"]) or len(set(candidates)) != len(candidates):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, "an election needs exactly one distinct candidate per option")
@@ -179,7 +155,7 @@ def _check_elect(effect: OfficeElection, proposal: SignedStatement, state: CoopS
         raise ProtocolError(RejectionReason.NOT_MEMBER, "none of the candidates is an active member")
 
 
-def _enact_elect(effect: OfficeElection, poll: PollState, state: CoopState) -> CoopState:
+def _enact_elect(effect: effect_types.OfficeElection, poll: PollState, state: CoopState) -> CoopState:
     chosen = [effect["candidates"][option] for option in poll.chosen]
     until_ms = state.time_ms + effect["term_ms"]
     if effect["office"] == TELLERS_OFFICE:
@@ -189,12 +165,12 @@ def _enact_elect(effect: OfficeElection, poll: PollState, state: CoopState) -> C
     return _set_office_holders(state, effect["office"], holders)
 
 
-def _check_recall(effect: OfficeRecall, proposal: SignedStatement, state: CoopState) -> None:
+def _check_recall(effect: effect_types.OfficeRecall, proposal: SignedStatement, state: CoopState) -> None:
     if effect["member"] not in get_office_holders(state, effect["office"]):
         raise ProtocolError(RejectionReason.BAD_ACTION, "the member does not hold this office")
 
 
-def _enact_recall(effect: OfficeRecall, poll: PollState, state: CoopState) -> CoopState:
+def _enact_recall(effect: effect_types.OfficeRecall, poll: PollState, state: CoopState) -> CoopState:
     return vacate_seat(state, effect["office"], effect["member"])
 
 
@@ -221,38 +197,40 @@ def _set_office_holders(state: CoopState, office: str, holders: dict[bytes, int]
     return replace(state, offices=offices)
 
 
-def _enact_resolution(effect: Resolution | Spending, poll: PollState, state: CoopState) -> CoopState:
+def _enact_resolution(
+    effect: effect_types.Resolution | effect_types.Spending, poll: PollState, state: CoopState
+) -> CoopState:
     """Leave the co-op state unchanged: a resolution only records the members' decision."""
     return state
 
 
-_OFFICE = validation.text(1, MAX_NAME_BYTES)
-_SIGNED = validation.blob(65, MAX_SIGNED_BYTES)
+_OFFICE = validation.text(1, limits.MAX_NAME_BYTES)
+_SIGNED = validation.blob(65, limits.MAX_SIGNED_BYTES)
 EFFECTS: dict[str, EffectDefinition[Any]] = {
-    "resolve": EffectDefinition[Resolution]({}, charter.ORDINARY, _enact_resolution, methods=()),
-    "set_parameter": EffectDefinition[ParameterChange](
+    "resolve": EffectDefinition[effect_types.Resolution]({}, charter.ORDINARY, _enact_resolution, methods=()),
+    "set_parameter": EffectDefinition[effect_types.ParameterChange](
         {"name": validation.text(1, 64), "value": validate_policy_value},
         lambda effect, state: parameters.get_decision_class(state.policy, effect["name"]),
         _enact_set,
         _check_set,
     ),
-    "set_by_median": EffectDefinition[MedianChange](
+    "set_by_median": EffectDefinition[effect_types.MedianChange](
         {"name": validation.text(1, 64)},
         lambda effect, state: parameters.get_decision_class(state.policy, effect["name"]),
         _enact_number,
         _check_number,
         (MEDIAN,),
     ),
-    "set_rule": EffectDefinition[RuleChange](
+    "set_rule": EffectDefinition[effect_types.RuleChange](
         {"decision": validation.one_of(*charter.DEFAULT_RULES), "rule": validation.tuple_of(*charter.RULE_FIELDS)},
         charter.CHARTER,
         _enact_rule,
         _check_rule,
     ),
-    "elect": EffectDefinition[OfficeElection](
+    "elect": EffectDefinition[effect_types.OfficeElection](
         {
             "office": _OFFICE,
-            "candidates": validation.array(_MEMBER, 1, MAX_OPTIONS),
+            "candidates": validation.array(_MEMBER, 1, limits.MAX_OPTIONS),
             "term_ms": validation.integer(SECOND_MS, MAX_TERM_MS),
         },
         charter.ELECTION,
@@ -260,48 +238,48 @@ EFFECTS: dict[str, EffectDefinition[Any]] = {
         _check_elect,
         ("ranked", "approval", "score", "star"),
     ),
-    "recall": EffectDefinition[OfficeRecall](
+    "recall": EffectDefinition[effect_types.OfficeRecall](
         {"office": _OFFICE, "member": _MEMBER}, charter.RECALL, _enact_recall, _check_recall
     ),
-    "spend": EffectDefinition[Spending](
+    "spend": EffectDefinition[effect_types.Spending](
         {
-            "amount_minor": validation.integer(1, MAX_PRICE_MINOR),
+            "amount_minor": validation.integer(1, limits.MAX_PRICE_MINOR),
             "currency": validation.text(3, 3),
-            "to": validation.text(1, MAX_NAME_BYTES),
+            "to": validation.text(1, limits.MAX_NAME_BYTES),
         },
         charter.SPENDING,
         _enact_resolution,
         optional_fields={"payee": _MEMBER},
     ),
-    "admit": EffectDefinition[Admission](
+    "admit": EffectDefinition[effect_types.Admission](
         {"application": _SIGNED}, charter.ADMISSION, member_effects.enact_admit, member_effects.check_admit
     ),
-    "suspend": EffectDefinition[Suspension](
+    "suspend": EffectDefinition[effect_types.Suspension](
         {"member": _MEMBER, "for_ms": validation.integer(1, member_effects.MAX_SUSPENSION_MS)},
         charter.SUSPENSION,
         member_effects.enact_suspend,
         member_effects.check_not_last_voter,
     ),
-    "hold": EffectDefinition[ListingHold](
+    "hold": EffectDefinition[effect_types.ListingHold](
         holds.HOLD_FIELDS,
         charter.SUSPENSION,
         holds.enact_hold,
         holds.check_hold,
         optional_fields=holds.OPTIONAL_HOLD_FIELDS,
     ),
-    "expel": EffectDefinition[Expulsion](
+    "expel": EffectDefinition[effect_types.Expulsion](
         {"member": _MEMBER}, charter.EXPULSION, member_effects.enact_expel, member_effects.check_not_last_voter
     ),
-    "appeal": EffectDefinition[Appeal](
+    "appeal": EffectDefinition[effect_types.Appeal](
         {"poll": validation.binary(32)}, charter.APPEAL, member_effects.enact_appeal, member_effects.check_appeal
     ),
-    "reinstate": EffectDefinition[Reinstatement](
+    "reinstate": EffectDefinition[effect_types.Reinstatement](
         {"member": _MEMBER}, charter.ADMISSION, member_effects.enact_reinstate, member_effects.check_reinstate
     ),
-    "grant_vote": EffectDefinition[VoteGrant](
+    "grant_vote": EffectDefinition[effect_types.VoteGrant](
         {"member": _MEMBER}, charter.ADMISSION, probation.enact_grant, probation.check_grant
     ),
-    "rekey": EffectDefinition[KeyReplacement](
+    "rekey": EffectDefinition[effect_types.KeyReplacement](
         {"member": _MEMBER, "statement": _SIGNED},
         charter.ADMISSION,
         member_effects.enact_rekey,

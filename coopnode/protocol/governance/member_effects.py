@@ -12,16 +12,8 @@ from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import IdentityStatement
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import holds
+from coopnode.protocol.governance import effect_types, holds
 from coopnode.protocol.governance.admission import admit_member, verify_application
-from coopnode.protocol.governance.effect_types import (
-    Admission,
-    Appeal,
-    Expulsion,
-    KeyReplacement,
-    Reinstatement,
-    Suspension,
-)
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.state import ACTIVE, DORMANT, EXPELLED, NEWCOMER, CoopState
 from coopnode.protocol.governance.statements import SignedStatement
@@ -30,18 +22,20 @@ from coopnode.protocol.limits import EPOCHS_PER_ERA
 MAX_SUSPENSION_MS = 180 * DAY_MS
 
 
-def check_admit(effect: Admission, proposal: SignedStatement, state: CoopState) -> None:
+def check_admit(effect: effect_types.Admission, proposal: SignedStatement, state: CoopState) -> None:
     """Raise ProtocolError if the membership application in an admission proposal is invalid."""
     verify_application(effect["application"], state)
 
 
-def enact_admit(effect: Admission, poll: PollState, state: CoopState) -> CoopState:
+def enact_admit(effect: effect_types.Admission, poll: PollState, state: CoopState) -> CoopState:
     """Admit an applicant after a vote, recording the poll's proposer as their sponsor."""
     newcomer, application = verify_application(effect["application"], state)
     return admit_member(state, newcomer, application, poll.proposal.member_id)
 
 
-def check_not_last_voter(effect: Suspension | Expulsion, proposal: SignedStatement, state: CoopState) -> None:
+def check_not_last_voter(
+    effect: effect_types.Suspension | effect_types.Expulsion, proposal: SignedStatement, state: CoopState
+) -> None:
     """Require that the target of a suspension or an expulsion is a member and not the only voter.
 
     Raises ProtocolError (not_member, bad_action).
@@ -54,14 +48,14 @@ def check_not_last_voter(effect: Suspension | Expulsion, proposal: SignedStateme
         )
 
 
-def enact_suspend(effect: Suspension, poll: PollState, state: CoopState) -> CoopState:
+def enact_suspend(effect: effect_types.Suspension, poll: PollState, state: CoopState) -> CoopState:
     """Suspend the member, without shortening an existing suspension."""
     entry = state.require_member(effect["member"])
     until_ms = max(state.time_ms + effect["for_ms"], entry.suspended_until_ms)
     return state.with_member(replace(entry, suspended_until_ms=until_ms))
 
 
-def enact_expel(effect: Expulsion, poll: PollState, state: CoopState) -> CoopState:
+def enact_expel(effect: effect_types.Expulsion, poll: PollState, state: CoopState) -> CoopState:
     """Mark the member as expelled. Their roster entry is kept to verify what they signed earlier."""
     entry = state.require_member(effect["member"]).without_readiness(state.slot, EXPELLED)
     return state.with_member(replace(entry, suspended_until_ms=0))
@@ -83,7 +77,7 @@ def get_pending_expulsions(state: CoopState) -> frozenset[bytes]:
     return frozenset(effect["member"] for effect in passed if effect["kind"] == "expel")
 
 
-def check_reinstate(effect: Reinstatement, proposal: SignedStatement, state: CoopState) -> None:
+def check_reinstate(effect: effect_types.Reinstatement, proposal: SignedStatement, state: CoopState) -> None:
     """Require that the person to reinstate is suspended, on hold, or a non-voting or former member.
 
     Raises ProtocolError (bad_action) otherwise, or if their expulsion is pending.
@@ -99,7 +93,7 @@ def check_reinstate(effect: Reinstatement, proposal: SignedStatement, state: Coo
         raise ProtocolError(RejectionReason.BAD_ACTION, "a passed expulsion can only be lifted by an appeal")
 
 
-def enact_reinstate(effect: Reinstatement, poll: PollState, state: CoopState) -> CoopState:
+def enact_reinstate(effect: effect_types.Reinstatement, poll: PollState, state: CoopState) -> CoopState:
     """Do the first that applies: end a suspension, lift the member's holds, or readmit them as a newcomer."""
     entry = state.members[effect["member"]]
     if entry.suspended_until_ms:
@@ -118,7 +112,7 @@ def enact_reinstate(effect: Reinstatement, poll: PollState, state: CoopState) ->
     )
 
 
-def check_appeal(effect: Appeal, proposal: SignedStatement, state: CoopState) -> None:
+def check_appeal(effect: effect_types.Appeal, proposal: SignedStatement, state: CoopState) -> None:
     """Require that the member who appeals has a pending expulsion. Raises ProtocolError (bad_action, not_entitled)."""
     poll = state.polls.get(effect["poll"])
     if poll is None or poll.effect["kind"] != "expel" or poll.enact_at_ms is None:
@@ -140,7 +134,7 @@ def get_open_appeals(poll: PollState, state: CoopState) -> list[PollState]:
     ]
 
 
-def enact_appeal(effect: Appeal, poll: PollState, state: CoopState) -> CoopState:
+def enact_appeal(effect: effect_types.Appeal, poll: PollState, state: CoopState) -> CoopState:
     """Cancel the appealed expulsion and lift the member's suspension, unless another expulsion is pending."""
     expulsion = state.polls[effect["poll"]]
     assert expulsion.effect["kind"] == "expel", "checked by check_appeal"
@@ -151,7 +145,7 @@ def enact_appeal(effect: Appeal, poll: PollState, state: CoopState) -> CoopState
     return after.with_member(replace(entry, suspended_until_ms=0))
 
 
-def check_rekey(effect: KeyReplacement, proposal: SignedStatement, state: CoopState) -> None:
+def check_rekey(effect: effect_types.KeyReplacement, proposal: SignedStatement, state: CoopState) -> None:
     """Require that a key change put to a vote directly follows the member's last recorded key change.
 
     It does not matter who signed it. Raises ProtocolError (not_successor).
@@ -159,7 +153,7 @@ def check_rekey(effect: KeyReplacement, proposal: SignedStatement, state: CoopSt
     _decode_rekey_statement(effect, state)
 
 
-def enact_rekey(effect: KeyReplacement, poll: PollState, state: CoopState) -> CoopState:
+def enact_rekey(effect: effect_types.KeyReplacement, poll: PollState, state: CoopState) -> CoopState:
     """Record a member's key change that a vote approved.
 
     A vote can approve a change that lacks an authorized signature, or choose between conflicting changes.
@@ -167,7 +161,7 @@ def enact_rekey(effect: KeyReplacement, poll: PollState, state: CoopState) -> Co
     return record_key_change(state, effect["member"], [_decode_rekey_statement(effect, state)])
 
 
-def _decode_rekey_statement(effect: KeyReplacement, state: CoopState) -> IdentityStatement:
+def _decode_rekey_statement(effect: effect_types.KeyReplacement, state: CoopState) -> IdentityStatement:
     entry = state.require_member(effect["member"])
     statement = identity.decode_identity_statement(effect["statement"])
     if statement.prev != entry.identity_id or statement.epoch <= entry.epoch:

@@ -18,27 +18,12 @@ from coopnode.protocol.catalog.moderation import ModerationTarget
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.encoding import decode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import statements, versions, visibility
+from coopnode.protocol.governance import state, statements, versions, visibility
 from coopnode.protocol.governance.blocks import BlockHeader, CoopGenesis
 from coopnode.protocol.governance.charter import parse_rule
 from coopnode.protocol.governance.polls import InterimResult, PollResult, PollState
 from coopnode.protocol.governance.revisions import parse_revisions, revise_proposal
 from coopnode.protocol.governance.secret_ballots.progress import SecretProgress
-from coopnode.protocol.governance.state import (
-    ABSENCES_KEY,
-    PROXIES_KEY,
-    AttestationEntry,
-    CoopState,
-    HoldEntry,
-    MemberEntry,
-    MemberRoster,
-    NameEntry,
-    PolicyEntry,
-    PollOutcome,
-    ProbationEntry,
-    ProxyEntry,
-    VersionEntry,
-)
 
 ENTRY_KINDS = (
     "member",
@@ -58,7 +43,7 @@ ENTRY_KINDS = (
 )
 
 
-def restore_state(entries: Iterable[tuple[bytes, bytes]], genesis: CoopGenesis, block: BlockHeader) -> CoopState:
+def restore_state(entries: Iterable[tuple[bytes, bytes]], genesis: CoopGenesis, block: BlockHeader) -> state.CoopState:
     """Rebuild the co-op state after a finalized block from the state's (key, value) entries.
 
     Raises ProtocolError (wrong_state) unless the entries match the block's state hash.
@@ -68,7 +53,9 @@ def restore_state(entries: Iterable[tuple[bytes, bytes]], genesis: CoopGenesis, 
     return _parse_state(encoded, genesis, block)
 
 
-def restore_public_state(entries: Iterable[tuple[bytes, bytes]], genesis: CoopGenesis, block: BlockHeader) -> CoopState:
+def restore_public_state(
+    entries: Iterable[tuple[bytes, bytes]], genesis: CoopGenesis, block: BlockHeader
+) -> state.CoopState:
     """Rebuild the public part of the state after a block from the result of `visibility.redact_state`.
 
     No block can be applied to the result, because it lacks entries such as the polls. Raises ProtocolError
@@ -91,33 +78,33 @@ def _check_state_hash(digests: bytes, block: BlockHeader) -> None:
         raise ProtocolError(RejectionReason.WRONG_STATE, "the snapshot does not match the block's state hash")
 
 
-def _parse_state(encoded: Mapping[bytes, bytes], genesis: CoopGenesis, block: BlockHeader) -> CoopState:
+def _parse_state(encoded: Mapping[bytes, bytes], genesis: CoopGenesis, block: BlockHeader) -> state.CoopState:
     by_kind: dict[str, dict[bytes, Any]] = {kind: {} for kind in ENTRY_KINDS}
     values = {key: decode(data, len(data)) for key, data in encoded.items()}
     version, since_slot, _ = values.get(b"policy/rules_version", (1, 0, 0))
     if isinstance(version, int) and since_slot < block.slot:  # The activating block still has the old format.
         versions.check_supported(version)
     teller_epoch, _, elected, elected_until_ms = values.pop(b"tellers")
-    absence_salt, packed = values.pop(ABSENCES_KEY, (b"", b""))
+    absence_salt, packed = values.pop(state.ABSENCES_KEY, (b"", b""))
     absences = dict(struct.iter_unpack(f">{MEMBER_ID_BYTES}sQ", packed))
-    proxy_salt, proxy_rows = values.pop(PROXIES_KEY, (b"", ()))
+    proxy_salt, proxy_rows = values.pop(state.PROXIES_KEY, (b"", ()))
     for key, value in values.items():
         kind, _, rest = key.partition(b"/")
         by_kind[kind.decode()][rest] = value
-    return CoopState(
+    return state.CoopState(
         coop_id=genesis.coop_id,
         name=genesis.name,
         slot=block.slot,
         block_id=block.block_id,
         time_ms=block.time_ms,
         teller_epoch=teller_epoch,
-        members=MemberRoster(
+        members=state.MemberRoster(
             (key, parse_member_entry(key, value, absences.get(key, 0))) for key, value in by_kind["member"].items()
         ),
-        names={key: tuple(NameEntry(*entry) for entry in value) for key, value in by_kind["name"].items()},
-        policy_entries={key.decode(): PolicyEntry(*value) for key, value in by_kind["policy"].items()},
+        names={key: tuple(state.NameEntry(*entry) for entry in value) for key, value in by_kind["name"].items()},
+        policy_entries={key.decode(): state.PolicyEntry(*value) for key, value in by_kind["policy"].items()},
         charter={key.decode(): parse_rule(value) for key, value in by_kind["charter"].items()},
-        versions={key: VersionEntry(*value) for key, value in by_kind["version"].items()},
+        versions={key: state.VersionEntry(*value) for key, value in by_kind["version"].items()},
         elected=tuple(elected),
         elected_until_ms=elected_until_ms,
         offices={
@@ -128,38 +115,38 @@ def _parse_state(encoded: Mapping[bytes, bytes], genesis: CoopGenesis, block: Bl
         outcomes={key: _parse_outcome(key, value) for key, value in by_kind["outcome"].items()},
         attested={
             (key[:MEMBER_ID_BYTES], key[MEMBER_ID_BYTES:].decode()): tuple(
-                AttestationEntry(*element) for element in value
+                state.AttestationEntry(*element) for element in value
             )
             for key, value in by_kind["attested"].items()
         },
         invitation_uses=by_kind["invitation"],
-        proxies={giver_id: ProxyEntry(*entry) for giver_id, *entry in proxy_rows},
+        proxies={giver_id: state.ProxyEntry(*entry) for giver_id, *entry in proxy_rows},
         holds={
-            poll_id: HoldEntry(ModerationTarget(member_id, sku, tuple(fingerprints)), until_ms, is_confirmed)
+            poll_id: state.HoldEntry(ModerationTarget(member_id, sku, tuple(fingerprints)), until_ms, is_confirmed)
             for poll_id, (member_id, sku, fingerprints, until_ms, is_confirmed) in by_kind["hold"].items()
         },
         resignations={
             (key[:MEMBER_ID_BYTES], key[MEMBER_ID_BYTES:].decode()): tuple(value)
             for key, value in by_kind["resigned"].items()
         },
-        probations={key: ProbationEntry(*value) for key, value in by_kind["probation"].items()},
+        probations={key: state.ProbationEntry(*value) for key, value in by_kind["probation"].items()},
         departures=by_kind["departure"],
         absence_salt=absence_salt,
         proxy_salt=proxy_salt,
     )
 
 
-def parse_member_entry(member_id: bytes, row: list[Any], absent_since_ms: int = 0) -> MemberEntry:
+def parse_member_entry(member_id: bytes, row: list[Any], absent_since_ms: int = 0) -> state.MemberEntry:
     """Return a roster entry from its decoded state value."""
     status, key, epoch, identity_id, sponsor, since_slot, since_ms, *rest = row
-    return MemberEntry(
+    return state.MemberEntry(
         member_id, status, identity_id, key, epoch, sponsor, since_slot, since_ms, absent_since_ms, *rest
     )
 
 
-def _parse_outcome(poll_id: bytes, row: list[Any]) -> PollOutcome:
+def _parse_outcome(poll_id: bytes, row: list[Any]) -> state.PollOutcome:
     decision, result, slot, time_ms, voters, eligible_count, chosen, amendment_id = row
-    return PollOutcome(
+    return state.PollOutcome(
         poll_id, decision, PollResult(result), slot, time_ms, voters, eligible_count, tuple(chosen), amendment_id
     )
 

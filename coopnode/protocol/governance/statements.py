@@ -13,7 +13,7 @@ from typing import Any
 
 from msgspec import Struct
 
-from coopnode.protocol import validation
+from coopnode.protocol import limits, validation
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, MemberIdentity
 from coopnode.protocol.crypto.signing import SignedObject
@@ -22,32 +22,6 @@ from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance.effect_types import Effect
 from coopnode.protocol.governance.parameters import MAX_RULES_VERSION
 from coopnode.protocol.governance.secret_ballots.progress import TRUSTEE_STEPS
-from coopnode.protocol.limits import (
-    BALLOT_LIST_PART_IDS,
-    MAX_BALLOT_LIST_PARTS,
-    MAX_BLOCK_ACTIONS,
-    MAX_CIRCUIT_RELAYS,
-    MAX_COMMENTS,
-    MAX_COUNT_INDEX,
-    MAX_CRITERION_BYTES,
-    MAX_EARLIER_BALLOTS,
-    MAX_ENDPOINT_BYTES,
-    MAX_ENDPOINTS,
-    MAX_IDENTITY_STATEMENTS,
-    MAX_INT,
-    MAX_INVITATION_USES,
-    MAX_NAME_BYTES,
-    MAX_OPTIONS,
-    MAX_RELAYS,
-    MAX_REPLICA_BYTES,
-    MAX_REPORTED_MEMBERS,
-    MAX_SECRET_BALLOT_BYTES,
-    MAX_SIGNED_BYTES,
-    MAX_STATEMENT_BYTES,
-    MAX_TEXT_BYTES,
-    MAX_TITLE_BYTES,
-    MAX_TRUSTEE_DATA_BYTES,
-)
 
 CONTACT, INVITATION, APPLICATION = "contact", "invitation", "application"
 PROPOSAL, SECOND, BALLOT, COMMENT, OUTCOME = "proposal", "second", "ballot", "comment", "outcome"
@@ -74,12 +48,12 @@ HEADER_FIELDS: dict[str, validation.FieldValidator] = {
     "kind": validation.text(1, 32),
     "member": _MEMBER,
     "epoch": validation.integer(0, 2**48),
-    "revision": validation.integer(0, MAX_INT),
+    "revision": validation.integer(0, limits.MAX_INT),
 }
 
 
 def _validate_endpoint(value: Any, name: str) -> None:
-    validation.text(1, MAX_ENDPOINT_BYTES)(value, name)
+    validation.text(1, limits.MAX_ENDPOINT_BYTES)(value, name)
     if not value.startswith(("http://", "https://")):
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' must begin with http:// or https://")
 
@@ -87,13 +61,13 @@ def _validate_endpoint(value: Any, name: str) -> None:
 def _validate_choice(value: Any, name: str) -> None:
     """Validate a ballot's choice: a string, an integer, a list of option indexes or, if it is secret, bytes."""
     if type(value) is bytes:
-        validation.blob(1, MAX_SECRET_BALLOT_BYTES)(value, name)
+        validation.blob(1, limits.MAX_SECRET_BALLOT_BYTES)(value, name)
     elif type(value) is str:
         validation.text(1, 32)(value, name)
     elif type(value) is int:
         validation.integer(-(2**53), 2**53)(value, name)
     else:
-        validation.array(validation.integer(0, MAX_OPTIONS), 0, MAX_OPTIONS)(value, name)
+        validation.array(validation.integer(0, limits.MAX_OPTIONS), 0, limits.MAX_OPTIONS)(value, name)
 
 
 def _validate_effect(value: Any, name: str) -> None:
@@ -115,10 +89,10 @@ class StatementSchema(Struct, frozen=True):
 
 
 _WORDING: dict[str, validation.FieldValidator] = {
-    "title": validation.text(1, MAX_TITLE_BYTES),
-    "text": validation.text(0, MAX_TEXT_BYTES, multiline=True),
-    "options": validation.array(validation.text(1, 100), 0, MAX_OPTIONS),
-    "seats": validation.integer(1, MAX_OPTIONS),
+    "title": validation.text(1, limits.MAX_TITLE_BYTES),
+    "text": validation.text(0, limits.MAX_TEXT_BYTES, multiline=True),
+    "options": validation.array(validation.text(1, 100), 0, limits.MAX_OPTIONS),
+    "seats": validation.integer(1, limits.MAX_OPTIONS),
     "effect": _validate_effect,
 }
 
@@ -126,18 +100,18 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
     # How to reach a member's node. Unknown fields are ignored for forward compatibility.
     CONTACT: StatementSchema(
         {
-            "name": validation.text(1, MAX_NAME_BYTES),
-            "endpoints": validation.array(_validate_endpoint, 0, MAX_ENDPOINTS),
+            "name": validation.text(1, limits.MAX_NAME_BYTES),
+            "endpoints": validation.array(_validate_endpoint, 0, limits.MAX_ENDPOINTS),
             # Message relays, which store direct messages while the node is offline.
-            "relays": validation.array(_MEMBER, 0, MAX_RELAYS),
+            "relays": validation.array(_MEMBER, 0, limits.MAX_RELAYS),
         },
         optional={
-            "replica": validation.text(1, MAX_REPLICA_BYTES),
+            "replica": validation.text(1, limits.MAX_REPLICA_BYTES),
             "software": validation.text(1, 32),
-            **dict.fromkeys(("former", "suspended"), validation.array(_MEMBER, 0, MAX_REPORTED_MEMBERS)),
+            **dict.fromkeys(("former", "suspended"), validation.array(_MEMBER, 0, limits.MAX_REPORTED_MEMBERS)),
             "encryption_key": _HASH,
             # The members that forward connections to a node behind NAT.
-            "circuit_relays": validation.array(_MEMBER, 0, MAX_CIRCUIT_RELAYS),
+            "circuit_relays": validation.array(_MEMBER, 0, limits.MAX_CIRCUIT_RELAYS),
             # The node was restored and asks for redelivery of all messages since this time.
             "recover_since_ms": _MS,
         },
@@ -174,7 +148,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
     NOMINATION: StatementSchema({"proposal": _HASH, "candidate": _MEMBER}, slot_fields=("proposal", "candidate")),
     CANDIDACY: StatementSchema({"proposal": _HASH, "accept": validation.boolean}, slot_fields=("proposal",)),
     RESIGNATION: StatementSchema(
-        {"office": validation.text(1, MAX_NAME_BYTES), "until_ms": _MS}, slot_fields=("office",)
+        {"office": validation.text(1, limits.MAX_NAME_BYTES), "until_ms": _MS}, slot_fields=("office",)
     ),
     # Without a holder, it revokes the author's proxy.
     PROXY: StatementSchema({"until_ms": _MS}, optional={"holder": _MEMBER}),
@@ -186,7 +160,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
         slot_fields=("proposal",),
         optional={
             "reason": validation.text(1, 2000),
-            "earlier": validation.packed_array(32, MAX_EARLIER_BALLOTS),
+            "earlier": validation.packed_array(32, limits.MAX_EARLIER_BALLOTS),
             "version": validation.integer(1, 2**32),
             "election": _HASH,
         },
@@ -195,23 +169,23 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
     BALLOT_LIST: StatementSchema(
         {
             "poll": _HASH,
-            "count_index": validation.integer(0, MAX_COUNT_INDEX),
-            "part": validation.integer(0, MAX_BALLOT_LIST_PARTS - 1),
-            "parts": validation.integer(1, MAX_BALLOT_LIST_PARTS),
+            "count_index": validation.integer(0, limits.MAX_COUNT_INDEX),
+            "part": validation.integer(0, limits.MAX_BALLOT_LIST_PARTS - 1),
+            "parts": validation.integer(1, limits.MAX_BALLOT_LIST_PARTS),
             "list_hash": _HASH,
-            "count": validation.integer(0, MAX_BALLOT_LIST_PARTS * BALLOT_LIST_PART_IDS),
-            "ids": validation.packed_array(32, BALLOT_LIST_PART_IDS),
+            "count": validation.integer(0, limits.MAX_BALLOT_LIST_PARTS * limits.BALLOT_LIST_PART_IDS),
+            "ids": validation.packed_array(32, limits.BALLOT_LIST_PART_IDS),
         },
         slot_fields=("poll", "count_index", "part"),
-        optional={"base": _HASH, "removed_ids": validation.packed_array(32, BALLOT_LIST_PART_IDS)},
+        optional={"base": _HASH, "removed_ids": validation.packed_array(32, limits.BALLOT_LIST_PART_IDS)},
     ),
     # Listed ballots that other tellers' lists lack.
     EXHIBIT: StatementSchema(
         {
             "poll": _HASH,
-            "count_index": validation.integer(0, MAX_COUNT_INDEX),
+            "count_index": validation.integer(0, limits.MAX_COUNT_INDEX),
             "part": validation.integer(0, 255),
-            "ballots": validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, 256),
+            "ballots": validation.array(validation.blob(65, limits.MAX_SIGNED_BYTES), 1, 256),
         },
         slot_fields=("poll", "count_index", "part"),
     ),
@@ -221,25 +195,26 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
             "poll": _HASH,
             "attempt": validation.integer(0, 2**32),
             "step": validation.one_of(*TRUSTEE_STEPS),
-            "data": validation.blob(1, MAX_TRUSTEE_DATA_BYTES),
+            "data": validation.blob(1, limits.MAX_TRUSTEE_DATA_BYTES),
         },
         slot_fields=(SLOT_BY_ID,),
     ),
     COMMENT: StatementSchema(
         {
             "proposal": _HASH,
-            "number": validation.integer(0, MAX_COMMENTS - 1),
-            "text": validation.text(0, MAX_TEXT_BYTES, multiline=True),
+            "number": validation.integer(0, limits.MAX_COMMENTS - 1),
+            "text": validation.text(0, limits.MAX_TEXT_BYTES, multiline=True),
         },
         slot_fields=("proposal", "number"),
     ),
     OUTCOME: StatementSchema(
-        {"proposal": _HASH, "text": validation.text(0, MAX_TEXT_BYTES, multiline=True)}, slot_fields=("proposal",)
+        {"proposal": _HASH, "text": validation.text(0, limits.MAX_TEXT_BYTES, multiline=True)},
+        slot_fields=("proposal",),
     ),
     ATTESTATION: StatementSchema(
         {
             "about": _MEMBER,
-            "criterion": validation.text(1, MAX_CRITERION_BYTES),
+            "criterion": validation.text(1, limits.MAX_CRITERION_BYTES),
             "until_ms": _MS,
             "reason": validation.text(0, 2000),
         },
@@ -248,12 +223,12 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
     # Statements about one's own status name the latest known slot to prevent replay.
     LEAVE: StatementSchema({"slot": _CHAIN_SLOT, "reason": validation.text(0, 2000)}),
     REACTIVATE: StatementSchema({"slot": _CHAIN_SLOT}),
-    RENAME: StatementSchema({"slot": _CHAIN_SLOT, "name": validation.text(1, MAX_NAME_BYTES)}),
+    RENAME: StatementSchema({"slot": _CHAIN_SLOT, "name": validation.text(1, limits.MAX_NAME_BYTES)}),
     INVITATION: StatementSchema(
         {
             "nonce": validation.binary(16),
             "until_ms": _MS,
-            "uses": validation.integer(1, MAX_INVITATION_USES),
+            "uses": validation.integer(1, limits.MAX_INVITATION_USES),
         },
         slot_fields=("nonce",),
         optional={"revoked": validation.boolean},
@@ -261,8 +236,8 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
     APPLICATION: StatementSchema(
         {
             "invitation": _HASH,
-            "name": validation.text(1, MAX_NAME_BYTES),
-            "log": validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, MAX_IDENTITY_STATEMENTS),
+            "name": validation.text(1, limits.MAX_NAME_BYTES),
+            "log": validation.array(validation.blob(65, limits.MAX_SIGNED_BYTES), 1, limits.MAX_IDENTITY_STATEMENTS),
         },
         slot_fields=("invitation",),
         # Apply to trade without voting rights.
@@ -277,7 +252,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
             "parent": _HASH,
             "time_ms": _MS,
             "actions": validation.array(
-                lambda value, name: validation.check_fields(value, {}, allow_extra=True), 0, MAX_BLOCK_ACTIONS
+                lambda value, name: validation.check_fields(value, {}, allow_extra=True), 0, limits.MAX_BLOCK_ACTIONS
             ),
             "state": _HASH,
         },
@@ -353,8 +328,8 @@ def decode_statement(data: bytes) -> SignedStatement:
 
     Raises ProtocolError for invalid encoding or shape, unknown_kind or wrong_version.
     """
-    signed = signing.parse_signed_object(data, MAX_STATEMENT_BYTES)
-    value = decode(signed.body, MAX_STATEMENT_BYTES)
+    signed = signing.parse_signed_object(data, limits.MAX_STATEMENT_BYTES)
+    value = decode(signed.body, limits.MAX_STATEMENT_BYTES)
     validation.check_fields(value, HEADER_FIELDS, allow_extra=True)
     schema = STATEMENT_SCHEMAS.get(value["kind"])
     if schema is None:

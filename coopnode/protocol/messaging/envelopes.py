@@ -12,19 +12,12 @@ from typing import Any
 
 from msgspec import Struct
 
-from coopnode.protocol import validation
+from coopnode.protocol import limits, validation
 from coopnode.protocol.crypto import encryption, keys, signing
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, MemberIdentity
 from coopnode.protocol.crypto.signing import SignedObject
 from coopnode.protocol.encoding import check_value_count, decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.limits import (
-    MAX_BATCH_PACKETS,
-    MAX_DIRECT_MESSAGE_BYTES,
-    MAX_ENVELOPE_BYTES,
-    MAX_FETCH_ACKS,
-    MAX_PACKET_BATCH_BYTES,
-)
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage
 
@@ -45,18 +38,20 @@ _KIND_FIELDS: dict[str, dict[str, validation.FieldValidator]] = {
         "message_id": _HASH,
         "key": validation.binary(KEY_ID_BYTES),
         "wrapped_key": validation.binary(encryption.WRAPPED_BYTES),
-        "ciphertext": validation.blob(encryption.TAG_BYTES + 1, MAX_DIRECT_MESSAGE_BYTES + encryption.TAG_BYTES),
+        "ciphertext": validation.blob(encryption.TAG_BYTES + 1, limits.MAX_DIRECT_MESSAGE_BYTES + encryption.TAG_BYTES),
         # On redelivery, the original receipt proves that and when the message was received.
         "receipt": validation.nullable(validation.blob(65, 512)),
     },
     RECEIPT: {"message_id": _HASH, "at_ms": _MS},
     # `to` is the relay and `acknowledged` lists the packets it may delete. There is no timestamp: a replay only yields
     # encrypted messages, and a wrong clock must not block delivery.
-    FETCH: {"acknowledged": validation.packed_array(32, MAX_FETCH_ACKS)},
+    FETCH: {"acknowledged": validation.packed_array(32, limits.MAX_FETCH_ACKS)},
 }
-_BATCH = validation.array(validation.blob(65, MAX_ENVELOPE_BYTES), 0, MAX_BATCH_PACKETS)
+_BATCH = validation.array(validation.blob(65, limits.MAX_ENVELOPE_BYTES), 0, limits.MAX_BATCH_PACKETS)
 _RESULTS = validation.array(
-    validation.tuple_of(("status", validation.text(1, 32)), ("data", validation.blob(0, 1024))), 0, MAX_BATCH_PACKETS
+    validation.tuple_of(("status", validation.text(1, 32)), ("data", validation.blob(0, 1024))),
+    0,
+    limits.MAX_BATCH_PACKETS,
 )
 
 RECEIVED, STORED = "received", "stored"
@@ -85,9 +80,9 @@ def decode_packet(data: bytes) -> MessagePacket:
 
     Raises ProtocolError for invalid encoding, version or shape.
     """
-    signed = signing.parse_signed_object(data, MAX_ENVELOPE_BYTES - keys.SIGNATURE_BYTES)
+    signed = signing.parse_signed_object(data, limits.MAX_ENVELOPE_BYTES - keys.SIGNATURE_BYTES)
     check_value_count(signed.body)
-    value = decode(signed.body, MAX_ENVELOPE_BYTES)
+    value = decode(signed.body, limits.MAX_ENVELOPE_BYTES)
     validation.check_fields(value, _HEADER_FIELDS, allow_extra=True)
     validation.check_version(value, f"{value['kind']}")
     validation.check_fields(value, _HEADER_FIELDS | _KIND_FIELDS[value["kind"]])
@@ -175,7 +170,7 @@ def encode_packet_batch(packets: list[bytes]) -> bytes:
 def decode_packet_batch(data: bytes) -> list[bytes]:
     """Decode a batch of packets. Raises ProtocolError if it is malformed."""
     check_value_count(data)
-    packets: list[bytes] = decode(data, MAX_PACKET_BATCH_BYTES)
+    packets: list[bytes] = decode(data, limits.MAX_PACKET_BATCH_BYTES)
     _BATCH(packets, "packets")
     return packets
 
@@ -191,6 +186,6 @@ def encode_delivery_results(results: list[tuple[str, bytes]]) -> bytes:
 def decode_delivery_results(data: bytes) -> list[tuple[str, bytes]]:
     """Decode the (status, data) result for each delivered packet. Raises ProtocolError if malformed."""
     check_value_count(data)
-    results = decode(data, MAX_PACKET_BATCH_BYTES)
+    results = decode(data, limits.MAX_PACKET_BATCH_BYTES)
     _RESULTS(results, "results")
     return [(status, detail) for status, detail in results]

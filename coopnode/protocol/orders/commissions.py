@@ -19,13 +19,7 @@ from coopnode.protocol.catalog.listings import ListingDetails
 from coopnode.protocol.decimals import round_half_up
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_KEY_BYTES, MAX_PRICE_MINOR, MAX_TEXT_BYTES
-from coopnode.protocol.messaging.messages import (
-    THREAD_ID_BYTES,
-    DirectMessage,
-    get_party_member_id,
-    hash_thread_subject,
-    make_thread_id,
-)
+from coopnode.protocol.messaging import messages
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderStatus
 
@@ -116,7 +110,7 @@ def check_license_denial(body: LicenseRule) -> None:
 
 def derive_commission_thread_id(order_id: bytes, seller_id: bytes, curator_id: bytes) -> bytes:
     """Return the ID of the thread in which a seller reports the commission for an order to a storefront's owner."""
-    return make_thread_id(COMMISSION, seller_id, curator_id, order_id)
+    return messages.make_thread_id(COMMISSION, seller_id, curator_id, order_id)
 
 
 def check_commission(body: LicenseRule, thread_id: bytes) -> None:
@@ -127,18 +121,18 @@ def check_commission(body: LicenseRule, thread_id: bytes) -> None:
     """
     optional = {"on_statement": validation.boolean, "unconfirmed_minor": _COMMISSION_FIELDS["amount_minor"]}
     validation.check_fields(dict(body), _COMMISSION_FIELDS, optional, allow_extra=True)
-    if not thread_id.endswith(hash_thread_subject(body["order"])):
+    if not thread_id.endswith(messages.hash_thread_subject(body["order"])):
         raise ProtocolError(
             RejectionReason.OUT_OF_RANGE, "a commission must be reported in its order's commission thread"
         )
 
 
-def check_dispute(message: DirectMessage, _first: DirectMessage | None = None) -> None:
+def check_dispute(message: messages.DirectMessage, _first: messages.DirectMessage | None = None) -> None:
     """Reject a dispute that is not in the thread of its author, its recipient and its order."""
-    fields = {"order": validation.binary(THREAD_ID_BYTES), "reason": validation.text(0, 2_000)}
+    fields = {"order": validation.binary(messages.THREAD_ID_BYTES), "reason": validation.text(0, 2_000)}
     validation.check_fields(dict(message.body), fields, allow_extra=True)
-    parties = message.member_id, get_party_member_id(message.recipients[0])
-    if message.thread_id != make_thread_id(COMMISSION_DISPUTE, *parties, message.body["order"]):
+    parties = message.member_id, messages.get_party_member_id(message.recipients[0])
+    if message.thread_id != messages.make_thread_id(COMMISSION_DISPUTE, *parties, message.body["order"]):
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "only the storefront can dispute its commission")
 
 
@@ -148,6 +142,6 @@ _COMMISSION_FIELDS: dict[str, validation.FieldValidator] = {
     # Whether the order has become a sale. The amount can change before that, and afterwards on a return.
     "due": validation.boolean,
     "number": validation.text(1, 100),
-    "order": validation.binary(THREAD_ID_BYTES),
+    "order": validation.binary(messages.THREAD_ID_BYTES),
     "storefront": _KEY,
 }

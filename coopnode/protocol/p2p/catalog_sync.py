@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping
 
 from msgspec import Struct
 
-from coopnode.protocol import validation
+from coopnode.protocol import limits, validation
 from coopnode.protocol.catalog import chunks, trie
 from coopnode.protocol.catalog.chunks import RecordChunk
 from coopnode.protocol.catalog.head import SignedHead
@@ -22,32 +22,21 @@ from coopnode.protocol.catalog.replica_modes import CollectionFilter, accept_all
 from coopnode.protocol.catalog.trie import EMPTY_HASH, EMPTY_SUMMARY, SubtreeSummary
 from coopnode.protocol.encoding import decode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.limits import (
-    CHUNK_ENTRIES,
-    LEAF_ENTRIES,
-    MAX_COLLECTION_BYTES,
-    MAX_COLLECTIONS,
-    MAX_INT,
-    MAX_TRIE_DEPTH,
-    MAX_TRIE_PREFIXES,
-    MIB,
-    RECORDS_PER_REQUEST,
-)
 from coopnode.protocol.p2p.messages import DeltaRequest, TrieRequest, TrieResponse
 
 MAX_COLLECTION_TOTAL = 2**53
 """Limit on a collection's record count and size, so that sums of unverified values cannot overflow."""
 _STATE = validation.array(
     validation.tuple_of(
-        ("collection", validation.text(1, MAX_COLLECTION_BYTES)),
+        ("collection", validation.text(1, limits.MAX_COLLECTION_BYTES)),
         ("count", validation.integer(1, MAX_COLLECTION_TOTAL)),
         ("size", validation.integer(0, MAX_COLLECTION_TOTAL)),
         ("root", validation.binary(32)),
     ),
     0,
-    MAX_COLLECTIONS,
+    limits.MAX_COLLECTIONS,
 )
-MAX_UNPACKED_BYTES = 16 * MIB
+MAX_UNPACKED_BYTES = 16 * limits.MIB
 """Limit on decompressed data per response, since highly compressible chunks could exhaust memory."""
 SummaryLookup = Callable[[str, str], SubtreeSummary]
 """Returns the local summary of the subtree at (collection, prefix)."""
@@ -142,15 +131,15 @@ class TrieSync:
         batches: list[TrieRequest] = []
         while self._queue:
             collection, prefixes, records = self._queue[0][0], list[str](), 0
-            while self._queue and self._queue[0][0] == collection and records < RECORDS_PER_REQUEST:
+            while self._queue and self._queue[0][0] == collection and records < limits.RECORDS_PER_REQUEST:
                 location = self._queue.popleft()
                 if location not in self._expected:
                     continue  # It was requeued, but the response arrived after all.
                 # An inner node returns 16 summaries, which cost about as much as a few records.
                 prefix, expected = location[1], self._expected[location].count
-                records += expected if expected <= CHUNK_ENTRIES else LEAF_ENTRIES
+                records += expected if expected <= limits.CHUNK_ENTRIES else limits.LEAF_ENTRIES
                 prefixes.append(prefix)
-                if len(prefixes) == MAX_TRIE_PREFIXES:
+                if len(prefixes) == limits.MAX_TRIE_PREFIXES:
                     break
             if prefixes:
                 batches.append(self._make_request(collection, prefixes))
@@ -211,7 +200,7 @@ class TrieSync:
         return TrieRequest(0, stream.member_id, stream.number, self.head.state_root, collection, prefixes)
 
     def _receive_state(self, body: bytes) -> list[SubtreeReplacement]:
-        rows = decode(body, 128 * MAX_COLLECTIONS)
+        rows = decode(body, 128 * limits.MAX_COLLECTIONS)
         _STATE(rows, "state")
         state = {name: SubtreeSummary(count, size, root) for name, count, size, root in rows}
         for name in state:
@@ -258,9 +247,11 @@ class TrieSync:
         make us delete a subtree.
         """
         count, total = sum(child.count for child in children), sum(child.size for child in children)
-        if len(prefix) >= MAX_TRIE_DEPTH or count <= LEAF_ENTRIES:
+        if len(prefix) >= limits.MAX_TRIE_DEPTH or count <= limits.LEAF_ENTRIES:
             raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "a leaf cannot have children")
-        if max(count, total) > MAX_INT or any((child.count == 0) != (child.hash == EMPTY_HASH) for child in children):
+        if max(count, total) > limits.MAX_INT or any(
+            (child.count == 0) != (child.hash == EMPTY_HASH) for child in children
+        ):
             raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "the subtree counts are inconsistent")
         if trie.join_summaries(children).hash != expected.hash:
             raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "the subtrees do not match the signed root")

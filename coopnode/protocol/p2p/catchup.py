@@ -17,16 +17,7 @@ from msgspec import Struct
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import MAX_ITEMS, RECON_AFTER_ITEMS, RECON_MIN_ITEMS
-from coopnode.protocol.p2p.messages import (
-    ChangesRequest,
-    ChangesResponse,
-    ItemsRequest,
-    ItemsResponse,
-    PeerRequest,
-    PeerResponse,
-    ReconcileRequest,
-    ReconcileResponse,
-)
+from coopnode.protocol.p2p import messages
 from coopnode.protocol.p2p.reconciliation import SetReconciler
 
 SyncCheckpoint = tuple[bytes, int]
@@ -89,11 +80,11 @@ class CatchUpExchange:
         """Whether the exchange is complete."""
         return self._phase is _Phase.DONE
 
-    def next_requests(self) -> list[PeerRequest]:
+    def next_requests(self) -> list[messages.PeerRequest]:
         """Return the requests to send now; empty while responses are outstanding."""
         if self._in_flight:
             return []
-        requests: list[PeerRequest] = []
+        requests: list[messages.PeerRequest] = []
         if self._phase is _Phase.RECONCILE:
             requests.extend(self._reconciler.next_requests())
             if not requests:
@@ -101,28 +92,28 @@ class CatchUpExchange:
                 self._phase = _Phase.FETCH if self._reconciler.is_done else _Phase.CURSOR
         if self._phase is _Phase.FETCH:
             if self._missing_ids:
-                requests.append(ItemsRequest(0, list(self._missing_ids)[:MAX_ITEMS]))
+                requests.append(messages.ItemsRequest(0, list(self._missing_ids)[:MAX_ITEMS]))
             else:
                 self.checkpoint, self._phase = self._first_checkpoint, _Phase.DONE
         if self._phase is _Phase.CURSOR:
             nonce, cursor = self.checkpoint or (bytes(8), 0)
-            requests.append(ChangesRequest(0, nonce, cursor, self._frontier))
+            requests.append(messages.ChangesRequest(0, nonce, cursor, self._frontier))
         self._in_flight = len(requests)
         return requests
 
-    def receive(self, request: PeerRequest, response: PeerResponse) -> ReceivedItems:
+    def receive(self, request: messages.PeerRequest, response: messages.PeerResponse) -> ReceivedItems:
         """Process a response. Raises ProtocolError (unsolicited) if the peer misbehaved."""
         self._in_flight -= 1
         self.rounds += not self._in_flight
-        if isinstance(response, ChangesResponse):
+        if isinstance(response, messages.ChangesResponse):
             self.checkpoint = (response.store_nonce, response.cursor)
             if not response.has_more:
                 self._phase = _Phase.DONE
             return ReceivedItems(response.identities, response.statements, response.heads)
-        if isinstance(response, ItemsResponse):
+        if isinstance(response, messages.ItemsResponse):
             return self._on_items(response)
-        assert isinstance(request, ReconcileRequest)
-        assert isinstance(response, ReconcileResponse)
+        assert isinstance(request, messages.ReconcileRequest)
+        assert isinstance(response, messages.ReconcileResponse)
         # Use the first response's cursor, so that items arriving during the exchange come after it.
         self._first_checkpoint = self._first_checkpoint or (response.store_nonce, response.cursor)
         difference = self._reconciler.receive(request, response)
@@ -130,7 +121,7 @@ class CatchUpExchange:
         self.local_only_ids.extend(difference.local_only)
         return ReceivedItems()
 
-    def _on_items(self, items: ItemsResponse) -> ReceivedItems:
+    def _on_items(self, items: messages.ItemsResponse) -> ReceivedItems:
         received_ids = {
             signing.parse_signed_object(data, len(data)).object_id
             for data in (*items.heads, *items.statements, *items.identities)

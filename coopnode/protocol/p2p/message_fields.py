@@ -5,55 +5,36 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import Any
 
-from coopnode.protocol import validation
+from coopnode.protocol import limits, validation
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.limits import (
-    CHUNK_ENTRIES,
-    MAX_CHUNK_BYTES,
-    MAX_COLLECTION_BYTES,
-    MAX_COLLECTIONS,
-    MAX_DELTA_BYTES,
-    MAX_HEAD_BYTES,
-    MAX_IDENTITY_STATEMENTS,
-    MAX_INT,
-    MAX_ITEMS,
-    MAX_RECON_LIST_ITEMS,
-    MAX_RECON_RANGES,
-    MAX_REPLICA_BYTES,
-    MAX_SIGNED_BYTES,
-    MAX_STREAM,
-    MAX_TRIE_DEPTH,
-    RECON_KEY_BYTES,
-    SHORT_ID_BYTES,
-)
 
 # Range modes in set reconciliation.
 SKIP, FINGERPRINT, LISTED, DIFFERENCE = 0, 1, 2, 3
 
 U32 = validation.integer(0, 2**32 - 1)
-U64 = validation.integer(0, MAX_INT)
+U64 = validation.integer(0, limits.MAX_INT)
 MEMBER = validation.binary(MEMBER_ID_BYTES)
 HASH = validation.binary(32)
 SHORT_ID = validation.binary(8)
 MAX_TRANSCRIPT_BYTES = 256
 """A handshake transcript has about 140 bytes."""
 HANDSHAKE_PROOF = validation.blob(0, 64 + MAX_TRANSCRIPT_BYTES)
-HEAD = validation.blob(65, MAX_HEAD_BYTES + 64)
-HEADS = validation.array(HEAD, 0, MAX_ITEMS)
-SIGNED = validation.blob(65, MAX_SIGNED_BYTES)
-STATEMENTS = validation.array(SIGNED, 0, MAX_ITEMS)
-IDENTITY_LOG = validation.array(SIGNED, 1, MAX_IDENTITY_STATEMENTS)
-STREAM = validation.integer(0, MAX_STREAM)
-REPLICA = validation.text(1, MAX_REPLICA_BYTES)
-COLLECTION = validation.text(0, MAX_COLLECTION_BYTES)
-BODY = validation.blob(0, MAX_CHUNK_BYTES + 64 * CHUNK_ENTRIES)
+HEAD = validation.blob(65, limits.MAX_HEAD_BYTES + 64)
+HEADS = validation.array(HEAD, 0, limits.MAX_ITEMS)
+SIGNED = validation.blob(65, limits.MAX_SIGNED_BYTES)
+STATEMENTS = validation.array(SIGNED, 0, limits.MAX_ITEMS)
+IDENTITY_LOG = validation.array(SIGNED, 1, limits.MAX_IDENTITY_STATEMENTS)
+STREAM = validation.integer(0, limits.MAX_STREAM)
+REPLICA = validation.text(1, limits.MAX_REPLICA_BYTES)
+COLLECTION = validation.text(0, limits.MAX_COLLECTION_BYTES)
+BODY = validation.blob(0, limits.MAX_CHUNK_BYTES + 64 * limits.CHUNK_ENTRIES)
 SUMMARY = (("count", U64), ("size", U64), ("hash", HASH))
 
 
 def validate_prefix(value: Any, name: str) -> None:
     """Validate a trie prefix of up to 64 hex digits."""
-    if type(value) is not str or len(value) > MAX_TRIE_DEPTH or not set(value) <= set("0123456789abcdef"):
+    if type(value) is not str or len(value) > limits.MAX_TRIE_DEPTH or not set(value) <= set("0123456789abcdef"):
         raise ProtocolError(RejectionReason.WRONG_SHAPE, f"'{name}' must be 0 to 64 hex digits")
 
 
@@ -76,12 +57,12 @@ def make_ranges_validator(*payloads: validation.FieldValidator) -> validation.Fi
     """
     rows = validation.array(
         validation.tuple_of(
-            ("bound", validation.blob(0, RECON_KEY_BYTES)),
+            ("bound", validation.blob(0, limits.RECON_KEY_BYTES)),
             ("mode", validation.integer(0, len(payloads) - 1)),
             ("payload", lambda _value, _name: None),  # Validated below, according to the mode.
         ),
         1,
-        MAX_RECON_RANGES,
+        limits.MAX_RECON_RANGES,
     )
 
     def check(value: Any, name: str) -> None:
@@ -97,10 +78,11 @@ def make_ranges_validator(*payloads: validation.FieldValidator) -> validation.Fi
 
 
 RANGE_FINGERPRINT = validation.binary(16)
-RECON_KEYS = validation.packed_array(RECON_KEY_BYTES, MAX_RECON_LIST_ITEMS)
-IDS = validation.packed_array(32, MAX_ITEMS)
-SHORT_IDS = validation.packed_array(SHORT_ID_BYTES, MAX_ITEMS)
+RECON_KEYS = validation.packed_array(limits.RECON_KEY_BYTES, limits.MAX_RECON_LIST_ITEMS)
+IDS = validation.packed_array(32, limits.MAX_ITEMS)
+SHORT_IDS = validation.packed_array(limits.SHORT_ID_BYTES, limits.MAX_ITEMS)
 DELTA_BODY = validation.tuple_of(
-    ("collection", validation.text(1, MAX_COLLECTION_BYTES)), ("body", validation.blob(1, MAX_DELTA_BYTES))
+    ("collection", validation.text(1, limits.MAX_COLLECTION_BYTES)),
+    ("body", validation.blob(1, limits.MAX_DELTA_BYTES)),
 )
-SEGMENT = validation.tuple_of(("rev", U64), ("bodies", validation.array(DELTA_BODY, 1, MAX_COLLECTIONS)))
+SEGMENT = validation.tuple_of(("rev", U64), ("bodies", validation.array(DELTA_BODY, 1, limits.MAX_COLLECTIONS)))

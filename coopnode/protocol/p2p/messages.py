@@ -12,18 +12,10 @@ from typing import Annotated, Any, ClassVar, get_args, get_type_hints
 import msgpack
 from msgspec import Struct, structs
 
-from coopnode.protocol import validation
+from coopnode.protocol import limits, validation
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.encoding import check_value_count, unpack
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.limits import (
-    MAX_COLLECTIONS,
-    MAX_ITEMS,
-    MAX_MESSAGE_BYTES,
-    MAX_RETRY_MS,
-    MAX_STREAM,
-    MAX_TRIE_PREFIXES,
-)
 from coopnode.protocol.p2p.circuits import CircuitMessage
 from coopnode.protocol.p2p.dial_back import DialBackRequest, DialBackResponse
 from coopnode.protocol.p2p.message_fields import (
@@ -80,7 +72,7 @@ class StatusMessage(Struct, frozen=True):
     slot: Annotated[int, U64]
     block_id: Annotated[bytes, HASH]
     store_nonce: Annotated[bytes, SHORT_ID]
-    your_heads: Annotated[list[bytes], validation.array(HEAD, 0, MAX_STREAM + 1)]
+    your_heads: Annotated[list[bytes], validation.array(HEAD, 0, limits.MAX_STREAM + 1)]
     time_ms: Annotated[int, U64] = 0
     """The sender's wall clock, or 0 if it does not say."""
     replica: Annotated[str, REPLICA] = ReplicaMode.FULL
@@ -143,7 +135,7 @@ class DeltaResponse(Struct, frozen=True):
 
     request: Annotated[int, U32]
     head: Annotated[bytes | None, validation.nullable(HEAD)]
-    segments: Annotated[list[list[Any]], validation.array(SEGMENT, 0, MAX_ITEMS)]
+    segments: Annotated[list[list[Any]], validation.array(SEGMENT, 0, limits.MAX_ITEMS)]
     number: ClassVar[int] = 15
 
 
@@ -158,7 +150,7 @@ class TrieRequest(Struct, frozen=True):
     stream: Annotated[int, STREAM]
     state_root: Annotated[bytes, HASH]
     collection: Annotated[str, COLLECTION]
-    prefixes: Annotated[list[str], validation.array(validate_prefix, 0, MAX_TRIE_PREFIXES)]
+    prefixes: Annotated[list[str], validation.array(validate_prefix, 0, limits.MAX_TRIE_PREFIXES)]
     number: ClassVar[int] = 16
 
 
@@ -170,8 +162,8 @@ class TrieResponse(Struct, frozen=True):
 
     request: Annotated[int, U32]
     head: Annotated[bytes | None, validation.nullable(HEAD)]
-    state: Annotated[bytes, validation.blob(0, 128 * MAX_COLLECTIONS)]
-    items: Annotated[list[list[Any]], validation.array(validate_trie_node, 0, MAX_TRIE_PREFIXES)]
+    state: Annotated[bytes, validation.blob(0, 128 * limits.MAX_COLLECTIONS)]
+    items: Annotated[list[list[Any]], validation.array(validate_trie_node, 0, limits.MAX_TRIE_PREFIXES)]
     number: ClassVar[int] = 17
 
 
@@ -188,7 +180,9 @@ class BlocksResponse(Struct, frozen=True):
 
     request: Annotated[int, U32]
     has_more: Annotated[bool, validation.boolean]
-    certificates: Annotated[list[bytes], validation.array(validation.blob(1, MAX_MESSAGE_BYTES), 0, MAX_ITEMS)]
+    certificates: Annotated[
+        list[bytes], validation.array(validation.blob(1, limits.MAX_MESSAGE_BYTES), 0, limits.MAX_ITEMS)
+    ]
     identities: Annotated[list[bytes], STATEMENTS]
     number: ClassVar[int] = 19
 
@@ -258,7 +252,7 @@ class ItemsRequest(Struct, frozen=True):
     """Request for gossip items (signed catalog versions, statements and key changes) by ID."""
 
     request: Annotated[int, U32]
-    ids: Annotated[list[bytes], validation.array(HASH, 1, MAX_ITEMS)]
+    ids: Annotated[list[bytes], validation.array(HASH, 1, limits.MAX_ITEMS)]
     number: ClassVar[int] = 26
 
 
@@ -296,7 +290,7 @@ class BusyMessage(Struct, frozen=True):
     """Declines a request because of load. Ask another peer or retry after `retry_ms`."""
 
     request: Annotated[int, U32]
-    retry_ms: Annotated[int, validation.integer(1, MAX_RETRY_MS)]
+    retry_ms: Annotated[int, validation.integer(1, limits.MAX_RETRY_MS)]
     number: ClassVar[int] = 31
 
 
@@ -375,8 +369,8 @@ def decode_wire_message(data: bytes) -> WireMessage:
 
     Raises ProtocolError for invalid encoding or shape, or (unknown_kind) for an unknown type.
     """
-    if len(data) > MAX_MESSAGE_BYTES:
-        raise ProtocolError(RejectionReason.TOO_LARGE, f"the message exceeds {MAX_MESSAGE_BYTES} bytes")
+    if len(data) > limits.MAX_MESSAGE_BYTES:
+        raise ProtocolError(RejectionReason.TOO_LARGE, f"the message exceeds {limits.MAX_MESSAGE_BYTES} bytes")
     check_value_count(data)
     row = unpack(data)
     if type(row) is not list or not row or type(row[0]) is not int:

@@ -44,17 +44,6 @@ from coopnode.protocol.limits import (
     SUSPECT_AFTER_MS,
 )
 from coopnode.protocol.p2p import messages
-from coopnode.protocol.p2p.messages import (
-    AuthMessage,
-    BusyMessage,
-    CloseMessage,
-    HelloMessage,
-    PeerRequest,
-    PeerResponse,
-    PingMessage,
-    PongMessage,
-    WireMessage,
-)
 
 HANDSHAKE_DOMAIN = "handshake"
 SESSION_VERSION = 1
@@ -79,10 +68,12 @@ class SessionState(Enum):
 
 
 # Messages that may be received in each state. Any other is rejected as unexpected_message.
-ALLOWED_MESSAGES: dict[SessionState, tuple[type[WireMessage], ...]] = {
-    SessionState.HELLO: (HelloMessage, CloseMessage),
-    SessionState.PROOF: (AuthMessage, CloseMessage),
-    SessionState.OPEN: tuple(kind for kind in get_args(WireMessage) if kind not in (HelloMessage, AuthMessage)),
+ALLOWED_MESSAGES: dict[SessionState, tuple[type[messages.WireMessage], ...]] = {
+    SessionState.HELLO: (messages.HelloMessage, messages.CloseMessage),
+    SessionState.PROOF: (messages.AuthMessage, messages.CloseMessage),
+    SessionState.OPEN: tuple(
+        kind for kind in get_args(messages.WireMessage) if kind not in (messages.HelloMessage, messages.AuthMessage)
+    ),
     SessionState.CLOSED: (),
 }
 
@@ -97,14 +88,14 @@ class SessionOpened(Struct, frozen=True):
 class MessageReceived(Struct, frozen=True):
     """A message for the caller to handle, such as a status, push or request."""
 
-    message: WireMessage
+    message: messages.WireMessage
 
 
 class ResponseReceived(Struct, frozen=True):
     """The response to a request sent with `send_request`."""
 
-    request: PeerRequest
-    response: PeerResponse
+    request: messages.PeerRequest
+    response: messages.PeerResponse
 
 
 class RequestFailed(Struct, frozen=True):
@@ -113,7 +104,7 @@ class RequestFailed(Struct, frozen=True):
     For a busy peer, `retry_ms` is the time to wait before asking it again; otherwise it is 0.
     """
 
-    request: PeerRequest
+    request: messages.PeerRequest
     retry_ms: int = 0
 
 
@@ -148,7 +139,7 @@ class SessionBackend(Struct, frozen=True):
     The simulator substitutes memoized versions to run thousands of sessions in one process.
     """
 
-    decode_message: Callable[[bytes], WireMessage] = messages.decode_wire_message
+    decode_message: Callable[[bytes], messages.WireMessage] = messages.decode_wire_message
     decode_identity: Callable[[bytes], IdentityStatement] = crypto_identity.decode_identity_statement
     sign: Callable[[str, bytes, bytes, bytes], SignedObject] = signing.sign_object
     verify: Callable[[SignedObject, str, bytes, bytes], None] = signing.verify_object
@@ -174,9 +165,9 @@ class PeerSession:
         self._handshake_hash = handshake_hash
         self._out: deque[bytes] = deque()
         self._out_bytes = 0
-        self._in_flight: dict[int, tuple[PeerRequest, int]] = {}
-        self._timed_out: dict[int, type[PeerRequest]] = {}
-        self._queued_requests: deque[PeerRequest] = deque()
+        self._in_flight: dict[int, tuple[messages.PeerRequest, int]] = {}
+        self._timed_out: dict[int, type[messages.PeerRequest]] = {}
+        self._queued_requests: deque[messages.PeerRequest] = deque()
         self._next_request_id = 1
         self._last_received_ms = now_ms
         self._last_activity_ms = now_ms
@@ -189,9 +180,9 @@ class PeerSession:
         """The peer's signed handshake. Shown to another node with the same identity, it proves that there are two."""
         self._deadline_ms = now_ms + HANDSHAKE_TIMEOUT_MS
         self._verified_log: dict[bytes, IdentityStatement] = {}
-        self._remote_hello: HelloMessage | None = None
+        self._remote_hello: messages.HelloMessage | None = None
         self._remote_identity: MemberIdentity | None = None
-        self._local_hello = HelloMessage(
+        self._local_hello = messages.HelloMessage(
             SESSION_VERSION,
             local.coop_id,
             local.identity.member_id,
@@ -206,7 +197,7 @@ class PeerSession:
         """Verify the signatures in a hello ahead of `receive`, which reports any error. May run on another thread."""
         with suppress(ProtocolError):
             hello = self._backend.decode_message(data)
-            for entry in hello.log if isinstance(hello, HelloMessage) else ():
+            for entry in hello.log if isinstance(hello, messages.HelloMessage) else ():
                 self._verified_log[entry] = self._backend.decode_identity(entry)
 
     def receive(self, data: bytes, now_ms: int) -> list[SessionEvent]:
@@ -217,7 +208,7 @@ class PeerSession:
         self.is_unresponsive = False
         try:
             message = self._backend.decode_message(data)
-            if not isinstance(message, PingMessage | PongMessage):
+            if not isinstance(message, messages.PingMessage | messages.PongMessage):
                 self._last_activity_ms = now_ms
             if not isinstance(message, ALLOWED_MESSAGES[self.state]):
                 raise ProtocolError(
@@ -230,13 +221,13 @@ class PeerSession:
                 return []  # A message type of a later version.
             return self.close(error.reason, error.detail)
 
-    def send(self, message: WireMessage) -> None:
+    def send(self, message: messages.WireMessage) -> None:
         """Queue a message that needs no reply, such as a response."""
         if self.state is not SessionState.OPEN:
             raise InternalError(f"cannot send in state {self.state.name}")
         self._write(message)
 
-    def send_request(self, request: PeerRequest, now_ms: int) -> int:
+    def send_request(self, request: messages.PeerRequest, now_ms: int) -> int:
         """Queue a request and return the ID assigned to it.
 
         At most MAX_REQUESTS_IN_FLIGHT are sent at a time; the rest wait.
@@ -255,7 +246,7 @@ class PeerSession:
             return []
         # Truncate and sanitize so that the peer's validation accepts it (up to 4 bytes per character).
         safe_detail = "".join("?" if validation.is_control(char) else char for char in detail[:120])
-        self._write(CloseMessage("leaving" if reason is None else reason.value, safe_detail))
+        self._write(messages.CloseMessage("leaving" if reason is None else reason.value, safe_detail))
         return self._end(reason, detail)
 
     def connection_lost(self) -> list[SessionEvent]:
@@ -283,7 +274,7 @@ class PeerSession:
             self._last_ping_ms <= self._last_received_ms or now_ms >= self._next_ping_ms()
         ):
             self._last_ping_ms = now_ms
-            self._write(PingMessage(now_ms))
+            self._write(messages.PingMessage(now_ms))
 
     def next_deadline(self) -> int | None:
         """Return when `tick` must next be called, or None if the session is closed."""
@@ -330,25 +321,25 @@ class PeerSession:
         interval_ms = IDLE_PING_INTERVAL_MS if is_idle else PING_INTERVAL_MS
         return max(self._last_received_ms, self._last_ping_ms) + min(interval_ms, self.timeout_ms // 3)
 
-    def _on_message(self, message: WireMessage, now_ms: int) -> list[SessionEvent]:
+    def _on_message(self, message: messages.WireMessage, now_ms: int) -> list[SessionEvent]:
         match message:
-            case HelloMessage():
+            case messages.HelloMessage():
                 return self._on_hello(message)
-            case AuthMessage():
+            case messages.AuthMessage():
                 return self._on_auth(message, now_ms)
-            case PingMessage():
-                self._write(PongMessage(message.nonce))
+            case messages.PingMessage():
+                self._write(messages.PongMessage(message.nonce))
                 return []
-            case CloseMessage():
+            case messages.CloseMessage():
                 return self._end(None, f"{message.reason}: {message.detail}" if message.detail else message.reason)
-            case BusyMessage():
+            case messages.BusyMessage():
                 return self._on_busy(message, now_ms)
-            case _ if isinstance(message, PeerResponse):
+            case _ if isinstance(message, messages.PeerResponse):
                 return self._on_response(message, now_ms)
             case _:
                 return [MessageReceived(message)]
 
-    def _on_hello(self, hello: HelloMessage) -> list[SessionEvent]:
+    def _on_hello(self, hello: messages.HelloMessage) -> list[SessionEvent]:
         if hello.version != SESSION_VERSION:
             raise ProtocolError(RejectionReason.WRONG_VERSION, f"unsupported session version {hello.version}")
         if hello.coop_id != self._local.coop_id:
@@ -362,11 +353,11 @@ class PeerSession:
         self._remote_hello, self._remote_identity = hello, identity
         if self._role is SessionRole.LISTENER:
             self._write(self._local_hello)
-        self._write(AuthMessage(self._sign_transcript()))
+        self._write(messages.AuthMessage(self._sign_transcript()))
         self.state = SessionState.PROOF
         return []
 
-    def _on_auth(self, proof: AuthMessage, now_ms: int) -> list[SessionEvent]:
+    def _on_auth(self, proof: messages.AuthMessage, now_ms: int) -> list[SessionEvent]:
         assert self._remote_hello is not None
         assert self._remote_identity is not None
         body = self._build_transcript(is_local_signer=False)
@@ -377,7 +368,7 @@ class PeerSession:
         self._last_ping_ms = now_ms
         return [SessionOpened(self._remote_identity, self._remote_hello.instance)]
 
-    def _on_response(self, response: PeerResponse, now_ms: int) -> list[SessionEvent]:
+    def _on_response(self, response: messages.PeerResponse, now_ms: int) -> list[SessionEvent]:
         request, _ = self._in_flight.get(response.request, (None, 0))
         request_type = self._timed_out.get(response.request) if request is None else type(request)
         if request_type is None or not isinstance(response, messages.RESPONSE_TYPES[request_type]):
@@ -391,7 +382,7 @@ class PeerSession:
         self._send_queued_requests(now_ms)
         return [ResponseReceived(request, response)]
 
-    def _on_busy(self, busy: BusyMessage, now_ms: int) -> list[SessionEvent]:
+    def _on_busy(self, busy: messages.BusyMessage, now_ms: int) -> list[SessionEvent]:
         """Fail the request that the peer declined as busy. Raises ProtocolError (unsolicited) if it is unknown."""
         request, _ = self._in_flight.pop(busy.request, (None, 0))
         if request is None:
@@ -401,7 +392,7 @@ class PeerSession:
         self._send_queued_requests(now_ms)
         return [RequestFailed(request, busy.retry_ms)]
 
-    def _record_timeout(self, request: PeerRequest) -> None:
+    def _record_timeout(self, request: messages.PeerRequest) -> None:
         self._timed_out[request.request] = type(request)
         if len(self._timed_out) > MAX_TIMED_OUT_REQUESTS:
             del self._timed_out[next(iter(self._timed_out))]
@@ -419,7 +410,7 @@ class PeerSession:
         self._queued_requests.clear()
         return [*map(RequestFailed, failed), SessionClosed(reason, detail)]
 
-    def _write(self, message: WireMessage) -> None:
+    def _write(self, message: messages.WireMessage) -> None:
         data = messages.encode_wire_message(message)
         self._out.append(data)
         self._out_bytes += len(data) + MESSAGE_OVERHEAD_BYTES

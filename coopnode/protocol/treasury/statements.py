@@ -14,16 +14,9 @@ from msgspec import Struct
 
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.parameters import PolicyValue
+from coopnode.protocol.treasury import sales_reports
 from coopnode.protocol.treasury.journal import FEE_KINDS, MAX_MONTH, PASS_THROUGH_KINDS, JournalEntry, JournalEntryKind
 from coopnode.protocol.treasury.models import to_month
-from coopnode.protocol.treasury.sales_reports import (
-    NOT_BILLED,
-    AccountEntry,
-    AccountKey,
-    AccountReconciliation,
-    BilledAmounts,
-    iter_trades,
-)
 
 CENTRAL_BILLING_PARAMETER = "central_billing"
 """The policy parameter that makes members pay each other through the co-op's monthly billing statements."""
@@ -38,7 +31,7 @@ class StatementLine(Struct, frozen=True):
     currency: str
     seller: bytes
     buyer: bytes
-    billed: BilledAmounts
+    billed: sales_reports.BilledAmounts
 
 
 class StatementDiscrepancy(Struct, frozen=True):
@@ -48,8 +41,8 @@ class StatementDiscrepancy(Struct, frozen=True):
     currency: str
     seller: bytes
     buyer: bytes
-    seller_report: BilledAmounts
-    buyer_report: BilledAmounts
+    seller_report: sales_reports.BilledAmounts
+    buyer_report: sales_reports.BilledAmounts
 
 
 @dataclass(slots=True)
@@ -128,8 +121,8 @@ def is_central_billing_enabled(policy: Mapping[str, PolicyValue]) -> bool:
 
 
 def build_statements(
-    accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]],
-    reconciliation: AccountReconciliation,
+    accounts: Mapping[bytes, Mapping[sales_reports.AccountKey, sales_reports.AccountEntry]],
+    reconciliation: sales_reports.AccountReconciliation,
     journal: Iterable[JournalEntry],
     first: int = 0,
     last: int = MAX_MONTH,
@@ -174,7 +167,7 @@ def build_statements(
 
 
 def _match_reports(
-    accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]], first: int
+    accounts: Mapping[bytes, Mapping[sales_reports.AccountKey, sales_reports.AccountEntry]], first: int
 ) -> tuple[list[StatementLine], list[StatementDiscrepancy]]:
     """Return the billed amounts on which each seller and buyer agree, and the discrepancies, from month *first* on.
 
@@ -183,16 +176,16 @@ def _match_reports(
     """
     lines, discrepancies = [], []
     unconfirmed = Counter[tuple[str, bytes, bytes]]()
-    for trade, seller_entry, buyer_entry in iter_trades(accounts):
+    for trade, seller_entry, buyer_entry in sales_reports.iter_trades(accounts):
         seller_report, buyer_report = seller_entry.billed_sales, buyer_entry.billed_purchases
         charged_minor = min(seller_report.charged_minor, buyer_report.charged_minor)
         credited_minor = min(seller_report.credited_minor, buyer_report.credited_minor)
         open_minor = unconfirmed[trade[1:]] + seller_report.charged_minor - charged_minor
         unconfirmed[trade[1:]] = max(0, open_minor - credited_minor)
-        agreed = BilledAmounts(charged_minor, max(0, credited_minor - open_minor))
+        agreed = sales_reports.BilledAmounts(charged_minor, max(0, credited_minor - open_minor))
         if trade[0] < first or trade[2] == trade[3]:
             continue
-        if agreed != NOT_BILLED:
+        if agreed != sales_reports.NOT_BILLED:
             lines.append(StatementLine(*trade, agreed))
         if seller_report != buyer_report:
             discrepancies.append(StatementDiscrepancy(*trade, seller_report, buyer_report))

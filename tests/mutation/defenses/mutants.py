@@ -815,7 +815,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
             "unit/protocol/catalog/test_head.py::test_two_heads_of_one_version_are_equivocation_and_lower_id_wins",
         ),
         (
-            "    if ahead_ms > MAX_CLOCK_SKEW_MS:",
+            "    if ahead_ms > limits.MAX_CLOCK_SKEW_MS:",
             "    if False:",
             "unit/protocol/catalog/test_head.py::test_head_may_be_at_most_five_minutes_ahead",
             "unit/core/ingest/test_pipeline.py::test_future_head_is_deferred_until_its_time",
@@ -890,12 +890,12 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/protocol/goal_rooms/entry.py",
         (
-            "self.epoch // EPOCHS_PER_KEY",
+            "self.epoch // limits.EPOCHS_PER_KEY",
             "self.epoch",
             "unit/protocol/goal_rooms/test_authorization.py::test_key_change_within_old_key_epochs_excludes_nothing",
         ),
         (
-            "entry.key_number > identity.current.epoch // EPOCHS_PER_KEY",
+            "entry.key_number > identity.current.epoch // limits.EPOCHS_PER_KEY",
             "False",
             "unit/protocol/goal_rooms/test_entry.py::test_entry_beyond_current_key_epochs_is_rejected",
         ),

@@ -307,7 +307,14 @@ MUTANTS: tuple[Mutant, ...] = (
             REQUIRED,
             "violations",
         ),
-        ("do not answer pings", "gossip 3", "self._write(PongMessage(message.nonce))", "pass", REQUIRED, "violations"),
+        (
+            "do not answer pings",
+            "gossip 3",
+            "self._write(messages.PongMessage(message.nonce))",
+            "pass",
+            REQUIRED,
+            "violations",
+        ),
         (
             "do not report unresponsive peers",
             "gossip 5",
@@ -386,7 +393,7 @@ MUTANTS: tuple[Mutant, ...] = (
         (
             "accept oversized messages",
             "gossip 3",
-            "if len(data) > MAX_MESSAGE_BYTES:",
+            "if len(data) > limits.MAX_MESSAGE_BYTES:",
             "if False:",
             OPTIONAL,
             "violations",
@@ -499,7 +506,7 @@ MUTANTS: tuple[Mutant, ...] = (
         (
             "accept a future head",
             "catalog 3.5",
-            "if ahead_ms > MAX_CLOCK_SKEW_MS:",
+            "if ahead_ms > limits.MAX_CLOCK_SKEW_MS:",
             "if False:",
             REQUIRED,
             "violations",

@@ -17,19 +17,6 @@ from coopnode.protocol.governance import admission, parameters, presence, probat
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.member_effects import record_key_change
 from coopnode.protocol.governance.state import ACTIVE, DORMANT, CoopState
-from coopnode.protocol.governance.statements import (
-    ACCEPT,
-    BLOCK,
-    FINAL,
-    LEAVE,
-    REACTIVATE,
-    READY,
-    RECONVENE,
-    RENAME,
-    RETURN,
-    SKIP,
-    SignedStatement,
-)
 from coopnode.protocol.limits import MAX_SIGNED_BYTES, MAX_SILENT_MEMBERS
 
 Action = dict[str, Any]
@@ -45,7 +32,8 @@ _ATTEST = _action_fields("attest", attestations=validation.array(_SIGNED, 1, 64)
 _KEY = _action_fields("key", member=validation.binary(MEMBER_ID_BYTES), log=validation.array(_SIGNED, 1, 8))
 _EVIDENCE = _action_fields("evidence", first=_SIGNED, second=_SIGNED)
 _SELF_STATEMENT_FIELDS = {
-    name: _action_fields(name, statement=_SIGNED) for name in (LEAVE, REACTIVATE, READY, RENAME, RETURN)
+    name: _action_fields(name, statement=_SIGNED)
+    for name in (statements.LEAVE, statements.REACTIVATE, statements.READY, statements.RENAME, statements.RETURN)
 }
 _SILENT = _action_fields(
     "silent",
@@ -96,7 +84,7 @@ def apply_leave(action: Action, state: CoopState, block_context: BlockContext) -
 
     Raises ProtocolError (not_member; bad_action for the last voter).
     """
-    statement = _verify_self_statement(action, LEAVE, state, block_context)
+    statement = _verify_self_statement(action, statements.LEAVE, state, block_context)
     if state.active == (statement.member_id,):
         raise ProtocolError(RejectionReason.BAD_ACTION, "the last active member cannot leave: no teller would remain")
     state = state.with_member(replace(state.members[statement.member_id], since_slot=state.slot))
@@ -107,7 +95,7 @@ def apply_leave(action: Action, state: CoopState, block_context: BlockContext) -
 
 def apply_reactivate(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
     """End a dormancy and cancel a notice to leave. Raises ProtocolError (bad_action) if there is neither."""
-    statement = _verify_self_statement(action, REACTIVATE, state, block_context)
+    statement = _verify_self_statement(action, statements.REACTIVATE, state, block_context)
     entry = state.require_member(statement.member_id)
     if not state.can_reactivate(entry):
         raise ProtocolError(RejectionReason.BAD_ACTION, "the member is not dormant")
@@ -118,7 +106,7 @@ def apply_reactivate(action: Action, state: CoopState, block_context: BlockConte
 
 def apply_ready(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
     """Record that a member's node runs and has caught up. Raises ProtocolError (bad_action) if that has no effect."""
-    statement = _verify_self_statement(action, READY, state, block_context)
+    statement = _verify_self_statement(action, statements.READY, state, block_context)
     entry = state.members[statement.member_id]
     if not presence.can_become_ready(entry, state) or statement.fields["until_ms"] < state.time_ms:
         raise ProtocolError(RejectionReason.BAD_ACTION, "the statement has expired, or the member cannot become ready")
@@ -129,8 +117,8 @@ def apply_ready(action: Action, state: CoopState, block_context: BlockContext) -
 
 def apply_rename(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
     """Record a member's new trading name. Raises ProtocolError (not_member, bad_action)."""
-    validation.check_fields(action, _SELF_STATEMENT_FIELDS[RENAME])
-    statement = statements.decode_statement_as(action["statement"], RENAME)
+    validation.check_fields(action, _SELF_STATEMENT_FIELDS[statements.RENAME])
+    statement = statements.decode_statement_as(action["statement"], statements.RENAME)
     state.require_member(statement.member_id)
     state.verify_statement(statement, block_context.get_identity)
     if is_rename_obsolete(statement, state) or statement.fields["slot"] >= state.slot:
@@ -140,7 +128,7 @@ def apply_rename(action: Action, state: CoopState, block_context: BlockContext) 
     return state.with_name(statement.member_id, statement.fields["name"])
 
 
-def is_rename_obsolete(statement: SignedStatement, state: CoopState) -> bool:
+def is_rename_obsolete(statement: statements.SignedStatement, state: CoopState) -> bool:
     """Return whether a `rename` statement repeats its author's current name or was signed before that was recorded."""
     return any(
         statement.fields["slot"] < current.slot or statement.fields["name"] == current.name
@@ -172,11 +160,13 @@ def apply_teller_return(action: Action, state: CoopState, block_context: BlockCo
 
     The action carries a nonce that the teller signed, so they can tell that the block is newer than the restore.
     """
-    statement = _verify_self_statement(action, RETURN, state, block_context)
+    statement = _verify_self_statement(action, statements.RETURN, state, block_context)
     return state.with_member(replace(state.members[statement.member_id], since_slot=state.slot))
 
 
-def _verify_self_statement(action: Action, kind: str, state: CoopState, block_context: BlockContext) -> SignedStatement:
+def _verify_self_statement(
+    action: Action, kind: str, state: CoopState, block_context: BlockContext
+) -> statements.SignedStatement:
     """Decode and verify a member's signed statement about their own status, such as a request to leave.
 
     To prevent replay, the statement names a past consensus round, which must not predate the member's last status
@@ -206,7 +196,7 @@ def apply_evidence(action: Action, state: CoopState, block_context: BlockContext
         raise ProtocolError(RejectionReason.BAD_ACTION, "the two statements do not conflict")
     entry = state.require_member(first.member_id)
     # Confirmations name no slot, so to prevent replay they count only as a first offense.
-    slot = (0 if entry.fault_slot else state.slot) if first.kind == RECONVENE else first.fields["slot"]
+    slot = (0 if entry.fault_slot else state.slot) if first.kind == statements.RECONVENE else first.fields["slot"]
     # Evidence for a future slot would block all other evidence until that slot.
     if not entry.fault_slot < slot <= state.slot:
         raise ProtocolError(
@@ -217,23 +207,23 @@ def apply_evidence(action: Action, state: CoopState, block_context: BlockContext
     return state.with_member(replace(entry, fault_slot=slot)).without_elected(entry.member_id)
 
 
-def is_equivocation(first: SignedStatement, second: SignedStatement) -> bool:
+def is_equivocation(first: statements.SignedStatement, second: statements.SignedStatement) -> bool:
     """Return whether two consensus messages for the same round contradict each other.
 
     They do if they are proposals, accept votes or final votes for different blocks, or a skip vote and a final vote,
     or if they confirm different groups to reconvene.
     """
     kinds = {first.kind, second.kind}
-    if kinds == {RECONVENE}:
+    if kinds == {statements.RECONVENE}:
         return reconvene.is_double_confirmation(first, second)
-    if not kinds <= {BLOCK, ACCEPT, SKIP, FINAL}:
+    if not kinds <= {statements.BLOCK, statements.ACCEPT, statements.SKIP, statements.FINAL}:
         return False
     if any(first.fields[name] != second.fields[name] for name in ("teller_epoch", "slot")):
         return False
-    if kinds == {SKIP, FINAL}:
+    if kinds == {statements.SKIP, statements.FINAL}:
         return True
     if len(kinds) > 1:
         return False
-    if first.kind == BLOCK:
+    if first.kind == statements.BLOCK:
         return first.statement_id != second.statement_id
-    return first.kind != SKIP and first.fields["block"] != second.fields["block"]
+    return first.kind != statements.SKIP and first.fields["block"] != second.fields["block"]
