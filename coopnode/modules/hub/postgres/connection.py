@@ -87,10 +87,9 @@ class PostgresConnection:
     def execute(self, sql: str, values: Sequence[Any] = ()) -> Any:
         """Execute one SQLite statement. Raises WrappedStorageError."""
         handler = _EMULATED_STATEMENTS.get(sql)
-        if handler is not None:
-            with _translate_errors():
-                return handler(self)
         with _translate_errors():
+            if handler is not None:
+                return handler(self)
             if sql.startswith("SELECT /* many */"):
                 return self._iter_rows(translate_sql(sql), values)
             result = self._get_driver().execute(translate_sql(sql), values)
@@ -214,9 +213,8 @@ class PostgresConnection:
         except PostgresError as error:
             if error.code != "55P03" or self._writer_number is None:
                 raise
-            raise WrappedStorageError(
-                StorageUnavailableError(_LOCK_HELD_MESSAGE)
-            ) from None  # Probably held by our own lost connection.
+            # Probably held by our own lost connection.
+            raise WrappedStorageError(StorageUnavailableError(_LOCK_HELD_MESSAGE)) from None
         driver.execute_script("SET lock_timeout = 0")
         if driver.execute("SELECT to_regproc('next_seq')::text").rows == [(None,)]:
             self._writer_number = 0  # The schema has not been created yet.
