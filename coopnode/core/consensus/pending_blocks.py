@@ -106,7 +106,7 @@ class ConsensusRounds:
         )
 
     def get_evidence(self) -> list[tuple[SignedStatement, SignedStatement]]:
-        """Return pairs of signed messages that prove that a teller voted or proposed inconsistently (equivocation)."""
+        """Return pairs of signed messages that prove that a teller voted inconsistently (equivocation)."""
         pairs = [
             (self._vote_statements[first], self._vote_statements[second]) for first, second in self.simplex.evidence
         ]

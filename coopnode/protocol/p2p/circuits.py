@@ -4,8 +4,6 @@ See protocol/spec/transport.md, section 4. Message relays, which store direct me
 separate mechanism; see protocol/spec/messaging.md.
 """
 
-from __future__ import annotations
-
 import re
 from enum import StrEnum
 from typing import Annotated, ClassVar

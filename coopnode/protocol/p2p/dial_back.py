@@ -3,8 +3,6 @@
 Modeled on libp2p's AutoNAT. See protocol/spec/transport.md section 3.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
 from enum import StrEnum

@@ -4,10 +4,8 @@ A message is a MessagePack array that starts with its type number. Unlike signed
 every field is validated on decoding, by the validator in its annotation. See protocol/spec/gossip.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Annotated, Any, ClassVar, get_args, get_type_hints
+from typing import Annotated, Any, ClassVar, get_args
 
 import msgpack
 from msgspec import Struct, structs
@@ -339,9 +337,11 @@ RESPONSE_TYPES: dict[type[PeerRequest], type[PeerResponse]] = {
 
 
 def _get_shape(kind: type[WireMessage]) -> tuple[tuple[str, validation.FieldValidator], ...]:
-    """Return the name and validator of each of a message's fields, in wire order."""
-    hints = get_type_hints(kind, include_extras=True)
-    return tuple((name, hints[name].__metadata__[0]) for name in kind.__struct_fields__)
+    """Return the name and validator of each of a message's fields, in wire order.
+
+    The modules of the messages do not postpone their annotations, because parsing them would slow down every start.
+    """
+    return tuple((name, kind.__annotations__[name].__metadata__[0]) for name in kind.__struct_fields__)
 
 
 MESSAGE_TYPES: dict[int, Callable[..., WireMessage]] = {kind.number: kind for kind in get_args(WireMessage)}
