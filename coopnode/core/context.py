@@ -7,7 +7,7 @@ thread and sends the resulting `PostCommit`.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from msgspec import structs
@@ -639,10 +639,11 @@ def open_context(
     config = config_module.load_config(data_dir.config)
     keys = keystore.load_keys(data_dir.keys, passphrase)
     lock = data_dir.lock()
-    try:
+    with ExitStack() as on_failure:
+        on_failure.callback(lock.release)
         disk_reserve.release_reserve(data_dir)
         config_module.record_known_settings(data_dir.config)
-        return NodeContext(data_dir, keys, config, env, open_database(data_dir.database, config.database_url)), lock
-    except BaseException:
-        lock.release()
-        raise
+        database = on_failure.enter_context(closing(open_database(data_dir.database, config.database_url)))
+        context = NodeContext(data_dir, keys, config, env, database)
+        on_failure.pop_all()
+    return context, lock

@@ -367,13 +367,17 @@ def _connect(path: Path, cache_kb: int) -> sqlite3.Connection:
     connection = sqlite3.connect(
         path, isolation_level=None, check_same_thread=False, timeout=BUSY_TIMEOUT_S, factory=CachingConnection
     )
-    connection.execute("PRAGMA journal_mode = WAL")
-    connection.execute("PRAGMA synchronous = FULL")
-    connection.execute("PRAGMA foreign_keys = ON")
-    connection.execute("PRAGMA secure_delete = ON")  # For erased key shares. Not every build has it by default.
-    connection.execute(f"PRAGMA cache_size = -{cache_kb}")
-    connection.execute("PRAGMA temp_store = FILE")  # Large imports sort on disk rather than in memory.
-    connection.execute("PRAGMA journal_size_limit = 67108864")
+    try:
+        connection.execute("PRAGMA journal_mode = WAL")
+        connection.execute("PRAGMA synchronous = FULL")
+        connection.execute("PRAGMA foreign_keys = ON")
+        connection.execute("PRAGMA secure_delete = ON")  # For erased key shares. Not every build has it by default.
+        connection.execute(f"PRAGMA cache_size = -{cache_kb}")
+        connection.execute("PRAGMA temp_store = FILE")  # Large imports sort on disk rather than in memory.
+        connection.execute("PRAGMA journal_size_limit = 67108864")
+    except sqlite3.Error:
+        connection.close()
+        raise
     return connection
 
 

@@ -20,7 +20,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import versions
 from coopnode.storage._sqlite_utils import Database
 from coopnode.storage.database import IncompatibleSchemaError, Transaction
-from coopnode.storage.migrations import build_migrations
+from coopnode.storage.migrations import MIGRATIONS, build_migrations
 from coopnode.storage.table_layouts import get_table_layouts
 from coopnode.storage.tables.catalogs import CollectionRow, StreamState
 from coopnode.storage.trie.collections import CollectionStore, StaleOutlineError
@@ -104,19 +104,18 @@ def check_structure(tx: Transaction, is_expired: DeadlineCheck) -> tuple[str, ..
 
 def _find_schema_mismatches(connection: sqlite3.Connection, names: list[str]) -> list[str]:
     """Return the tables that are missing or whose columns differ from the migrations."""
-    reference: Any = Database(memory=True)
-    build_migrations().apply(reference)
     applied = {row[0] for row in connection.execute("SELECT name FROM _sqlite_migrations")}
-    if not applied >= {row[0] for row in reference.execute("SELECT name FROM _sqlite_migrations")}:
+    if any(migration.__name__ not in applied for migration in MIGRATIONS):
         return []  # An older database, which the next start will migrate.
-    expected_tables = [row[0] for row in reference.execute("SELECT name FROM sqlite_master WHERE type = 'table'")]
     sql = "SELECT name, type, pk FROM pragma_table_info(?)"
-    return [
-        name
-        for name in expected_tables
-        if name not in names
-        or connection.execute(sql, (name,)).fetchall() != reference.execute(sql, (name,)).fetchall()
-    ]
+    with Database(memory=True) as reference:
+        build_migrations().apply(reference)
+        return [
+            name
+            for (name,) in reference.execute("SELECT name FROM sqlite_master WHERE type = 'table'").fetchall()
+            if name not in names
+            or connection.execute(sql, (name,)).fetchall() != reference.execute(sql, (name,)).fetchall()
+        ]
 
 
 class ModuleSignedTable(Struct, frozen=True):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -20,11 +21,12 @@ MILL = {"kind": "contribution", "amount": "250", "name": "Mill Street", "url": "
 
 
 @pytest.fixture
-def net(tmp_path: Path) -> InMemoryCoop:
+def net(tmp_path: Path) -> Iterator[InMemoryCoop]:
     network = InMemoryCoop(tmp_path)
     network.create_coop("anna", "bert")
     appoint_treasurer(network, "anna")
-    return network
+    yield network
+    network.close()
 
 
 def list_sponsors(net: InMemoryCoop) -> list[tuple[str, str]]:

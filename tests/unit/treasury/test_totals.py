@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -86,8 +87,9 @@ def assert_totals_match(tx: Transaction, membership: Any, expected_accounts: Acc
 
 
 @pytest.fixture
-def database(tmp_path: Path) -> Database:
-    return open_database(tmp_path / "node.db")
+def database(tmp_path: Path) -> Iterator[Database]:
+    with closing(open_database(tmp_path / "node.db")) as database:
+        yield database
 
 
 def test_stored_totals_match_full_recomputation(database: Database) -> None:

@@ -14,10 +14,9 @@ from typing import cast
 from coopnode import __version__
 from coopnode.modules.hub.postgres.dialect import GAPLESS_SEQ_TABLE, PRELUDE_SQL
 from coopnode.storage import versions
-from coopnode.storage._sqlite_utils import Database as UtilsDatabase
 from coopnode.storage.database import Database, IncompatibleSchemaError, StorageError, Transaction, WrappedStorageError
 from coopnode.storage.engines import StorageEngine
-from coopnode.storage.migrations import MIGRATION_SET, build_migrations
+from coopnode.storage.migrations import MIGRATION_SET, MIGRATIONS
 from coopnode.storage.table_layouts import ROWID, get_table_layouts
 from coopnode.storage.trie.chunk_cache import ChunkCache
 
@@ -125,7 +124,7 @@ def check_version(connection: sqlite3.Connection) -> None:
         )
     if versions.LEGACY_MIGRATION in applied:
         raise IncompatibleSchemaError(versions.LEGACY_SCHEMA_MESSAGE)
-    known_migrations = {migration.name for migration in build_migrations().pending(UtilsDatabase(memory=True))}
+    known_migrations = {migration.__name__ for migration in MIGRATIONS}
     if not applied >= known_migrations or versions.describe_incompatible_schema(connection):
         relation = "an older" if applied < known_migrations else "a newer"
         raise StorageError(
@@ -150,23 +149,22 @@ def open_read_only(url: str) -> Iterator[Transaction]:
 
 def apply_migrations(connection: PostgresConnection) -> None:
     """Create or upgrade the schema. If it is already current, no write privileges are needed."""
-    known_migrations = build_migrations().pending(UtilsDatabase(memory=True))
     with _read_transaction(cast(sqlite3.Connection, connection)) as reader:
         applied = _get_applied_migrations(reader)
         problem = versions.describe_incompatible_schema(reader) if applied else ""
     if problem:
         raise IncompatibleSchemaError(problem)
-    if all(migration.name in applied for migration in known_migrations):
+    if all(migration.__name__ in applied for migration in MIGRATIONS):
         return
     connection.execute("BEGIN IMMEDIATE")
     try:
         connection.execute_script(PRELUDE_SQL)
-        for migration in known_migrations:
-            if migration.name not in applied:
-                migration.fn(connection)  # type: ignore[arg-type]  # Migrations only call execute().
+        for migration in MIGRATIONS:
+            if migration.__name__ not in applied:
+                migration(connection)
                 connection.execute(
                     "INSERT INTO _sqlite_migrations (migration_set, name, applied_at) VALUES (?, ?, now()::text)",
-                    (MIGRATION_SET, migration.name),
+                    (MIGRATION_SET, migration.__name__),
                 )
         if not applied:
             _distribute_catalogs(connection)

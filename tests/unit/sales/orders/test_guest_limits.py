@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 from itertools import count
 from pathlib import Path
@@ -36,10 +37,11 @@ _TOKENS = map(str, count())
 
 
 @pytest.fixture
-def env(tmp_path: Path) -> OrderEnvironment:
+def env(tmp_path: Path) -> Iterator[OrderEnvironment]:
     env = create_environment(tmp_path)
     env.net.run_operation("anna", rpc(AddListing), sku="ten", listing=LISTING, quantity_milli=10_000)
-    return env
+    yield env
+    env.net.close()
 
 
 def order_as_guest(

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Iterator
 from pathlib import Path
 from unittest.mock import patch
+
+import pytest
 
 from coopnode.inventory.operations import change_stock
 from coopnode.inventory.rpc_schemas import ChangeStock, StockChange
@@ -13,13 +16,19 @@ from coopnode.protocol.orders import models, reducer, totals
 from coopnode.sales.manifest import MANIFEST
 from coopnode.sales.orders import handlers, loading
 from coopnode.storage import Transaction
-from tests.unit.sales.order_environment import create_environment
+from tests.unit.sales.order_environment import OrderEnvironment, create_environment
 
 MAX_SELLER_STATEMENTS = 150
 
 
-def test_order_is_not_replayed_or_priced_again(tmp_path: Path) -> None:
+@pytest.fixture
+def shop(tmp_path: Path) -> Iterator[OrderEnvironment]:
     shop = create_environment(tmp_path)
+    yield shop
+    shop.net.close()
+
+
+def test_order_is_not_replayed_or_priced_again(shop: OrderEnvironment) -> None:
     loading._replay_cached.cache_clear()  # other tests sign the same messages
     with (
         patch.object(reducer, "apply_message", wraps=reducer.apply_message) as apply,
@@ -30,8 +39,8 @@ def test_order_is_not_replayed_or_priced_again(tmp_path: Path) -> None:
     assert 0 < price.call_count <= 11  # both nodes share the cache here
 
 
-def test_statements_in_the_sellers_write_transactions(tmp_path: Path) -> None:
-    shop, statements = create_environment(tmp_path), list[str]()
+def test_statements_in_the_sellers_write_transactions(shop: OrderEnvironment) -> None:
+    statements = list[str]()
     shop.buy(("flour", 1))
     connection = shop.net["anna"].context.database.write(lambda tx: tx.connection)
     connection.set_trace_callback(statements.append)
@@ -41,8 +50,8 @@ def test_statements_in_the_sellers_write_transactions(tmp_path: Path) -> None:
     assert 0 < len(statements) <= MAX_SELLER_STATEMENTS
 
 
-def test_manifest_names_every_table_that_the_periodic_tasks_purge(tmp_path: Path) -> None:
-    context, purged = create_environment(tmp_path).net["anna"].context, set[str | None]()
+def test_manifest_names_every_table_that_the_periodic_tasks_purge(shop: OrderEnvironment) -> None:
+    context, purged = shop.net["anna"].context, set[str | None]()
 
     def record(action: int, table: str | None, *_: object) -> int:
         if action in (sqlite3.SQLITE_DELETE, sqlite3.SQLITE_UPDATE):
@@ -60,8 +69,8 @@ def test_manifest_names_every_table_that_the_periodic_tasks_purge(tmp_path: Path
     assert purged - set(MANIFEST.maintained_tables) == {"jobs"}  # which every node has
 
 
-def test_changes_in_one_batch_share_a_catalog_version(tmp_path: Path) -> None:
-    context = create_environment(tmp_path).net["anna"].context
+def test_changes_in_one_batch_share_a_catalog_version(shop: OrderEnvironment) -> None:
+    context = shop.net["anna"].context
 
     def sell(tx: Transaction) -> None:
         with context.publish_together(tx):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
@@ -13,7 +14,7 @@ from coopnode.storage import Database, Transaction, open_database
 
 
 @pytest.fixture
-def database(tmp_path: Path) -> Database:
+def database(tmp_path: Path) -> Iterator[Database]:
     database = open_database(tmp_path / "node.db")
 
     def fill(tx: Transaction) -> None:
@@ -21,7 +22,8 @@ def database(tmp_path: Path) -> Database:
         tx.table(FeedTable).set_remote_ids("shop", {"bread": "1/2", "salt": "3"})
 
     database.write(fill)
-    return database
+    yield database
+    database.close()
 
 
 def test_sale_is_recorded_once(database: Database) -> None:

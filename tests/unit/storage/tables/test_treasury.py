@@ -2,21 +2,29 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
 from msgspec.structs import replace
 
 from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.protocol.treasury.sales_reports import MemberTotals
-from coopnode.storage import open_database
+from coopnode.storage import Database, open_database
 
 ANNA, THREAD = b"a" * 20, b"t" * 16
 OWN = b"o" * 20
 SALE = RecognizedSale(b"s" * 32, ANNA, OWN, False, 1_797_000_000_000, "EUR", 1_000, 20)
 
 
-def test_late_group_buy_fee_marks_report_as_unpublished(tmp_path: Path) -> None:
+@pytest.fixture
+def db(tmp_path: Path) -> Iterator[Database]:
     db = open_database(tmp_path / "node.db")
+    yield db
+    db.close()
+
+
+def test_late_group_buy_fee_marks_report_as_unpublished(db: Database) -> None:
     db.write(lambda tx: tx.treasury_sales.set_order_sales(THREAD, [SALE], OWN))
     db.write(lambda tx: tx.treasury_sales.mark_published(202612, "EUR", ANNA))
     db.write(lambda tx: tx.treasury_sales.set_order_sales(THREAD, [SALE], OWN))
@@ -27,8 +35,8 @@ def test_late_group_buy_fee_marks_report_as_unpublished(tmp_path: Path) -> None:
     assert db.read(lambda tx: tx.treasury_sales.list_by_account(202612, "EUR", ANNA)) == [(THREAD, updated)]
 
 
-def test_group_buy_totals_cover_all_months(tmp_path: Path) -> None:
-    db, bert, cara = open_database(tmp_path / "node.db"), b"b" * 20, b"c" * 20
+def test_group_buy_totals_cover_all_months(db: Database) -> None:
+    bert, cara = b"b" * 20, b"c" * 20
     group_buy, plain = MemberTotals(shares_fee_minor=20), MemberTotals(supplier_fee_minor=5)
     db.write(
         lambda tx: tx.treasury_totals.add_totals(202611, {(member, "EUR"): plain for member in (ANNA, bert, cara)})
@@ -41,8 +49,7 @@ def test_group_buy_totals_cover_all_months(tmp_path: Path) -> None:
     assert totals[1] == [(202611, ANNA, "EUR", plain), (202611, bert, "EUR", plain), (202612, ANNA, "EUR", group_buy)]
 
 
-def test_account_is_reported_again_when_its_last_sale_is_removed(tmp_path: Path) -> None:
-    db = open_database(tmp_path / "node.db")
+def test_account_is_reported_again_when_its_last_sale_is_removed(db: Database) -> None:
     db.write(lambda tx: tx.treasury_sales.set_order_sales(THREAD, [SALE], OWN))
     db.write(lambda tx: tx.treasury_sales.mark_published(202612, "EUR", ANNA))
     db.write(lambda tx: tx.treasury_sales.set_order_sales(THREAD, [], OWN))

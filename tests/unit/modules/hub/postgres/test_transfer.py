@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -120,4 +121,5 @@ def test_postgres_backup_is_a_sqlite_file(tmp_path: Path, source: Database) -> N
     assert dump_tables(copied) == dump_tables(source)
     copied.close()
     source.close()
-    assert sqlite3.connect(tmp_path / "snapshot.db").execute("SELECT count(*) FROM messages").fetchone() == (4,)
+    with closing(sqlite3.connect(tmp_path / "snapshot.db")) as connection:
+        assert connection.execute("SELECT count(*) FROM messages").fetchone() == (4,)

@@ -6,7 +6,6 @@ import os
 import sqlite3
 from collections.abc import Iterator
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
@@ -16,8 +15,7 @@ from coopnode.common.environment import Environment
 from coopnode.core import keystore
 from coopnode.node import backup, upgrade_backup
 from coopnode.storage import StorageError
-from coopnode.storage._sqlite_utils import Database
-from coopnode.storage.migrations import build_migrations
+from coopnode.storage.migrations import MIGRATIONS
 from tests.support import postgres
 from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations
 from tests.unit.storage.test_versions import read_applied_migrations
@@ -52,12 +50,11 @@ def test_pre_upgrade_backup_has_previous_schema(tmp_path: Path, monkeypatch: pyt
     keystore.save_keys(data_dir.keys, keystore.generate_keys(os.urandom)[0], None, os.urandom)
     url = postgres.get_server().url(data_dir.database)
     config.save_config(data_dir.config, config.NodeConfig(name="Mill", database_url=url))
-    all_migrations = build_migrations().pending(Database(memory=True))
-    names = [migration.name for migration in all_migrations]
-    old_migrations = all_migrations[: names.index(FIRST_PENDING_MIGRATION)]
+    names = [migration.__name__ for migration in MIGRATIONS]
+    old_migrations = MIGRATIONS[: names.index(FIRST_PENDING_MIGRATION)]
     del old_migrations[1]  # a module's pending migration can precede those that other modules have applied
     with monkeypatch.context() as patch:
-        patch.setattr(database, "build_migrations", lambda: SimpleNamespace(pending=lambda _: old_migrations))
+        patch.setattr(database, "MIGRATIONS", old_migrations)
         db = database.PostgresDatabase(data_dir.database, url)
         db.write(lambda tx: tx.meta.set("kept", b"\x01"))
         db.close()
@@ -67,7 +64,7 @@ def test_pre_upgrade_backup_has_previous_schema(tmp_path: Path, monkeypatch: pyt
     database.PostgresDatabase(data_dir.database, url).close()
     assert upgrade_backup.backup_before_upgrade(data_dir, None, Environment()) == "", "no migration is pending"
     backup._extract_backup(copy, None, restored_dir)
-    assert set(read_applied_migrations(restored_dir.database)) == {migration.name for migration in old_migrations}
+    assert set(read_applied_migrations(restored_dir.database)) == {migration.__name__ for migration in old_migrations}
     connection = sqlite3.connect(restored_dir.database)
     assert connection.execute("SELECT value FROM meta WHERE name = 'kept'").fetchone() == (b"\x01",)
     connection.close()
