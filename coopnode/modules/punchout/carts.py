@@ -141,7 +141,8 @@ def _get_net_unit_price(line: PricedLine, currency: str) -> Decimal:
 
 def is_price_covered(current: Decimal, ordered: Decimal, currency: str) -> bool:
     """Return whether a current price is at most the ordered one, or was only rounded to it, by no more than 1 %."""
-    half_unit = Decimal(5).scaleb(-currency_exponent(currency) - 1)
+    places = max(currency_exponent(currency), -int(ordered.normalize().as_tuple().exponent))
+    half_unit = Decimal(5).scaleb(-places - 1)
     return current - ordered <= min(half_unit, ordered / 100)
 
 

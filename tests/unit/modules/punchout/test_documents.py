@@ -284,6 +284,8 @@ def test_return_url_must_be_below_a_registered_one() -> None:
 def test_rounding_is_tolerated_only_up_to_one_percent() -> None:
     assert carts.is_price_covered(Decimal("2.3349"), Decimal("2.33"), "EUR")
     assert not carts.is_price_covered(Decimal("2.3364"), Decimal("2.33"), "EUR")
+    assert not carts.is_price_covered(Decimal("10"), Decimal("9.995"), "EUR"), "that is not 10 rounded"
+    assert carts.is_price_covered(Decimal("2.3349"), Decimal("2.3300"), "EUR")
     assert not carts.is_price_covered(Decimal("0.0249"), Decimal("0.02"), "EUR")
 
 
