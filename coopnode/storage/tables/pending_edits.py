@@ -13,7 +13,6 @@ import zlib
 from bisect import bisect_left
 from collections.abc import Container, Iterable, Iterator
 from itertools import chain, filterfalse, islice
-from os.path import commonprefix
 from typing import Self
 
 import msgspec
@@ -222,5 +221,5 @@ def _override(older: list[HashedEdit], newer: list[HashedEdit]) -> list[HashedEd
 def _find_subtree_boundary(hashes: list[bytes]) -> int:
     """Return the index at which to split sorted key hashes without cutting the last Merkle subtree in two."""
     first, last = hashes[0].hex(), hashes[-1].hex()
-    depth = len(commonprefix((first, last))) + 1  # noqa: RUF071 - not file paths
+    depth = 1 + next((index for index, digit in enumerate(first) if digit != last[index]), len(first))
     return bisect_left(hashes, bytes.fromhex(last[:depth].ljust(64, "0")))
