@@ -176,7 +176,7 @@ async def test_five_members_buy_from_a_wholesaler(
     await page.get_by_label("Total purchases").fill(story.net_total)
     await press(page, "Divide rebate")
     await expect(page.locator("main")).to_contain_text("as tax, deposits and freight")
-    await page.get_by_label("left out were not for").check()
+    await page.get_by_label("checked the listed amounts").check()
     await press(page, "Divide rebate")
     for page, node, name, rebate in zip(pages, nodes, MEMBERS, story.rebates, strict=True):
         await page.goto(f"{node.url}/admin/ownership/rebates")

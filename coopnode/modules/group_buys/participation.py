@@ -128,8 +128,9 @@ def report_purchase(mailbox: MessageBox, thread_id: bytes, order: OrderState) ->
         value = value or own_records.omit_empty({"currency": group_buy.currency, "supplier": group_buy.supplier})
         value["at_ms"] = max(order.history[0].message.sent_at_ms, min(group_buy.closes_ms, context.env.now_ms()))
     goods = [line for line in order.total.lines if not line.is_deposit] if order.number else []
-    purchases = [[context.member_id, max(0, sum(line.net_minor for line in goods))]]
+    purchases = [[context.member_id, net_minor := max(0, sum(line.net_minor for line in goods))]]
     if value and purchases != value.get("purchases"):
+        value["peak_minor"] = max(net_minor, value.get("peak_minor", 0))  # the organizer can cancel or take back goods
         value |= {"purchases": purchases, "lines": len(goods), "total_minor": max(0, order.total.total_minor)}
         value |= {"joined_ms": order.history[0].message.sent_at_ms, "billed_ms": context.env.now_ms()}
         with suppress(NodeError):  # a host's quota must not hold up the order

@@ -30,7 +30,7 @@ def ownership() -> None:
 @click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path), required=False)
 @click.option("--year", default="", help="In place of FILE, use this year's group buys with the supplier.")
 @click.option("--total", required=True, help="All members' purchases, as the supplier states them.")
-@click.option("--others-checked", is_flag=True, help="The amounts left out were not for this supplier's goods.")
+@click.option("--checked", is_flag=True, help="You have checked the listed amounts against the supplier's invoices.")
 def divide_rebate(state: CliContext, /, file: Path | None, **fields: Any) -> None:
     """Divide a rebate by a CSV FILE of members and their purchases (treasurer only)."""
     report = (data := file.read_bytes()).decode(detect_encoding(file, data), "replace") if file else ""
@@ -39,7 +39,7 @@ def divide_rebate(state: CliContext, /, file: Path | None, **fields: Any) -> Non
     except NodeError as error:
         if error.code != schemas.UNCONFIRMED:
             raise
-        raise NodeError("{reason} To confirm, add --others-checked.", code=error.code, reason=error.message) from error
+        raise NodeError("{reason} To confirm, add --checked.", code=error.code, reason=error.message) from error
     output.exit_if_json(result)
     _print_rebate(result)
 
@@ -56,12 +56,13 @@ def _print_rebates(result: schemas.RebateList) -> None:
         _print_rebate(rebate)
     if not result.rebates:
         output.print_line("No rebates yet. The treasurer records one with `coopnode treasury record rebate`.")
-    if rows := [
-        (row.supplier, row.year, row.billed.text, row.net.text, row.reported.text, "too low" * row.is_understated)
-        for row in result.own_purchases
-    ]:
+    rows = []
+    for row in result.own_purchases:
+        amounts = (amount.text for amount in (row.billed, row.net, row.canceled, row.reported))
+        rows.append((row.supplier, row.year, *amounts, "too low" * row.is_understated))
+    if rows:
         output.print_line("Your shares of group buys. Tell the treasurer if a supplier, year or amount is wrong:")
-        output.print_table(("supplier", "year", ">billed", ">net goods", ">reported by organizers", "note"), rows)
+        output.print_table(("supplier", "year", ">billed", ">net goods", ">canceled", ">by organizers", "note"), rows)
 
 
 def _print_register(register: schemas.ShareRegister) -> None:

@@ -83,10 +83,9 @@ def list_rebates(tx: Transaction, context: NodeContext, _request: ListRebates) -
 def _iter_own_purchases(tx: Transaction, context: NodeContext) -> Iterator[OwnPurchasesView]:
     own_id, tallies = context.member_id, tally_group_buys(tx, context.require_membership().roster.members)
     for row in sorted(tallies.values(), key=lambda row: (-row.year, row.supplier)):
-        if row.supplier and row.billed[own_id]:
-            amounts = (
-                PriceSchema.from_minor(sums[own_id], row.currency) for sums in (row.billed, row.own, row.claimed)
-            )
+        if row.supplier and (row.billed[own_id] or row.canceled[own_id]):
+            columns = row.billed, row.own, row.canceled, row.claimed
+            amounts = (PriceSchema.from_minor(sums[own_id], row.currency) for sums in columns)
             yield OwnPurchasesView(row.supplier, row.year, row.is_understated(own_id), *amounts)
 
 

@@ -14,7 +14,7 @@ from coopnode.common.permissions import Permission
 from coopnode.common.rpc import RpcRequest
 
 UNCONFIRMED = "unconfirmed"
-"""The error code of a division that needs `DivideRebate.others_checked`."""
+"""The error code of a division that needs `DivideRebate.checked`."""
 
 
 class ShareView(NamedMember):
@@ -67,6 +67,8 @@ class OwnPurchasesView(Struct):
     billed: PriceSchema
     """With tax, deposits and freight, which earn no rebate."""
     net: PriceSchema
+    canceled: PriceSchema
+    """Net, including returns."""
     reported: PriceSchema
 
 
@@ -136,8 +138,8 @@ class DivideRebate(RpcRequest[RebateView], tag="ownership.divide"):
     """All purchases according to the supplier, which the rows must add up to."""
     year: str = ""
     """In place of a report: use this year's group buys with the supplier."""
-    others_checked: bool = False
-    """Whether the treasurer has checked that nothing else paid in group buys was for this supplier's goods."""
+    checked: bool = False
+    """Whether the treasurer has checked the year's group buys against the supplier's invoices."""
 
 
 class GetAnnualReport(RpcRequest[AnnualReport], tag="ownership.report"):

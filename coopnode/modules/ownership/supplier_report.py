@@ -80,11 +80,13 @@ class PurchaseTally(Struct):
     by_organizer: Counter[bytes] = field(default_factory=Counter)
     own: Counter[bytes] = field(default_factory=Counter)
     """Net purchases according to each participant's own orders."""
+    canceled: Counter[bytes] = field(default_factory=Counter)
+    """By how much those orders were reduced after they had been accepted."""
     billed: Counter[bytes] = field(default_factory=Counter)
     """The totals of those orders, with tax, deposits and freight."""
     line_counts: Counter[bytes] = field(default_factory=Counter)
     by_possible_year: Counter[int] = field(default_factory=Counter)
-    """The sum of `billed` under each year to which it can belong, by the participants' clocks."""
+    """The sum of `billed` and `canceled` under each year to which it can belong, by the participants' clocks."""
 
     def is_understated(self, member_id: bytes) -> bool:
         """Return whether the organizers report less for a member than the rounding of each line explains."""
@@ -104,10 +106,12 @@ def tally_group_buys(tx: Transaction, members: Collection[bytes]) -> dict[tuple[
                 tally = tallies.setdefault(subject, PurchaseTally(supplier, *subject[1:]))
                 parts = {member: minor for member, minor in row["purchases"] if member in members}
                 if key.startswith(b"share/"):
+                    canceled_minor = max(0, row.get("peak_minor", 0) - parts.get(author, 0))
                     tally.own[author] += parts.get(author, 0)
+                    tally.canceled[author] += canceled_minor
                     tally.billed[author] += row.get("total_minor", 0)
                     tally.line_counts[author] += row.get("lines", 0)
-                    tally.by_possible_year.update(dict.fromkeys(years, row.get("total_minor", 0)))
+                    tally.by_possible_year.update(dict.fromkeys(years, row.get("total_minor", 0) + canceled_minor))
                 elif supplier:
                     tally.claimed.update(parts)
                     tally.by_organizer[author] += sum(parts.values())
@@ -120,13 +124,17 @@ def sum_group_buys(
     """Return the net purchases by member in a year's group buys with a rebate's supplier.
 
     These are the organizers' claims, so this raises InvalidInputError unless they add up to the supplier's total
-    and cover what each member reports themselves. Organizers also choose a round's supplier and date, and what they
-    bill as goods, and get the rebate on the rest. So the treasurer must confirm whatever else members have paid.
+    and cover what each member reports themselves. An organizer's own part is what remains, so they gain by inventing
+    a round, or by misnaming, canceling or billing as freight what others got. The treasurer must confirm all of these.
     """
     supplier, year = rebate.record.get("name", ""), parse_period(request.year, rebate.at_ms).first // 100
     tallies = tally_group_buys(tx, names)
     tally = tallies.pop((_normalize(supplier), year, rebate.currency), PurchaseTally(supplier, year, rebate.currency))
     purchases, money = tally.claimed, partial(format_minor, currency=rebate.currency)
+
+    def list_amounts(amounts: Counter[bytes]) -> str:
+        return ", ".join(f"{names[member]} {money(minor)}" for member, minor in (+amounts).most_common()) or "-"
+
     if not 0 < purchases.total() == total_minor:
         raise InvalidInputError(
             "That year's group buys with '{name}' add up to {sum} without tax, not to {total}. By organizer: {parts}. "
@@ -134,7 +142,7 @@ def sum_group_buys(
             name=supplier,
             sum=money(purchases.total()),
             total=money(total_minor),
-            parts=", ".join(f"{names[member]} {money(minor)}" for member, minor in tally.by_organizer.items()) or "-",
+            parts=list_amounts(tally.by_organizer),
         )
     for member, minor in tally.own.items():
         if tally.is_understated(member):
@@ -145,14 +153,17 @@ def sum_group_buys(
                 own=money(minor),
                 sum=money(purchases[member]),
             )
-    left_out = "; ".join([*_describe_extra_charges(tally, names), *_describe_other_purchases(tallies.values(), year)])
-    if left_out and not request.others_checked:
+    if not request.checked:
+        left_out = [*_describe_extra_charges(tally, names), *_describe_other_purchases(tallies.values(), year)]
         raise InvalidInputError(
-            "Members have also paid these amounts in group buys, which would earn no rebate: {parts}. Check that the "
-            "supplier's invoices for the year do not list them as goods, and confirm that. If they do, enter the "
-            "purchases by member.",
+            "Check these amounts against the supplier's invoices, and confirm that. By organizer: {parts}. Claimed "
+            "without an order, such as an organizer's own part: {claimed}. Ordered, but canceled or returned: "
+            "{canceled}. Paid, but without a rebate: {left_out}. If one is wrong, enter the purchases by member.",
             code=UNCONFIRMED,
-            parts=left_out,
+            parts=list_amounts(tally.by_organizer),
+            claimed=list_amounts(purchases - tally.own),
+            canceled=list_amounts(tally.canceled),
+            left_out="; ".join(left_out) or "-",
         )
     return +purchases
 

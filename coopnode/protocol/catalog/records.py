@@ -439,7 +439,14 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
                 validation.tuple_of(("member", _MEMBER), ("net_minor", _MINOR)), 0, limits.MAX_GROUP_BUY_SHARES + 1
             ),
         },
-        {"billed_ms": _MS, "joined_ms": _MS, "lines": _MINOR, "supplier": _NAME, "total_minor": _MINOR},
+        {
+            "billed_ms": _MS,
+            "joined_ms": _MS,
+            "lines": _MINOR,
+            "peak_minor": _MINOR,
+            "supplier": _NAME,
+            "total_minor": _MINOR,
+        },
     ),
     GROUP_BUY_PART: (
         {

@@ -24,7 +24,7 @@ from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.sales.amendments.rpc_schemas import AmendOrder
 from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
+from coopnode.sales.orders.rpc_schemas import CloseOrder, ListOrders, SubmitOrderAction
 from coopnode.treasury.rpc_schemas import RecordJournalEntry
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time
@@ -261,7 +261,7 @@ def test_rebate_follows_the_rounds_and_reaches_a_former_member(env: GroupBuyEnvi
     with pytest.raises(NodeError, match="either"):
         env.execute("anna", rpc(DivideRebate), rebate=rebate, report="bert;80", year="2027", total="80")
     division = {"rebate": rebate, "report": "", "year": "2027", "total": "80"}
-    parts = env.execute("anna", rpc(DivideRebate), **division, others_checked=True)["parts"]
+    parts = env.execute("anna", rpc(DivideRebate), **division, checked=True)["parts"]
     assert [row["amount"]["minor"] for row in parts] == [75_000, 37_500, 187_500]
 
 
@@ -326,9 +326,9 @@ def test_misnamed_or_misdated_round_stops_the_division(env: GroupBuyEnvironment,
     [row] = env.execute("dora", rpc(ListRebates))["own_purchases"]
     assert (row["supplier"], row["year"]) == (supplier, year)
     division = record_rebate(env, "24")
-    with pytest.raises(NodeError, match=rf"no rebate: {supplier} \({year}\) 27.72 EUR\."):
+    with pytest.raises(NodeError, match=rf"without a rebate: {supplier} \({year}\) 27.72 EUR\."):
         env.execute("anna", rpc(DivideRebate), **division)
-    assert env.execute("anna", rpc(DivideRebate), **division, others_checked=True)["parts"]
+    assert env.execute("anna", rpc(DivideRebate), **division, checked=True)["parts"]
 
 
 def test_goods_billed_as_freight_stop_the_division(env: GroupBuyEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -344,7 +344,31 @@ def test_goods_billed_as_freight_stop_the_division(env: GroupBuyEnvironment, mon
     command = "ownership", "divide", division["rebate"], "--year", "2027", "--total", "24"
     message = " ".join(open_offline_cli(env, "cora").run_failing(*command).split())
     assert "21.72 EUR as tax, deposits and freight (the largest part of a member's bills: dora, 78%)" in message
-    assert message.endswith("add --others-checked.")
+    assert message.endswith("add --checked.")
+
+
+def test_share_closed_after_the_handover_is_shown_to_the_treasurer(env: GroupBuyEnvironment) -> None:
+    open_round(env)
+    act(env, schemas.CloseGroupBuy)
+    act(env, schemas.ReceiveDelivery)
+    order = env.get_share_order("dora", "")["id"]
+    env.execute("bert", rpc(SubmitOrderAction), order=order, action="shipment")
+    env.execute("dora", rpc(SubmitOrderAction), order=order, action="receive")
+    env.execute("bert", rpc(CloseOrder), order=order, not_collected=True)
+    claim_purchases(env, bert=8_600, cora=1_800)
+    with pytest.raises(NodeError, match=r"own part: bert 86.00 EUR\. .* canceled or returned: dora 86.00 EUR\."):
+        env.execute("anna", rpc(DivideRebate), **record_rebate(env, "104"))
+    [row] = env.execute("dora", rpc(ListRebates))["own_purchases"]
+    assert (row["net"]["minor"], row["canceled"]["minor"]) == (0, 8_600)
+
+
+def test_invented_round_is_shown_to_the_treasurer(env: GroupBuyEnvironment) -> None:
+    open_round(env)
+    act(env, schemas.CloseGroupBuy)
+    act(env, schemas.ReceiveDelivery)
+    claim_purchases(env, b"invented/1", bert=89_600)
+    with pytest.raises(NodeError, match=r"By organizer: bert 1000.00 EUR\. .* own part: bert 896.00 EUR\."):
+        env.execute("anna", rpc(DivideRebate), **record_rebate(env, "1000"))
 
 
 def test_naming_a_member_as_supplier_stops_the_division(env: GroupBuyEnvironment) -> None:
@@ -359,7 +383,7 @@ def test_naming_a_member_as_supplier_stops_the_division(env: GroupBuyEnvironment
     act(env, schemas.JoinGroupBuy, "dora", pieces={"gouda": 4})
     act(env, schemas.CloseGroupBuy)
     env.execute("bert", claim)
-    with pytest.raises(NodeError, match=r"no rebate: suppliers who are members \(2027\) 85.00 EUR\."):
+    with pytest.raises(NodeError, match=r"without a rebate: suppliers who are members \(2027\) 85.00 EUR\."):
         env.execute("anna", rpc(DivideRebate), **record_rebate(env, "80"))
     assert env.execute("dora", rpc(ListRebates))["own_purchases"] == []
 
