@@ -10,6 +10,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NodeError, truncate_input
+from coopnode.common.i18n import Message
 from coopnode.common.inputs import parse_date_ms, parse_last_day_ms
 from coopnode.common.money import format_minor, parse_price_input
 from coopnode.common.schemas import Json
@@ -76,10 +77,14 @@ def record_journal_entry(tx: Transaction, context: NodeContext, request: RecordJ
             raise InvalidInputError("A patronage refund is due only after the end of its year. Enter a past year.")
         remaining_minor = payouts.PayoutCheck(tx, context).get_remaining_minor(entry)
         if entry.amount_minor > remaining_minor:
+            hint = Message("Check the amount, member, period and vote.")
+            if entry.kind in journal.CAPITAL_KINDS:
+                hint = Message("A member pays the voted price for one share, and gets it back after leaving.")
             raise InvalidInputError(
-                "Only {amount} is approved or due for this payment. Check the amount, member, period and vote. If the "
-                "money has really been paid, record it as an excess payment.",
+                "Only {amount} is approved or due for this payment. {hint} If the money has really been paid, record "
+                "it as an excess payment.",
                 amount=format_minor(remaining_minor, entry.currency),
+                hint=hint,
             )
     return publish_journal_records(tx, context, dict(entry.record))
 

@@ -16,6 +16,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import format_month
 from coopnode.common.inputs import parse_date_ms
 from coopnode.common.money import format_minor, parse_price_input, parse_tax_rate_input
+from coopnode.common.units import get_unit_symbol
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.sales.invoices.rpc_schemas import (
     INCOMPLETE_INVOICE,
@@ -572,7 +573,8 @@ def _print_quote(view: rpc_schemas.OrderView, quote: QuoteSchema) -> None:
 
 def _format_line(line: rpc_schemas.OrderLineView) -> tuple[object, ...]:
     progress = (quantity or "" for quantity in (line.fulfilled, line.received, line.returned))
-    return line.quantity, line.sku, line.title, line.unit_price.text, line.amount.text, *progress
+    quantity = f"{line.quantity} {get_unit_symbol(line.unit)}".rstrip()
+    return quantity, line.sku, line.title, line.unit_price.text, line.amount.text, *progress
 
 
 def _format_order_label(view: rpc_schemas.OrderView) -> str:

@@ -47,7 +47,7 @@ def describe_group_buy(group_buy: GroupBuy, supplier_name: str) -> str:
     return {
         GroupBuyStatus.OPEN: _("Minimum reached. The order is placed when the group buy closes."),
         GroupBuyStatus.BUYING: _("Closed and ordered from {name}.", name=supplier_name),
-        GroupBuyStatus.BOUGHT: _("Purchased. The organizer will tell you when your share is ready for pickup."),
+        GroupBuyStatus.BOUGHT: _("Purchased. Participants are notified when their shares are ready for pickup."),
     }[group_buy.status]
 
 

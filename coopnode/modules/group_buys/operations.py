@@ -404,7 +404,7 @@ def _build_share_view(
         order=row.thread_id.hex(),
         pieces=dict(queries.get_pieces(latest)),
         allotted=allotted if order.quote else None,
-        status=row.status,
+        status=row.display_status if order.status is OrderStatus.SHIPPED else row.status,
         is_enrolled=queries.derive_share_id(latest) in entry.group_buy.shares,
         total=PriceSchema.from_minor(total_minor, row.currency) if row.currency else None,
     )

@@ -31,7 +31,7 @@ class GroupBuyShareView(NamedMember):
     allotted: dict[str, Quantity] | None
     """What the participant gets, by SKU; None until the goods are bought."""
     status: str
-    """The order's status."""
+    """The order's status, with `ready` or `delivered` in place of `shipped` where that applies."""
     is_enrolled: bool
     """Whether the organizer has counted the latest request."""
     total: PriceSchema | None

@@ -250,7 +250,7 @@ def test_shortage_falls_on_shares_that_are_not_handed_out(group_buy_env: GroupBu
     for action, data in (("shipment", {}), ("receive_return", {"lines": [[0, 1]]})):
         group_buy_env.execute("anna", rpc(SubmitOrderAction), order=order["id"], action=action, data=data)
     shares = group_buy_env.view_group_buy("bert", group_buy)["shares"]
-    assert [(row["status"], row["total"]["minor"]) for row in shares] == [("shipped", 6_350), ("canceled", 0)]
+    assert [(row["status"], row["total"]["minor"]) for row in shares] == [("ready", 6_350), ("canceled", 0)]
 
 
 def test_refund_by_the_supplier_reaches_a_completed_share(group_buy_env: GroupBuyEnvironment) -> None:
