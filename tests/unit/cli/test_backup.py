@@ -19,6 +19,7 @@ def member(tmp_path: Path) -> NodeCli:
     return member
 
 
+@pytest.mark.on_file
 def test_backup_is_created_verified_and_restored(member: NodeCli) -> None:
     file = str(member.work_dir / "mill.backup")
     assert "This file contains your unencrypted keys" in member.invoke("backup", file).stdout
@@ -34,11 +35,13 @@ def test_backup_is_created_verified_and_restored(member: NodeCli) -> None:
     assert member.list_skus() == ["1", "2"], "the replaced data directory is still usable"
 
 
+@pytest.mark.on_file
 def test_restore_to_an_earlier_time_says_that_stock_stays(member: NodeCli) -> None:
     file = member.run_json("backup", str(member.work_dir))["file"]
     assert "Stock does not" in member.invoke("restore", file, "--before", "2099-01-01").stdout
 
 
+@pytest.mark.on_file
 def test_encrypted_backup_restores_into_another_directory(member: NodeCli, tmp_path: Path) -> None:
     file = member.run_json("backup", str(tmp_path), "--passphrase", "--keep", "1", **PASSPHRASE_ENV)["file"]
     assert "Enter the passphrase" in member.run_failing("restore", file, str(tmp_path / "new"))

@@ -73,6 +73,7 @@ def test_enable_shows_terms_once_and_changes_nothing_on_error(tmp_path: Path, mo
     assert "already off" in member.invoke("https", "disable").stdout
 
 
+@pytest.mark.on_file
 def test_backup_omits_tls_keys_and_restore_keeps_them(tmp_path: Path) -> None:
     old, new = NodeCli(tmp_path / "old").init_node(coop=False), NodeCli(tmp_path / "new")
     (old.home / "tls").mkdir()

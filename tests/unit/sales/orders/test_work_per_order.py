@@ -39,6 +39,7 @@ def test_order_is_not_replayed_or_priced_again(shop: OrderEnvironment) -> None:
     assert 0 < price.call_count <= 11  # both nodes share the cache here
 
 
+@pytest.mark.on_file
 def test_statements_in_the_sellers_write_transactions(shop: OrderEnvironment) -> None:
     statements = list[str]()
     shop.buy(("flour", 1))
@@ -50,6 +51,7 @@ def test_statements_in_the_sellers_write_transactions(shop: OrderEnvironment) ->
     assert 0 < len(statements) <= MAX_SELLER_STATEMENTS
 
 
+@pytest.mark.on_file
 def test_manifest_names_every_table_that_the_periodic_tasks_purge(shop: OrderEnvironment) -> None:
     context, purged = shop.net["anna"].context, set[str | None]()
 
