@@ -68,6 +68,10 @@ class CorruptIndexError(Exception):
     """The index files are unreadable. The next open creates an empty index, which is refilled from the database."""
 
 
+class IndexFormatError(CorruptIndexError):
+    """The index was written by another version, and must be rebuilt."""
+
+
 class SearchIndex:
     """A search index in one directory. Changes become durable and visible on `commit`."""
 
@@ -320,7 +324,7 @@ class SearchIndex:
                 return self._open()
         except (OSError, ValueError) as error:
             raise CorruptIndexError("The search index cannot be read.") from error
-        raise CorruptIndexError("The search index has an incompatible format.")
+        raise IndexFormatError("The search index has an incompatible format.")
 
     def _open(self) -> tantivy.Index:
         index = tantivy.Index(engine.SCHEMA, str(self._directory))

@@ -12,7 +12,7 @@ from contextlib import suppress
 
 from msgspec import Struct
 
-from coopnode.catalog.search.index import CorruptIndexError, SearchIndex
+from coopnode.catalog.search.index import CorruptIndexError, IndexFormatError, SearchIndex
 from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
@@ -316,6 +316,9 @@ def _check_search_index(data_dir: DataDirectory) -> Iterator[CheckResult]:
         return
     try:
         SearchIndex(data_dir.index, writable=False)
+    except IndexFormatError:
+        advice = "The node rebuilds it at its next start. After installing another version, run `coopnode restart`."
+        yield note_result("index", "The search index was written by another version.", advice)
     except CorruptIndexError:
         advice = "No action is needed. The node rebuilds it from the database by its next start."
         yield error_result("index", "The search index cannot be read.", advice, is_repairable=True)

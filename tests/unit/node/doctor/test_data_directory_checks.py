@@ -158,6 +158,8 @@ def test_clock_behind_is_reported(net: InMemoryCoop, data_dir: DataDirectory) ->
 def test_damaged_search_index_is_reported_and_removed(net: InMemoryCoop, data_dir: DataDirectory) -> None:
     (data_dir.index / "tantivy").mkdir(parents=True)
     (data_dir.index / "format").write_text("another")
+    assert run_checks(data_dir, make_environment(net.clock, "doctor"), None, None).is_healthy, "just after an upgrade"
+    (data_dir.index / "format").write_bytes(b"\xff")
     finding = get_only_problem(data_dir, net.clock)
     assert finding.is_repairable
     report = run_checks(data_dir, make_environment(net.clock, "doctor"), None, None)
