@@ -20,7 +20,7 @@ from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.replica_config import ReplicaScope
-from coopnode.core import backup_secret, charter_presets, keystore, local_coop_state, restore_detection
+from coopnode.core import backup_secret, charter_presets, keystore, local_coop_state, restore_detection, suspect_threads
 from coopnode.core.consensus import block_dates
 from coopnode.core.consensus.engine import ConsensusEngine
 from coopnode.core.genesis import sign_sole_genesis
@@ -587,6 +587,7 @@ class NodeContext:
         self.keys = self.publisher.keys = new_keys
         if is_recovery:
             backup_secret.renew_secret(tx, self.env)
+            suspect_threads.start_watch(tx, self.env.now_ms())
         if self.membership is None:
             return
         result = self.ingest.ingest(tx, ItemKind.IDENTITY, new_keys.identity_log[-1])

@@ -473,7 +473,7 @@ def print_order(view: rpc_schemas.OrderView) -> None:
         )
     _print_amounts(view)
     _print_payment(view)
-    output.print_lines(view.unmet_minimums)
+    output.print_lines(view.warnings)
     if view.pending_amendment:
         output.print_line("\nThis change is waiting for the buyer's consent:")
         print_amendment(view.pending_amendment)

@@ -2,23 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 
 import msgspec
 
 from coopnode.common.data_dir import DataDirectory, mkdir_durably
 from coopnode.common.i18n import Message
-from coopnode.core import restore_detection
+from coopnode.core import restore_detection, suspect_threads
 from coopnode.governance.labels import format_duration
 from coopnode.node.backups.models import BackupCopy, BackupFinding, BackupReport
 from coopnode.protocol.durations import DAY_MS, HOUR_MS
+from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import Transaction
 from coopnode.storage.change_log import ChangeLog
 
 MAX_AGE_MS = HOUR_MS
 """An older copy counts as a problem."""
 GAP_NOTICE_MS = 14 * DAY_MS
+_MAX_LISTED_ORDERS = 50
 
 
 def load_copies(data_dir: DataDirectory) -> list[BackupCopy]:
@@ -58,6 +60,7 @@ def build_backup_report(tx: Transaction, data_dir: DataDirectory, now_ms: int) -
                 time=format_before_option(period_ms[1]),
             )
             findings.append(BackupFinding("unrestored_changes", "note", text, advice))
+    findings += _describe_suspect_orders(tx, now_ms)
     return BackupReport(copies, max((copy.current_at_ms for copy in remote), default=None), findings, period_ms)
 
 
@@ -86,6 +89,16 @@ def _describe_copies(tx: Transaction, copies: Sequence[BackupCopy], now_ms: int)
     return (
         BackupFinding("current", "ok", text) if age_ms < MAX_AGE_MS else BackupFinding("outdated", "note", text, advice)
     )
+
+
+def _describe_suspect_orders(tx: Transaction, now_ms: int) -> Iterator[BackupFinding]:
+    thread_ids = suspect_threads.list_recent(tx, now_ms)
+    rows = (tx.orders.get(thread_id, side) for thread_id in thread_ids for side in OrderSide)
+    if numbers := sorted(row.number for row in rows if row and row.number):
+        listed = ", ".join(numbers[:_MAX_LISTED_ORDERS]) + ", …" * (len(numbers) > _MAX_LISTED_ORDERS)
+        text = Message("A thief may have changed these orders with your keys: {numbers}.", numbers=listed)
+        advice = Message("Each has a warning that says what to check.")
+        yield BackupFinding("suspect_orders", "note", text, advice)
 
 
 def describe_missing_period(since_ms: int, until_ms: int) -> BackupFinding:

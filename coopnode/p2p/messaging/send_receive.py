@@ -19,6 +19,7 @@ from msgspec import Struct
 
 from coopnode.common.errors import NodeError
 from coopnode.common.features import Manifest, get_index
+from coopnode.core import suspect_threads
 from coopnode.core.context import NodeContext
 from coopnode.core.isolation import set_aside
 from coopnode.core.local_coop_state import CoopMembership
@@ -341,6 +342,8 @@ class MessageBox:
         )
         if first_received_ms is not None:
             self.recovered_threads.setdefault(message.thread_id, arrival_number)
+            if is_own:
+                suspect_threads.record_recovered_message(tx, message.thread_id, context.env.now_ms())
             # Proved by our signature on the message or on its receipt.
             context.publisher.report_data_loss(tx, context.member_id)
         if not is_own and self._predates_restore(message):

@@ -35,7 +35,7 @@ from coopnode.sales.invoices.models import DocumentParty, Invoice
 from coopnode.sales.invoices.settings import get_issuer, load_invoice_settings
 from coopnode.sales.orders import loading, sending
 from coopnode.sales.orders.numbering import INVOICE_SERIES, allocate_number, get_next_number
-from coopnode.sales.payments.methods import build_account
+from coopnode.sales.payments.methods import build_account, is_suspect_account
 from coopnode.sales.payments.recording import load_sale
 from coopnode.sales.payments.status import is_invoiced_monthly
 from coopnode.storage import Transaction
@@ -276,7 +276,7 @@ def _get_default_fields(
         ]
     if order.is_centrally_billed:  # the buyer pays the co-op and must not pay twice
         return fields
-    return fields | _get_payment_fields(order, settings, issuer, now_ms)
+    return fields | _get_payment_fields(mailbox, order, settings, issuer, now_ms)
 
 
 def list_untaxed_lines(order: OrderState) -> list[int]:
@@ -286,7 +286,11 @@ def list_untaxed_lines(order: OrderState) -> list[int]:
 
 
 def _get_payment_fields(
-    order: OrderState, settings: schemas.InvoiceSettings, issuer: schemas.InvoiceIssuer, now_ms: int
+    mailbox: MessageBox,
+    order: OrderState,
+    settings: schemas.InvoiceSettings,
+    issuer: schemas.InvoiceIssuer,
+    now_ms: int,
 ) -> Json:
     """Return the due date and account: those of the payment method that the buyer chose, or else of the settings."""
     method = order.payment_method or {"kind": PaymentKind.INVOICE}
@@ -295,6 +299,8 @@ def _get_payment_fields(
     days = method.get("due_days", settings.payment_days or None) if is_on_terms else None
     fields: Json = {} if days is None else {"due_ms": now_ms + days * DAY_MS}
     account = method.get("account")
+    if account is not None and is_suspect_account(mailbox, order, account["iban"]):
+        account = None
     if account is None and settings.iban and (is_on_terms or method["kind"] == PaymentKind.TRANSFER):
         account = build_account(settings.account_holder or issuer.name or "-", settings.iban, settings.bic)
     if account is not None:

@@ -39,7 +39,9 @@ from coopnode.sales.orders.notifications import get_order_side
 from coopnode.sales.orders.numbering import ORDER_SERIES, allocate_number
 from coopnode.sales.payments import recording
 from coopnode.sales.payments import status as payment_status
+from coopnode.sales.payments.methods import is_suspect_account
 from coopnode.sales.payments.references import find_payment_references
+from coopnode.sales.payments.views import get_payee_account
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import SORT_ORDERS, OrderFilter, OrderRow
 
@@ -319,8 +321,8 @@ def send_order_event(
         raise InvalidInputError(
             "This order is settled through the co-op's monthly statement. Do not pay it separately."
         )
-    if kind is OrderEventKind.PAYMENT_REMINDER and not payment_status.get_amount_due_minor(order):
-        raise InvalidInputError("The customer owes nothing on this order.")
+    if kind is OrderEventKind.PAYMENT_REMINDER:
+        _check_reminder(mailbox, order)
     if kind is OrderEventKind.REQUEST_PAYMENT_LINK and payment_status.get_link_request(order) is not None:
         return  # double submission
     if side is OrderSide.SELLER and kind in REQUIRES_SYNC:
@@ -361,6 +363,17 @@ def send_order_event(
             "This action is not possible now: {detail}.",
             detail=event.detail,
             code=event.reason.value,
+        )
+
+
+def _check_reminder(mailbox: MessageBox, order: OrderState) -> None:
+    if not payment_status.get_amount_due_minor(order):
+        raise InvalidInputError("The customer owes nothing on this order.")
+    if (account := get_payee_account(order)) and is_suspect_account(mailbox, order, account["iban"]):
+        raise InvalidInputError(
+            "The customer would be asked to pay into {iban}, which is not your account. Issue a new invoice with the "
+            "IBAN in your invoice settings first.",
+            iban=account["iban"],
         )
 
 

@@ -214,8 +214,8 @@ class OrderView(Struct, kw_only=True):
     lines: list[OrderLineView]
     discounts: list[schemas.OrderDiscountSchema]
     pending_amendment: schemas.AmendmentSchema | None
-    unmet_minimums: list[Message]
-    """The seller's minimums that the order has fallen below. Shown only to the seller."""
+    warnings: list[Message]
+    """What this member should check, such as a minimum that a sale has fallen below."""
     needs_credit_note: bool
     """Whether an invoice charges for something that has since been canceled, returned, repriced or discounted."""
     is_awaiting_payment: bool

@@ -5,14 +5,16 @@ Customer data is shown only to the order's two parties, and only until it is era
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from msgspec import convert
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
 from coopnode.catalog.unit_prices import get_measure_unit
+from coopnode.common.i18n import Message
 from coopnode.common.money import format_minor
+from coopnode.core import suspect_threads
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import decode_decimal
 from coopnode.protocol.messaging.messages import get_party_member_id
@@ -107,7 +109,7 @@ def build_order_view(
         pending_amendment=None
         if pending is None
         else amendment_views.build_amendment_view(order, pending.body, pending.message_id),
-        unmet_minimums=repricing.list_unmet_minimums(mailbox, order) if side is OrderSide.SELLER else [],
+        warnings=list(_iter_warnings(mailbox, order, side)),
         needs_credit_note=bool(invoices.list_invoices_to_credit(order)),
         is_awaiting_payment=is_awaiting_payment(order),
         needs_invoice=bool(order.number)
@@ -150,6 +152,16 @@ def build_order_view(
             build_pending_message(delivery, catalog) for delivery in mailbox.tx.messages.list_unacknowledged(thread_id)
         ],
     )
+
+
+def _iter_warnings(mailbox: MessageBox, order: OrderState, side: OrderSide) -> Iterator[Message]:
+    if suspect_threads.is_suspect(mailbox.tx, order.history[0].message.thread_id):
+        yield Message(
+            "A thief may have changed this order with your keys. Check its prices and bank account, compare its "
+            "payments with your bank statement, and warn the other side if something is wrong."
+        )
+    if side is OrderSide.SELLER:
+        yield from repricing.list_unmet_minimums(mailbox, order)
 
 
 def _build_pickups(mailbox: MessageBox, order: OrderState, catalog: CatalogReader) -> list[schemas.RoutePickup]:

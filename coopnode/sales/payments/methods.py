@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from coopnode.common.errors import InvalidInputError, truncate_input
 from coopnode.common.schemas import Json
-from coopnode.core import own_records
+from coopnode.core import own_records, suspect_threads
 from coopnode.core.context import NodeContext
 from coopnode.core.own_records import omit_empty
 from coopnode.p2p.messaging.send_receive import MessageBox
@@ -139,6 +139,14 @@ def build_offer(tx: Transaction, context: NodeContext, method: PaymentMethodSett
         holder = source.account_holder or settings.name or context.config.name
         offer["account"] = build_account(holder, source.iban, source.bic)
     return offer
+
+
+def is_suspect_account(mailbox: MessageBox, order: OrderState, iban: str) -> bool:
+    """Return whether an order's bank account may be a thief's, because it is not one of this member's."""
+    tx = mailbox.tx
+    if not suspect_threads.is_suspect(tx, order.history[0].message.thread_id):
+        return False
+    return iban not in (load_invoice_settings(tx).iban, *(method.iban for method in load_payment_methods(tx)))
 
 
 def build_account(holder: str, iban: str, bic: str) -> PayeeAccount:

@@ -19,18 +19,14 @@ LINK_DELAY_MS = 30_000
 def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSchema:
     """Return an order's payment status with instructions for paying the rest."""
     amount_minor, due_ms = status.get_amount_due_minor(order), status.get_due_ms(order)
-    method, kind = order.payment_method or {}, status.get_payment_kind(order)
-    invoiced = next(
-        (invoice.body["account"] for invoice in reversed(order.invoices) if "account" in invoice.body), PayeeAccount()
-    )
-    account = invoiced or (method.get("account") if kind is PaymentKind.TRANSFER else None)
+    method, account = order.payment_method or {}, get_payee_account(order)
     link_status, url = _get_link(order, now_ms)
     return schemas.OrderPaymentSchema(
         status=status.mark_overdue(status.get_payment_status(order), due_ms, now_ms),
         method=build_payment_option(method) if method else None,
         due_ms=due_ms,
         amount_due=PriceSchema.from_minor(amount_minor, order.currency) if amount_minor else None,
-        reference=invoiced.get("reference") or (order.quote or {}).get("payment_reference", ""),
+        reference=_get_invoiced_account(order).get("reference") or (order.quote or {}).get("payment_reference", ""),
         account=_build_account(account) if account and amount_minor else None,
         url=url if amount_minor and is_secure_url(url) else "",
         link_status=link_status if amount_minor else "",
@@ -42,6 +38,17 @@ def build_payment_view(order: OrderState, now_ms: int) -> schemas.OrderPaymentSc
             PriceSchema.from_minor(minor, currency) for currency, minor in order.foreign_balances.items()
         ),
     )
+
+
+def get_payee_account(order: OrderState) -> PayeeAccount | None:
+    """Return the bank account that the buyer is asked to pay into: the latest invoice's, or else the quote's."""
+    is_transfer = status.get_payment_kind(order) is PaymentKind.TRANSFER
+    return _get_invoiced_account(order) or ((order.payment_method or {}).get("account") if is_transfer else None)
+
+
+def _get_invoiced_account(order: OrderState) -> PayeeAccount:
+    accounts = (invoice.body["account"] for invoice in reversed(order.invoices) if "account" in invoice.body)
+    return next(accounts, PayeeAccount())
 
 
 def build_payment_option(method: QuotedPayment) -> schemas.PaymentOptionSchema:

@@ -299,6 +299,7 @@ async def test_restore_to_before_a_theft_undoes_prices_but_not_sales(shop: Backe
     assert read_copy("policy", "kind") == {b"closings": "closings"}
     inventory = await restored.node.execute(ListInventory())
     assert [(item.sku, item.quantity) for item in inventory.listings] == [("oil", "7"), ("rye", "0")]
+    assert restored.context.database.read(lambda tx: tx.meta.get("suspect_until_ms")), "returning orders are marked"
     await restored.add_listing("salt", "Salt")
     restored = await shop.cluster.restart(restored.name)
     await wait_until(lambda: restored.phase is PublisherPhase.READY)

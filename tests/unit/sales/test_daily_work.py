@@ -292,7 +292,7 @@ def test_code_follows_changes_to_the_order(env: OrderEnvironment) -> None:
     env.send_event("bert", order, "cancel", lines=[[0, 1]])
     view = env.view_order("anna", order)
     assert view["pending_amendment"]["total"]["after"]["minor"] == 250
-    assert "below the minimum" in str(view["unmet_minimums"])
+    assert "below the minimum" in str(view["warnings"])
     run(env, SetDiscount, name="Members", percent="20")
     assert env.view_order("anna", env.buy(("flour", 4), data={"discount_key": key}))["total"]["minor"] == 800
 

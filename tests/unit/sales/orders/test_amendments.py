@@ -128,7 +128,7 @@ def test_partial_cancellation_loses_free_shipping(shop: OrderEnvironment) -> Non
     shop.send_event("bert", order, "cancel", lines=[[1, 1]])  # ends the first proposal, but not the reason for it
     view = shop.view_order("anna", order)
     assert (view["pending_amendment"]["total"]["after"]["minor"], view["next_action"]) == (598, "")
-    assert "conditions of the shipping method" in str(view["unmet_minimums"])
+    assert "conditions of the shipping method" in str(view["warnings"])
     with pytest.raises(InvalidInputError, match="has not answered"):
         shop.send_event("anna", order, "shipment")
     assert shop.view_order("bert", order)["next_action"] == "accept_amendment"
@@ -147,7 +147,7 @@ def test_partial_cancellation_loses_the_quantity_price(shop: OrderEnvironment) -
     assert answer(shop, order, "reject_amendment")["total"]["minor"] == 4 * 300 + 1_190
     view = shop.view_order("anna", order)
     assert view["pending_amendment"] is None
-    assert "minimum quantity" in str(view["unmet_minimums"])
+    assert "minimum quantity" in str(view["warnings"])
 
 
 def test_sellers_own_cancellation_keeps_the_prices(shop: OrderEnvironment) -> None:
@@ -171,7 +171,7 @@ def test_goods_are_billed_by_final_weight(shop: OrderEnvironment) -> None:
 def test_final_weight_does_not_cost_free_shipping(shop: OrderEnvironment) -> None:
     order = shop.buy(("CHEESE", "4.1"))
     view = amend(shop, order, ("CHEESE", 4))
-    assert (view["total"]["minor"], view["pending_amendment"], view["unmet_minimums"]) == (9_960, None, [])
+    assert (view["total"]["minor"], view["pending_amendment"], view["warnings"]) == (9_960, None, [])
 
 
 def test_substitute_holds_stock_until_the_buyer_answers(shop: OrderEnvironment) -> None:
