@@ -66,6 +66,7 @@ def test_existing_target_is_overwritten_only_with_replace(member: NodeCli, url: 
     assert member.list_skus() == ["A1", "B2"]
 
 
+@pytest.mark.on_file
 def test_postgresql_backup_restores_as_sqlite(member: NodeCli, url: str, tmp_path: Path) -> None:
     member.invoke("db", "migrate", url)
     assert member.invoke("backup", str(tmp_path / "hub.backup")).exit_code == 0

@@ -281,6 +281,7 @@ async def test_applicant_waits_until_the_members_admit_them(tmp_path: Path) -> N
             assert f"/admin/propose?kind=admit&amp;application={applicant.context.member_id.hex()}" in page
 
 
+@pytest.mark.on_file
 async def test_backup_is_restored_at_this_machines_address(home: DataDirectory, node: RunningNode) -> None:
     update_settings(node.node.context.data_dir.config, {"backup_passphrase": PASSWORD, "port": 9999})
     node.node.settings.reload()
