@@ -133,7 +133,7 @@ def sum_group_buys(
     purchases, money = tally.claimed, partial(format_minor, currency=rebate.currency)
 
     def list_amounts(amounts: Counter[bytes]) -> str:
-        return ", ".join(f"{names[member]} {money(minor)}" for member, minor in (+amounts).most_common()) or "-"
+        return ", ".join(f"{names[member]} {money(minor)}" for member, minor in (+amounts).most_common()) or _("none")
 
     if not 0 < purchases.total() == total_minor:
         raise InvalidInputError(
@@ -163,7 +163,7 @@ def sum_group_buys(
             parts=list_amounts(tally.by_organizer),
             claimed=list_amounts(purchases - tally.own),
             canceled=list_amounts(tally.canceled),
-            left_out="; ".join(left_out) or "-",
+            left_out="; ".join(left_out) or _("none"),
         )
     return +purchases
 
