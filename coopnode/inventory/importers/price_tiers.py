@@ -1,35 +1,20 @@
-"""Convert wholesale prices (per 100, in tiers, for a period, to a fraction of a cent) to the prices of a listing."""
+"""Convert wholesale prices (per 100, in tiers, to a fraction of a cent) to the prices of a listing."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
-from datetime import date
 from decimal import Decimal
 from fractions import Fraction
 from math import ceil, lcm
-from typing import cast
 
 from coopnode.common.errors import ParseError
-from coopnode.common.i18n import Message
 from coopnode.common.money import currency_exponent
-from coopnode.inventory.importers.models import DatedPrice
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import round_half_up
 
 _MAX_TIERS = 16
 _MAX_EXTRA_DECIMALS = 6
 _BP_SCALE = 10_000
-
-
-@dataclass(frozen=True, slots=True)
-class PricePeriod:
-    """The result of `build_pricing` and when it applies. A period without bounds holds the regular price."""
-
-    pricing: ListingRecord
-    valid_from: date | None = None
-    valid_until: date | None = None
-    is_sale: bool = False
 
 
 def build_pricing(
@@ -62,57 +47,11 @@ def build_pricing(
     if base.numerator * scale != 1:
         pricing["base_quantity"] = base.numerator * scale
     if bounds[1:]:
-        pricing["price_tiers"] = [[bound, int(amount * scale)] for bound, amount in zip(bounds, amounts, strict=True)][
-            1:
-        ]
+        higher_tiers = zip(bounds[1:], amounts[1:], strict=True)
+        pricing["price_tiers"] = [[bound, int(amount * scale)] for bound, amount in higher_tiers]
     if bounds[0] > 1:
         pricing["min_quantity"] = bounds[0]
     return pricing if tax_included is None else pricing | {"tax_included": tax_included}
-
-
-def split_periods(
-    periods: Iterable[PricePeriod], *, base_quantity: int | None = 1
-) -> tuple[ListingRecord, tuple[DatedPrice, ...]]:
-    """Return the listing fields of the regular price, and the dated prices.
-
-    `base_quantity` applies to dated prices that state none; None means that of the product.
-    """
-    regular: ListingRecord = {}
-    dated = []
-    for period in periods:
-        pricing = period.pricing
-        if pricing and (period.valid_from or period.valid_until):
-            dated.append(
-                DatedPrice(
-                    pricing["price_minor"],
-                    pricing["currency"],
-                    period.valid_from,
-                    period.valid_until,
-                    pricing.get("tax_included"),
-                    pricing.get("base_quantity", base_quantity),
-                    tuple((quantity, price) for quantity, price in pricing.get("price_tiers", ())),
-                    period.is_sale,
-                )
-            )
-            if "min_quantity" in pricing:
-                regular.setdefault("min_quantity", pricing["min_quantity"])
-        elif "price_minor" not in regular:
-            regular |= pricing
-    return regular, tuple(dated)
-
-
-def build_order_limits(pricing: ListingRecord, minimum: Decimal, step: Decimal = Decimal(1)) -> ListingRecord:
-    """Return `min_quantity` and `quantity_step` where they exceed 1. The minimum also covers the first price tier."""
-    limits = {
-        "min_quantity": max(ceil(minimum), pricing.get("min_quantity", 1)),
-        "quantity_step": int(step) if step == int(step) else 1,
-    }
-    return cast(ListingRecord, {name: value for name, value in limits.items() if value > 1})
-
-
-def describe_unread_terms(name: str) -> Message:
-    """Return the doubt about a file with surcharges or discounts in the element or record `name`."""
-    return Message("The file has surcharges or discounts ({name}) that are not applied to the prices.", name=name)
 
 
 def prices_include_tax(currency: str) -> bool:

@@ -19,6 +19,7 @@ from coopnode.common.money import parse_number
 from coopnode.inventory.importers import fields, models, price_tiers
 from coopnode.inventory.importers.html_to_text import html_to_text
 from coopnode.inventory.importers.sku_index import CompactIndex
+from coopnode.modules.formats.importers import price_terms
 from coopnode.modules.formats.readers.xml_reader import XmlRecord, XmlSource, find_all_texts, find_text
 from coopnode.protocol.catalog.listings import ListingRecord
 
@@ -199,15 +200,15 @@ def _parse_pricing(
     blocks = element.findall(f"{element.tag}_PRICE_DETAILS")
     prices = [_select_prices(block.findall(f"{element.tag}_PRICE"), currency, context) for block in blocks]
     periods = [
-        price_tiers.PricePeriod(
+        price_terms.PricePeriod(
             _build_pricing(selected, order, currency), _find_date(block, "start"), _find_date(block, "end")
         )
         for block, selected in zip(blocks, prices, strict=True)
     ]
     if order is None and any("base_quantity" in period.pricing for period in periods):
         raise ParseError("the price has more decimals than its currency: import the full catalog instead")
-    pricing, dated_prices = price_tiers.split_periods(periods, base_quantity=None if order is None else 1)
-    pricing |= price_tiers.build_order_limits(
+    pricing, dated_prices = price_terms.split_periods(periods, base_quantity=None if order is None else 1)
+    pricing |= price_terms.build_order_limits(
         pricing, _parse_factor(order, "QUANTITY_MIN"), _parse_factor(order, "QUANTITY_INTERVAL")
     )
     unit, content = find_text(order, "ORDER_UNIT"), find_text(order, "CONTENT_UNIT")
@@ -221,7 +222,7 @@ def _parse_pricing(
             pricing.setdefault("tax_bp", fields.parse_tax_bp(f"{share * 100 if share < 1 else share:f}"))
     for path in ("PRICE_FORMULA", "PRICE_BASE", "ALLOW_OR_CHARGES_FIX"):
         if element.find(f".//{path}") is not None:
-            context.report_doubt(path, price_tiers.describe_unread_terms(path))
+            context.report_doubt(path, price_terms.describe_unread_terms(path))
     return pricing, dated_prices if blocks else None
 
 

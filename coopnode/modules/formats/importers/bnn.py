@@ -16,9 +16,10 @@ from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number, parse_price
 from coopnode.inventory.importers import fields, models
-from coopnode.inventory.importers.price_tiers import PricePeriod, build_order_limits, build_pricing, split_periods
+from coopnode.inventory.importers.price_tiers import build_pricing
 from coopnode.inventory.importers.sizes import parse_size
 from coopnode.inventory.importers.unsupported_formats import describe_unsupported
+from coopnode.modules.formats.importers.price_terms import PricePeriod, build_order_limits, split_periods
 from coopnode.modules.formats.readers.record_files import LineRecord, RecordSource, describe_damage
 from coopnode.protocol.catalog.listings import ListingRecord
 from coopnode.protocol.decimals import encode_decimal

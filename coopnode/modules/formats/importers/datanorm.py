@@ -20,8 +20,9 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number
 from coopnode.inventory.importers import fields, models
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.price_tiers import build_pricing, describe_unread_terms
+from coopnode.inventory.importers.price_tiers import build_pricing
 from coopnode.inventory.importers.unsupported_formats import describe_unsupported
+from coopnode.modules.formats.importers.price_terms import describe_unread_terms
 from coopnode.modules.formats.readers.record_files import LineRecord, RecordSource
 from coopnode.protocol.catalog.listings import ListingRecord
 

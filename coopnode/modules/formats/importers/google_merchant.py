@@ -16,9 +16,10 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import parse_price, parse_quantity
 from coopnode.inventory.importers import fields, models
 from coopnode.inventory.importers.html_to_text import html_to_text
-from coopnode.inventory.importers.price_tiers import PricePeriod, prices_include_tax, split_periods
+from coopnode.inventory.importers.price_tiers import prices_include_tax
 from coopnode.inventory.importers.sizes import parse_size
 from coopnode.inventory.importers.tables import TableRow, TableSource
+from coopnode.modules.formats.importers.price_terms import PricePeriod, split_periods
 from coopnode.modules.formats.readers.xml_reader import XmlRecord, XmlSource, find_text
 from coopnode.protocol.catalog.listings import ListingRecord
 

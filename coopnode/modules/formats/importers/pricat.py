@@ -27,15 +27,15 @@ from coopnode.inventory.importers.models import (
     RowResult,
     WithdrawnRow,
 )
-from coopnode.inventory.importers.price_tiers import (
+from coopnode.inventory.importers.price_tiers import build_pricing
+from coopnode.inventory.importers.unsupported_formats import describe_unsupported
+from coopnode.modules.formats.importers.line_items import parse_tax
+from coopnode.modules.formats.importers.price_terms import (
     PricePeriod,
     build_order_limits,
-    build_pricing,
     describe_unread_terms,
     split_periods,
 )
-from coopnode.inventory.importers.unsupported_formats import describe_unsupported
-from coopnode.modules.formats.importers.line_items import parse_tax
 from coopnode.modules.formats.readers.record_files import RecordSource, describe_damage
 from coopnode.protocol.catalog.listings import ListingRecord
 

@@ -16,8 +16,9 @@ from coopnode.common.errors import ParseError
 from coopnode.common.i18n import Message
 from coopnode.common.money import parse_number
 from coopnode.inventory.importers import fields, models
-from coopnode.inventory.importers.price_tiers import PricePeriod, build_order_limits, build_pricing, split_periods
+from coopnode.inventory.importers.price_tiers import build_pricing
 from coopnode.modules.formats.importers import line_items
+from coopnode.modules.formats.importers.price_terms import PricePeriod, build_order_limits, split_periods
 from coopnode.modules.formats.readers.xml_reader import XmlRecord, XmlSource, find_all_texts, find_text
 from coopnode.protocol.catalog.listings import ListingRecord
 
