@@ -286,13 +286,12 @@ async def run_outages(
     """
     deadline_s = time.monotonic() + seconds
     await hub.wait_until_healthy()
-    async with load.generate():
-        started_s = time.monotonic()
+    outages_by_kind = {BASELINE: [OutageRecord(time.monotonic())], **{kind: list[OutageRecord]() for kind in kinds}}
+    async with load.generate():  # separately, so that the first kill cannot hit a request of the baseline
         await asyncio.sleep(PAUSE_S)
-        outages_by_kind = {
-            BASELINE: [OutageRecord(started_s, time.monotonic())],
-            **{kind: list[OutageRecord]() for kind in kinds},
-        }
+    outages_by_kind[BASELINE][0].recovered_s = time.monotonic()
+    async with load.generate():
+        await asyncio.sleep(PAUSE_S)
         while not all(outages_by_kind.values()) or time.monotonic() < deadline_s:
             kind = min(kinds, key=lambda item: len(outages_by_kind[item]))
             outage = OutageRecord(time.monotonic())
