@@ -47,43 +47,51 @@ _EVENT_LABELS = {
     OrderEventKind.COMPLETE: Message("Completed"),
     OrderEventKind.COMMENT: Message("Message"),
 }
-NOTIFICATION_TEXTS: dict[OrderSide, dict[str, Message]] = {
-    OrderSide.SELLER: {
-        OrderEventKind.PLACE_ORDER: Message("You have a new order: {number}."),
-        OrderEventKind.REQUEST_QUOTE: Message("A customer has asked you for a quote."),
-        EXPIRY_EVENT: Message("{order} has expired, and its items are available again."),
-        OrderEventKind.CANCEL: Message("{order}: the customer canceled items."),
-        OrderEventKind.ACCEPT_AMENDMENT: Message("{order}: the customer accepted your change."),
-        OrderEventKind.REJECT_AMENDMENT: Message("{order}: the customer declined your change."),
-        OrderEventKind.COMMENT: Message("{order}: the customer sent you a message."),
-        OrderEventKind.UPDATE_PICKUPS: Message("{order}: a stop of the delivery has changed."),
-        OrderEventKind.RECEIVE: Message("{order}: the customer received the goods."),
-        OrderEventKind.REQUEST_RETURN: Message("{order}: the customer requested a return."),
-        OrderEventKind.WITHDRAW: Message("{order}: the customer withdrew from the contract."),
-        OrderEventKind.DISPUTE: Message("{order}: the customer reported a problem."),
-        OrderEventKind.CLOSE_DISPUTE: Message("{order}: the customer marked the problem as resolved."),
-        OrderEventKind.REPORT_PAYMENT: Message("{order}: the customer reported a payment."),
-    },
-    OrderSide.BUYER: {
-        EXPIRY_EVENT: Message("{name} canceled {order} because it has expired."),
-        OrderEventKind.QUOTE: Message("{name} sent a quote for you to review."),
-        OrderEventKind.REJECT: Message("{name} could not accept {order}."),
-        OrderEventKind.ACCEPT: Message("{name} has accepted {order}."),
-        OrderEventKind.CANCEL: Message("{name} canceled items in {order}."),
-        PROPOSAL_EVENT: Message("{name} asks you to approve a change to {order}."),
-        OrderEventKind.AMEND: Message("{name} changed {order}."),
-        OrderEventKind.REJECT_AMENDMENT: Message("{name} withdrew a change to {order}."),
-        OrderEventKind.SHIPMENT: Message("{name} has a shipping update for {order}."),
-        OrderEventKind.RECEIVE_RETURN: Message("{name} received your return for {order}."),
-        OrderEventKind.PAYMENT_REMINDER: Message("{name} reminds you to pay for {order}."),
-        OrderEventKind.CORRECT_CUSTOMER: Message("{name} corrected your details in {order}."),
-        OrderEventKind.REFUND: Message("{name} issued a refund for {order}."),
-        OrderEventKind.CREDIT_NOTE: Message("{name} issued a credit note for {order}."),
-        OrderEventKind.INVOICE: Message("{name} issued an invoice for {order}."),
-        OrderEventKind.COMMENT: Message("{name} sent you a message about {order}."),
-    },
-}
-"""The events that trigger a notification and its text, by recipient side."""
+
+
+def _build_notifications(name: str = "", order: str = "", number: str = "") -> dict[OrderSide, dict[str, Message]]:
+    return {
+        OrderSide.SELLER: {
+            OrderEventKind.PLACE_ORDER: Message("You have a new order: {number}.", number=number),
+            OrderEventKind.REQUEST_QUOTE: Message("A customer has asked you for a quote."),
+            EXPIRY_EVENT: Message("{order} has expired, and its items are available again.", order=order),
+            OrderEventKind.CANCEL: Message("{order}: the customer canceled items.", order=order),
+            OrderEventKind.ACCEPT_AMENDMENT: Message("{order}: the customer accepted your change.", order=order),
+            OrderEventKind.REJECT_AMENDMENT: Message("{order}: the customer declined your change.", order=order),
+            OrderEventKind.COMMENT: Message("{order}: the customer sent you a message.", order=order),
+            OrderEventKind.UPDATE_PICKUPS: Message("{order}: a stop of the delivery has changed.", order=order),
+            OrderEventKind.RECEIVE: Message("{order}: the customer received the goods.", order=order),
+            OrderEventKind.REQUEST_RETURN: Message("{order}: the customer requested a return.", order=order),
+            OrderEventKind.WITHDRAW: Message("{order}: the customer withdrew from the contract.", order=order),
+            OrderEventKind.DISPUTE: Message("{order}: the customer reported a problem.", order=order),
+            OrderEventKind.CLOSE_DISPUTE: Message("{order}: the customer marked the problem as resolved.", order=order),
+            OrderEventKind.REPORT_PAYMENT: Message("{order}: the customer reported a payment.", order=order),
+        },
+        OrderSide.BUYER: {
+            EXPIRY_EVENT: Message("{name} canceled {order} because it has expired.", name=name, order=order),
+            OrderEventKind.QUOTE: Message("{name} sent a quote for you to review.", name=name),
+            OrderEventKind.REJECT: Message("{name} could not accept {order}.", name=name, order=order),
+            OrderEventKind.ACCEPT: Message("{name} has accepted {order}.", name=name, order=order),
+            OrderEventKind.CANCEL: Message("{name} canceled items in {order}.", name=name, order=order),
+            PROPOSAL_EVENT: Message("{name} asks you to approve a change to {order}.", name=name, order=order),
+            OrderEventKind.AMEND: Message("{name} changed {order}.", name=name, order=order),
+            OrderEventKind.REJECT_AMENDMENT: Message("{name} withdrew a change to {order}.", name=name, order=order),
+            OrderEventKind.SHIPMENT: Message("{name} has a shipping update for {order}.", name=name, order=order),
+            OrderEventKind.RECEIVE_RETURN: Message("{name} received your return for {order}.", name=name, order=order),
+            OrderEventKind.PAYMENT_REMINDER: Message("{name} reminds you to pay for {order}.", name=name, order=order),
+            OrderEventKind.CORRECT_CUSTOMER: Message(
+                "{name} corrected your details in {order}.", name=name, order=order
+            ),
+            OrderEventKind.REFUND: Message("{name} issued a refund for {order}.", name=name, order=order),
+            OrderEventKind.CREDIT_NOTE: Message("{name} issued a credit note for {order}.", name=name, order=order),
+            OrderEventKind.INVOICE: Message("{name} issued an invoice for {order}.", name=name, order=order),
+            OrderEventKind.COMMENT: Message("{name} sent you a message about {order}.", name=name, order=order),
+        },
+    }
+
+
+NOTIFIABLE_EVENTS = {side: frozenset(texts) for side, texts in _build_notifications().items()}
+"""The events that trigger a notification, by recipient side."""
 
 
 def get_status_label(status: str) -> str:
@@ -263,11 +271,11 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
     """
     if side != OrderSide.SELLER:
         order_label = _("your order {number}", number=number) if number else _("your order")
-        return _(NOTIFICATION_TEXTS[OrderSide.BUYER][kind].id, name=name, order=order_label)
+        return _build_notifications(name, order_label)[OrderSide.BUYER][kind].translate()
     if kind == OrderEventKind.PLACE_ORDER and not number:
         return _("A new order is waiting for your confirmation.")
     order_label = _("Order {number}", number=number) if number else _("An order")
-    return _(NOTIFICATION_TEXTS[OrderSide.SELLER][kind].id, number=number, order=order_label)
+    return _build_notifications(name, order_label, number)[OrderSide.SELLER][kind].translate()
 
 
 def format_line_quantities(order: OrderState, rows: Iterable[tuple[int, Quantity]]) -> str:

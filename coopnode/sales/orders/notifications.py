@@ -17,7 +17,7 @@ from coopnode.sales.guests.email_limits import EmailTopic, limit_email
 from coopnode.sales.invoices import emails as invoice_emails
 from coopnode.sales.invoices.settings import load_invoice_settings
 from coopnode.sales.orders import loading
-from coopnode.sales.orders.descriptions import EXPIRY_EVENT, NOTIFICATION_TEXTS, PROPOSAL_EVENT
+from coopnode.sales.orders.descriptions import EXPIRY_EVENT, NOTIFIABLE_EVENTS, PROPOSAL_EVENT
 from coopnode.sales.payments.status import is_entered_by_seller, iter_events
 from coopnode.storage import Transaction
 from coopnode.storage.tables.email_subscriptions import EmailConsent
@@ -65,7 +65,7 @@ def queue_order_notifications(
             continue
         if event.kind is OrderEventKind.REQUEST_QUOTE and "rfq" not in event.body:
             continue  # the node quotes a checkout by itself
-        if event.kind in NOTIFICATION_TEXTS[side]:
+        if event.kind in NOTIFIABLE_EVENTS[side]:
             channels = get_notification_channels(mailbox, is_guest=recipient == GUEST_SIDE, has_email=is_opted_in)
             if side is OrderSide.SELLER and order.buyer[-1] and event.kind is not OrderEventKind.PLACE_ORDER:
                 topic = EmailTopic.ORDER_MESSAGES if event.kind is OrderEventKind.COMMENT else EmailTopic.ORDER_UPDATES
