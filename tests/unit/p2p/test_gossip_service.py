@@ -602,6 +602,8 @@ async def test_lost_cursors_recover_by_set_reconciliation(
     shared &= set(anna.context.database.read(lambda tx: tx.gossip_items.list_ids()))
     context.database.close()
     lock.release()
+    # Anna's cursor is stale too, so she would reconcile and send the new items, possibly before Bert asks for them.
+    monkeypatch.setattr("coopnode.p2p.sync.catchup.build_put_messages", lambda _tx, _ids: [])
     exchanges = record_requests(monkeypatch)
     bert = await cluster.start("bert")
     await wait_until(lambda: bert.phase is PublisherPhase.READY, "until ready")
