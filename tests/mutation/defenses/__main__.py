@@ -1,14 +1,14 @@
 """Mutation testing of security defenses: each defense's tests must fail when it is disabled.
 
 Run `make mutation-defenses` or
-`python -m tests.mutation.defenses [--only WORD] [--json FILE] [--workers 2]`. The tests must first pass on an
-unmodified copy of the source tree. A timeout counts as a failure. Exits with 1 if a test still passes with its defense
-disabled.
+`python -m tests.mutation.defenses [--only WORD] [--json FILE] [--workers 2]`. A timeout counts as a failure. Exits
+with 1 if a test fails on an unmodified copy of the source tree, or still passes with its defense disabled.
 """
 
 from __future__ import annotations
 
 import argparse
+import compileall
 import contextlib
 import json
 import os
@@ -18,7 +18,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -49,14 +49,15 @@ def copy_source_tree() -> Iterator[Path]:
     with tempfile.TemporaryDirectory(prefix="coopnode-defense-") as name:
         directory = Path(name, "tree")
         shutil.copytree(ROOT, directory, ignore=IGNORED_FILES)
+        compileall.compile_dir(directory, quiet=2)  # the runs write no bytecode, which could outlive a mutation
         if (ROOT.parent / "shared").exists():
             Path(name, "shared").symlink_to(ROOT.parent / "shared")
         yield directory
 
 
-def run_tests(directory: Path, tests: Iterable[str], timeout_s: float = TIMEOUT_S) -> set[str] | None:
-    """Run tests in `directory` and return those that failed, or None on timeout."""
-    args = ["-q", "-n0", "-rfE", "--tb=no", "-p", "no:cacheprovider", *(f"tests/{test}" for test in tests)]
+def run_tests(directory: Path, tests: Sequence[str], *, must_pass: bool = False) -> set[str]:
+    """Run tests in `directory` and return those that failed, or all on timeout. With *must_pass*, print why."""
+    args = ["-q", "-n0", "-rfE", "--tb=short", "-p", "no:cacheprovider", *(f"tests/{test}" for test in tests)]
     env = {**os.environ, "PYTHONPATH": str(directory), "PYTHONDONTWRITEBYTECODE": "1"}
     with subprocess.Popen(
         [sys.executable, "-m", "pytest", *args],
@@ -68,12 +69,14 @@ def run_tests(directory: Path, tests: Iterable[str], timeout_s: float = TIMEOUT_
         start_new_session=True,
     ) as process:
         try:
-            output, _ = process.communicate(timeout=timeout_s)
+            output, _ = process.communicate(timeout=TIMEOUT_S * len(tests))
         except subprocess.TimeoutExpired:
             os.killpg(process.pid, 9)
-            return None
+            return set(tests)
     if process.returncode not in (0, 1):
         raise RuntimeError(output[-2000:])
+    if must_pass and process.returncode:
+        print(output, flush=True)
     return set(_FAILED.findall(output))
 
 
@@ -88,7 +91,7 @@ def run_without_defense(directory: Path, defense: DefenseMutant) -> DefenseResul
         failures = run_tests(directory, defense.tests)
     finally:
         path.write_text(source, "utf-8")
-    still_passing = () if failures is None else tuple(test for test in defense.tests if test not in failures)
+    still_passing = tuple(test for test in defense.tests if test not in failures)
     return DefenseResult(defense, still_passing, round(time.monotonic() - started_s, 1))
 
 
@@ -107,15 +110,13 @@ def main(args: Sequence[str] | None = None) -> int:
         if options.only in item.path or any(options.only in test for test in item.tests)
     ]
     tests = sorted({test for item in selected for test in item.tests})
-    started_s = time.monotonic()
+    started_s, broken_tests = time.monotonic(), set[str]()
     with contextlib.ExitStack() as copies:
         directories = [copies.enter_context(copy_source_tree()) for _ in range(options.workers)]
-        baseline_failures = run_tests(directories[0], tests, TIMEOUT_S * max(4, len(tests)))
-        if baseline_failures is None or baseline_failures:
-            print("The tests fail on unmodified code:", *sorted(baseline_failures or ["Timed out."]), sep="\n")
-            return 1
 
         def run_batch(directory: Path, defenses: Sequence[DefenseMutant]) -> list[DefenseResult]:
+            own_tests = sorted({test for defense in defenses for test in defense.tests})
+            broken_tests.update(run_tests(directory, own_tests, must_pass=True))
             batch_results = []
             for defense in defenses:
                 batch_results.append(result := run_without_defense(directory, defense))
@@ -124,13 +125,14 @@ def main(args: Sequence[str] | None = None) -> int:
             return batch_results
 
         with ThreadPoolExecutor(options.workers) as pool:
-            batches = [selected[index :: options.workers] for index in range(options.workers)]
+            batches = [selected[index :: options.workers] for index in range(min(options.workers, len(selected)))]
             results = [item for batch in pool.map(run_batch, directories, batches) for item in batch]
     still_passing = sorted({test for item in results for test in item.still_passing})
     seconds = round(time.monotonic() - started_s)
     print(
         f"\n{len(tests) - len(still_passing)} of {len(tests)} tests fail without their defense; {seconds} s.",
         *still_passing,
+        *(f"Fails on unmodified code: {test}" for test in sorted(broken_tests)),
         sep="\n",
     )
     if options.json is not None:
@@ -142,7 +144,7 @@ def main(args: Sequence[str] | None = None) -> int:
         options.json.write_text(
             json.dumps({"tests": len(tests), "held": still_passing, "defences": rows}, indent=1) + "\n", "utf-8"
         )
-    return int(bool(still_passing))
+    return int(bool(still_passing or broken_tests))
 
 
 if __name__ == "__main__":
