@@ -58,7 +58,7 @@ MUTANTS: tuple[Mutant, ...] = (
             "        link_state.prune_pending = True\n",
             "        pass\n",
             REQUIRED,
-            "random",
+            "violations",
         ),
         (
             "ignore graft requests",

@@ -285,6 +285,21 @@ def check_lazy_push(harness: ViolationHarness) -> None:
     harness.disconnect(adversary)
 
 
+def check_pruning(harness: ViolationHarness) -> None:
+    """A peer that pushes a duplicate is told to announce instead.
+
+    The broadcast scenarios cannot show this rule: their duplicates cross on a link, so both ends turn lazy unasked.
+    """
+    adversary = harness.connect_as_member()
+    data = harness.other_nodes[0].publish(b"pushed twice")
+    harness.run_for(2)
+    harness.expect(not adversary.get_received(PruneMessage), "A peer that pushed no duplicate must not be pruned.")
+    adversary.send_messages(PushMessage([data], [], []))
+    harness.run_for(1)
+    harness.expect(bool(adversary.get_received(PruneMessage)), "A duplicate must be answered with Prune.")
+    harness.disconnect(adversary)
+
+
 def check_eager_promotion(harness: ViolationHarness) -> None:
     """A lazy peer that delivers a new item becomes eager again."""
     adversary = harness.connect_as_member()
@@ -522,6 +537,7 @@ SESSION_CHECKS = (
     check_ping_pong,
     check_idle_ping_rate,
     check_lazy_push,
+    check_pruning,
     check_eager_promotion,
     check_out_of_band_item,
     check_tree_repair,
