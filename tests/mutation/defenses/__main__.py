@@ -1,8 +1,8 @@
 """Mutation testing of security defenses: each defense's tests must fail when it is disabled.
 
 Run `make mutation-defenses` or
-`python -m tests.mutation.defenses [--only WORD] [--json FILE] [--workers 2]`. A timeout counts as a failure. Exits
-with 1 if a test fails on an unmodified copy of the source tree, or still passes with its defense disabled.
+`python -m tests.mutation.defenses [--only WORD] [--json FILE] [--workers 2]`. A timeout or crash counts as a failure.
+Exits with 1 if a test fails on an unmodified copy of the source tree, or still passes with its defense disabled.
 """
 
 from __future__ import annotations
@@ -56,7 +56,10 @@ def copy_source_tree() -> Iterator[Path]:
 
 
 def run_tests(directory: Path, tests: Sequence[str], *, must_pass: bool = False) -> set[str]:
-    """Run tests in `directory` and return those that failed, or all on timeout. With *must_pass*, print why."""
+    """Run tests in `directory` and return those that failed, or all after a timeout or crash.
+
+    With *must_pass*, print the failures.
+    """
     args = ["-q", "-n0", "-rfE", "--tb=short", "-p", "no:cacheprovider", *(f"tests/{test}" for test in tests)]
     env = {**os.environ, "PYTHONPATH": str(directory), "PYTHONDONTWRITEBYTECODE": "1"}
     with subprocess.Popen(
@@ -73,6 +76,8 @@ def run_tests(directory: Path, tests: Sequence[str], *, must_pass: bool = False)
         except subprocess.TimeoutExpired:
             os.killpg(process.pid, 9)
             return set(tests)
+    if process.returncode < 0:  # killed by a signal, as after a failed allocation in native code
+        return set(tests)
     if process.returncode not in (0, 1):
         raise RuntimeError(output[-2000:])
     if must_pass and process.returncode:

@@ -227,12 +227,15 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
         ),
     ),
     *_in_file(
-        "coopnode/catalog/search/query_parser.py",
+        "coopnode/catalog/search/index.py",
         (
-            '.encode("utf-8", "replace").decode()',
-            "",
+            "min(max(offset, 0) + max(limit, 0), MAX_RESULT_WINDOW)",
+            "max(offset, 0) + max(limit, 0)",
             "unit/catalog/search/test_index.py::test_arbitrary_text_returns_valid_result",
         ),
+    ),
+    *_in_file(
+        "coopnode/catalog/search/query_parser.py",
         ("[:MAX_QUERY_CHARS]", "", "unit/catalog/search/test_index.py::test_only_start_of_long_query_is_used"),
         (
             "_iter_tokens(text), MAX_QUERY_WORDS",

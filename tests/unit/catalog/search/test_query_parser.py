@@ -46,3 +46,8 @@ def test_only_a_word_at_the_very_end_may_be_incomplete() -> None:
 @pytest.mark.parametrize("text", [":", "::", 'a:"', '"', '""', "x:", ":x", 'a:"b', "\ud800"])
 def test_malformed_syntax_is_text(text: str) -> None:
     assert parse_query(text, lambda _: False).text
+
+
+def test_lone_surrogates_are_replaced() -> None:
+    parsed = parse_query("tea\ud800 brand:a\udfff")
+    assert (parsed.text, parsed.filters) == ("tea?", (("brand", "a?"),))
