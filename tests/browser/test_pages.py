@@ -152,7 +152,7 @@ async def test_stock_change_is_visible_on_other_nodes(
     context = await browser.new_context(java_script_enabled=scripted)
     page = await context.new_page()
     await log_in(page, shop)
-    await page.get_by_role("link", name="products in your shop").click()
+    await page.get_by_role("link", name="in your shop").click()
     await page.get_by_role("searchbox", name="Search your products").fill("lamp")
     await page.keyboard.press("Enter")
     field = page.get_by_label("Stock quantity of LED lamp E27, 4 W")
