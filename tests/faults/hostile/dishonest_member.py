@@ -99,7 +99,10 @@ class AttackReport(logging.Handler):
             )
             run(handle)
             cpu_ms = 1_000 * (time.thread_time() - started_s)
-            if threading.current_thread() is thread and task is not own_task and modules == len(sys.modules):
+            # The test's mail server shares the loop, and reads a whole message with attachments in one step.
+            is_mail_server = isinstance(task, asyncio.Task) and "SMTP._handle_client" in repr(task.get_coro())
+            is_node = threading.current_thread() is thread and task is not own_task and not is_mail_server
+            if is_node and modules == len(sys.modules):
                 self.max_loop_cpu_ms = max(self.max_loop_cpu_ms, cpu_ms)
                 if cpu_ms > MAX_LOOP_CPU_MS:
                     self.fail("the event loop was held", f"{cpu_ms:.0f} ms by {task}")
