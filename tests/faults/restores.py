@@ -37,7 +37,7 @@ from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
 from tests.e2e.shop_process import ShopProcess
 from tests.faults.suite import GuaranteeResult, SuiteBudget
-from tests.support.members import InMemoryCoop, make_environment, seeded_random_bytes
+from tests.support.members import InMemoryCoop, create_data_dir, make_environment, seeded_random_bytes
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, assert_chain_consistent, cast_ballots, open_poll, sync_all
 from tests.unit.modules.goal_rooms.room_environment import GOAL, RoomEnvironment
@@ -151,7 +151,9 @@ class RestoreScenario:
         self.net.stop(name)
         shutil.rmtree(self.net.get_data_dir(name).path)
         other = next(candidate for candidate in NAMES if candidate != name)
-        context, peer_context = self.net.create_member(name).context, self.net[other].context
+        # Like `coopnode init`, start with unrelated keys. `create_member` would derive the member's first ones again.
+        create_data_dir(self.net.get_data_dir(name).path, f"new machine of {name}", port=8420)
+        context, peer_context = self.net.start(name).context, self.net[other].context
         bundle = peer_context.database.read(lambda tx: tx.blocks.get_genesis())
         assert bundle is not None
         context.write(context.import_genesis, bundle, peer_context.require_membership().coop_id)
