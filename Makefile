@@ -131,11 +131,11 @@ test-system: venv ## five real nodes through a year of trade, votes and accident
 	$(BIN)/python -m tests.system --upgrade --seed $(SEED) $(ARGS)
 
 .PHONY: test-long
-test-long: venv ## large simulations and exhaustive variants of unit tests
+test-long: venv ## large simulations and exhaustive variants of unit tests (a quarter of an hour)
 	$(PYTEST) -m long $(ARGS)
 
 .PHONY: test-postgres
-test-postgres: venv ## the unit, end-to-end and browser tests on PostgreSQL (an hour)
+test-postgres: venv ## the unit, end-to-end and browser tests on PostgreSQL (an hour and a half)
 	$(PYTEST) $(PARALLEL) --postgresql -m 'not long' tests/unit tests/e2e tests/browser $(ARGS)
 
 .PHONY: test-hosted
