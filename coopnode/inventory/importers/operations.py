@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import errno
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -167,6 +168,8 @@ def _report_disk_error() -> Iterator[None]:
     try:
         yield
     except OSError as error:
+        if error.errno == errno.EIO:
+            raise NodeError("The disk reports I/O errors. Nothing was imported. Run `coopnode doctor`.") from error
         raise NodeError(
             "Cannot prepare the import: {reason}. Nothing was changed. Check the free disk space.",
             reason=error.strerror,
