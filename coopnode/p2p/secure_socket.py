@@ -68,11 +68,8 @@ class SecureSocket:
         for frame in self._channel.encrypt(message):
             await self.websocket.send_bytes(frame)
 
-    async def receive(self, *, single_frame: bool = False) -> bytes | None:
-        """Return the next message, or None once the connection has closed. Raises ChannelError.
-
-        With *single_frame*, a message that needs several frames is an error instead of being buffered.
-        """
+    async def receive(self) -> bytes | None:
+        """Return the next message, or None once the connection has closed. Raises ChannelError."""
         while (frame := await receive_frame(self.websocket)) is not None:
             try:
                 message = self._channel.decrypt(frame)
@@ -80,8 +77,6 @@ class SecureSocket:
                 raise ChannelError(error.detail) from error
             if message is not None:
                 return message
-            if single_frame:
-                raise ChannelError("the message does not fit one frame")
         return None
 
     async def close(self) -> None:
