@@ -47,7 +47,8 @@ class TunnelTransport(asyncio.Transport):
             for task in done:
                 task.result()
         except (ConnectionError, aiohttp.ClientError) as error:
-            log.debug("Tunnel lost: %r", error)
+            # The traceback forms a cycle with the tasks. Collecting a flood of those would pause the node.
+            log.debug("Tunnel lost: %r", error.with_traceback(None))
         finally:
             self.abort()
             try:

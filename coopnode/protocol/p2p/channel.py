@@ -70,7 +70,7 @@ class SecureChannel:
         try:
             return self._append_frame(frame)
         except ProtocolError as error:
-            self._failure = error
+            self._failure = ProtocolError(error.reason, error.detail)  # The traceback would refer back to the channel.
             raise
 
     def _append_frame(self, frame: bytes) -> bytes | None:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import gc
+import weakref
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack
 from dataclasses import replace
@@ -22,7 +24,7 @@ from coopnode.web import tunnel_server
 from coopnode.web.app import TUNNEL_APP_KEY, create_app
 from coopnode.web.middleware import connection_limits
 from coopnode.web.middleware.fair_queue import SLOTS_PER_CLIENT
-from tests.support.network import TIMEOUT_S, run_canary
+from tests.support.network import TIMEOUT_S, run_canary, wait_until
 from tests.support.tunnels import tunnel_session
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 
@@ -150,6 +152,28 @@ async def test_tunnel_does_not_buffer_messages_of_several_frames(anna: RunningNo
         first_frame, _ = socket._channel.encrypt(request.ljust(CHUNK_BYTES + 1))
         await socket.websocket.send_bytes(first_frame)
         assert await socket.receive() is None
+
+
+async def test_rejected_tunnel_is_freed_without_the_garbage_collector(
+    anna: RunningNode, request: pytest.FixtureRequest
+) -> None:
+    """Reference cycles would let anyone who dials pile up garbage, whose collection pauses the node."""
+    handlers, served = anna.node.channel_listener.handlers, weakref.WeakSet[SecureSocket]()
+    serve = handlers[ChannelService.HTTP]
+
+    async def record_and_serve(socket: SecureSocket, origin: ConnectionOrigin) -> None:
+        served.add(socket)
+        await serve(socket, origin)
+
+    handlers[ChannelService.HTTP] = record_and_serve
+    gc.disable()
+    request.addfinalizer(gc.enable)
+    async with asyncio.timeout(TIMEOUT_S), aiohttp.ClientSession() as client:
+        socket = await open_silent_tunnel(client, anna)
+        assert len(served) == 1
+        await socket.websocket.send_bytes(b"not encrypted")
+        assert await socket.receive() is None
+    await wait_until(lambda: not served)
 
 
 async def test_idle_tunnel_is_closed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
