@@ -28,6 +28,8 @@ BURST_CONNECTIONS = 8
 """Connections per client that are served without delay. A browser opens six at once."""
 MAX_DELAYED_CONNECTIONS = 256
 """Limit on delayed connections across all clients. Each holds a file descriptor."""
+HANDSHAKE_COST = 4
+"""How many connections a WebSocket counts as, because anyone can make the node compute an encryption handshake."""
 PEEK_BYTES = 16_384
 _FORWARDED_FOR = re.compile(rb"\r\nx-forwarded-for:([^\r]*)", re.IGNORECASE)
 _TOO_MANY_REQUESTS = (
@@ -55,12 +57,12 @@ class AcceptQueue:
 
     def intercept(self, connection: socket.socket, address: str) -> bool:
         """Delay or reject a new connection if needed. Returns False if it can be served now."""
-        client = self._peek_client(connection, address) if self._pace_s else None
+        client, cost = self._peek_client(connection, address) if self._pace_s else (None, 0)
         if client is None:
             return False
         loop = asyncio.get_running_loop()
         now_s = loop.time()
-        due_s = max(self._due_s.get(client, -math.inf), now_s - BURST_CONNECTIONS * self._pace_s) + self._pace_s
+        due_s = max(self._due_s.get(client, -math.inf), now_s - BURST_CONNECTIONS * self._pace_s) + cost * self._pace_s
         if due_s > now_s + MAX_QUEUED_PER_CLIENT * self._pace_s or (
             due_s > now_s and len(self._delayed) >= MAX_DELAYED_CONNECTIONS
         ):
@@ -80,19 +82,20 @@ class AcceptQueue:
             self._release(connection)
         await asyncio.gather(*self._handoff_tasks)
 
-    def _peek_client(self, connection: socket.socket, address: str) -> str | None:
-        """Identify the client behind a proxy connection by peeking at its X-Forwarded-For header.
+    def _peek_client(self, connection: socket.socket, address: str) -> tuple[str | None, int]:
+        """Peek at the headers of a proxy connection, and return its client and how many connections it counts as.
 
-        Returns None if the proxy is not trusted, the headers are incomplete or the client is unknown.
+        The client is None if the proxy is not trusted, the headers are incomplete or the client is unknown.
         """
         if not is_trusted_proxy(address, self._proxies):
-            return None
+            return None, 0
         try:
             headers, end, _ = connection.recv(PEEK_BYTES, socket.MSG_PEEK | socket.MSG_DONTWAIT).partition(b"\r\n\r\n")
         except OSError:
-            return None  # no data yet
+            return None, 0  # no data yet
         forwarded_for = [line.decode("latin-1") for line in _FORWARDED_FOR.findall(headers)]
-        return address_to_client_key(resolve_forwarded_for(address, forwarded_for, self._proxies)) if end else None
+        client = address_to_client_key(resolve_forwarded_for(address, forwarded_for, self._proxies)) if end else None
+        return client, HANDSHAKE_COST if b"\r\nupgrade:" in headers.lower() else 1
 
     def _release(self, connection: socket.socket) -> None:
         self._delayed.pop(connection).cancel()

@@ -66,6 +66,12 @@ async def test_flood_is_queued_but_spoofed_client_is_not(proxy: FakeProxy) -> No
     assert await proxy.read_responses() == [FLOOD] * 2
 
 
+async def test_websocket_counts_as_several_connections(proxy: FakeProxy) -> None:
+    upgrade = FLOOD[:-2] + b"UPGRADE: websocket\r\n\r\n"
+    assert [proxy.is_queued(upgrade) for _ in range(3)] == [False, False, True]
+    assert not proxy.is_queued(BUYER)
+
+
 async def test_queued_connection_is_eventually_served(proxy: FakeProxy) -> None:
     proxy.queue = AcceptQueue(EchoProtocol, (), 600)
     while not proxy.is_queued(FLOOD):
