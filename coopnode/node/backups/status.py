@@ -12,7 +12,7 @@ from coopnode.common.i18n import Message
 from coopnode.core import restore_detection, suspect_threads
 from coopnode.governance.labels import format_duration
 from coopnode.node.backups.models import BackupCopy, BackupFinding, BackupReport
-from coopnode.protocol.durations import DAY_MS, HOUR_MS
+from coopnode.protocol.durations import DAY_MS, HOUR_MS, MINUTE_MS
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.storage import Transaction
 from coopnode.storage.change_log import ChangeLog
@@ -106,7 +106,7 @@ def describe_missing_period(since_ms: int, until_ms: int) -> BackupFinding:
     text = Message(
         "This shop was restored from a backup. Changes between {since:datetime} and {until:datetime} may be missing.",
         since=since_ms,
-        until=until_ms,
+        until=until_ms + -until_ms % MINUTE_MS,  # Rounded up, because seconds are not shown.
     )
     advice = Message(
         "Check your email and bank statement for orders on your own site. Orders with other members come back, but "

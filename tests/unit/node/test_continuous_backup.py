@@ -30,7 +30,7 @@ from coopnode.node.backups import holder
 from coopnode.node.backups.models import BackupReport
 from coopnode.node.backups.own_stores import open_store
 from coopnode.node.backups.service import ContinuousBackup
-from coopnode.node.backups.status import build_backup_report
+from coopnode.node.backups.status import build_backup_report, describe_missing_period
 from coopnode.node.backups.stores import MAX_GENERATIONS, StoreError, rank_holders
 from coopnode.node.doctor.data_directory_checks import run_checks
 from coopnode.node.rpc_schemas import SnapshotDatabase
@@ -469,3 +469,7 @@ async def test_coop_of_one_uses_its_own_storage(tmp_path: Path, request: pytest.
         assert shop.get_restored_note() == note
         restored = await cluster.start(shop.target.path.name)
         assert restored.phase is PublisherPhase.READY
+
+
+def test_missing_period_within_one_minute_does_not_look_empty() -> None:
+    assert "00:00 UTC and 1 Jan 1970, 00:01 UTC" in str(describe_missing_period(10_000, 40_000).text)
