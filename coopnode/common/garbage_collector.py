@@ -12,9 +12,9 @@ def reduce_collections() -> None:
     """Make the cyclic garbage collector run less often. Call it early, before importing most modules.
 
     Imports create many long-lived objects, and replication millions of acyclic lists and dicts. At the default
-    threshold of 700 allocations, the collector would keep scanning them for nothing.
+    threshold of 700, the collector would keep scanning them for nothing. Above 5,000, buyers notice its pauses.
     """
-    gc.set_threshold(20_000, 20, 50)
+    gc.set_threshold(5_000, 80, 50)
     atexit.unregister(gc.freeze)
     atexit.register(gc.freeze)  # Scanning everything once more would delay the end of each command.
 
