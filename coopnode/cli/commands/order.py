@@ -93,12 +93,12 @@ def show_pick_list(state: CliContext, *, date: datetime | None) -> None:
     """Show the pick list for all accepted orders."""
     response = state.execute(rpc_schemas.GetPickList("" if date is None else str(date.date())))
     output.exit_if_json(response)
-    rows = []
-    for entry in response.items:
-        breakdown = ", ".join(
-            f"{demand.quantity} for {demand.number} {demand.delivery_date}".rstrip() for demand in entry.orders
-        )
-        rows.append((entry.quantity, entry.sku, entry.title, breakdown))
+
+    def describe(demand: rpc_schemas.PickListOrder) -> str:
+        text = f"{demand.quantity} for {demand.number} {demand.delivery_date}".rstrip()
+        return f"{text} (awaiting payment)" if demand.is_awaiting_payment else text
+
+    rows = [(item.quantity, item.sku, item.title, ", ".join(map(describe, item.orders))) for item in response.items]
     output.print_table((">quantity", "sku", "product", "orders"), rows, empty="Nothing to pick.")
 
 

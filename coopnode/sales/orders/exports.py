@@ -23,7 +23,7 @@ from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.orders import rpc_schemas as schemas
 from coopnode.sales.orders.loading import reduce_thread
 from coopnode.sales.orders.operations import MAX_ORDER_ROWS, build_order_filter, load_order
-from coopnode.sales.payments.status import mark_overdue
+from coopnode.sales.payments.status import is_awaiting_payment, mark_overdue
 from coopnode.sales.shipping.delivery_days import get_delivery_day
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import OrderFilter, OrderRow
@@ -125,13 +125,15 @@ def get_pick_list(tx: Transaction, context: NodeContext, request: schemas.GetPic
         if request.date not in ("", day):
             continue
         order_count += 1
-        buyer = row.customer or catalog.get_member_name(row.member_id)
+        buyer, is_unpaid = row.customer or catalog.get_member_name(row.member_id), is_awaiting_payment(order)
         for line in order.lines:
             if line.unfulfilled > 0 and not is_deposit(line.quoted):
                 sku = line.quoted["sku"]
                 item = items.setdefault(sku, schemas.PickListItem(sku, line.quoted["title"], 0, []))
                 item.quantity = decode_decimal(item.quantity + line.unfulfilled)
-                item.orders.append(schemas.PickListOrder(row.thread_id.hex(), row.number, buyer, line.unfulfilled, day))
+                item.orders.append(
+                    schemas.PickListOrder(row.thread_id.hex(), row.number, buyer, line.unfulfilled, day, is_unpaid)
+                )
     return schemas.PickList(
         order_count, sorted(items.values(), key=lambda item: (item.title.casefold(), item.sku)), sorted(dates - {""})
     )

@@ -517,6 +517,7 @@ class PickListOrder(Struct):
     buyer: str
     quantity: Quantity
     delivery_date: str
+    is_awaiting_payment: bool
 
 
 class PickListItem(Struct):

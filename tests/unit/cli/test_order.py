@@ -232,6 +232,7 @@ def test_daily_work_in_the_terminal(tmp_path: Path) -> None:
     assert code in shop.invoke("discount", "list-codes").output
     shop.run_json("order", "correct", order["number"], "--email", "cafe@example.org")
     assert "cafe@example.org" in shop.invoke("order", "customers").output
+    assert f"2 for {order['number']} (awaiting payment)" in shop.invoke("order", "pick-list").output
     assert "not paid yet" in shop.invoke("order", "ship", order["number"], stdin="n\n").output
     assert len(shop.run_json("order", "ship", order["number"], "--unpaid")["shipments"]) == 1
 

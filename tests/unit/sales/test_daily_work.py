@@ -42,6 +42,7 @@ from coopnode.sales.orders.rpc_schemas import (
     CorrectCustomer,
     CreateOrder,
     EraseCustomerData,
+    GetPickList,
     ListCustomers,
     SubmitOrderAction,
 )
@@ -232,13 +233,18 @@ def test_both_sides_see_one_status_and_unpaid_orders_need_confirming(env: OrderE
             view["display_status"] for view in (*rows, env.view_order("anna", order), env.view_order("bert", order))
         }
 
+    def get_pick_list_marks() -> set[bool]:
+        return {row["is_awaiting_payment"] for item in run(env, GetPickList)["items"] for row in item["orders"]}
+
     assert get_statuses() == {"awaiting_payment"}
+    assert get_pick_list_marks() == {True}
     for fields in ({}, {"shipment": 1}):
         with pytest.raises(InvalidInputError, match="not paid yet"):
             env.send_event("anna", order, "shipment", **fields)
     run(env, SubmitOrderAction, order=order, action="shipment", data={"lines": [[0, 1]]}, ship_unpaid=True)
     assert get_statuses() == {"partly_fulfilled"}
     env.send_event("anna", order, "confirm_payment")
+    assert get_pick_list_marks() == {False}
     env.send_event("anna", order, "shipment", status="ready")
     assert get_statuses() == {"ready"}
 

@@ -20,6 +20,7 @@ from coopnode.sales.orders.rpc_schemas import (
     EraseCustomerData,
     GetOrder,
 )
+from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.storage import Transaction
 from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
@@ -186,6 +187,14 @@ async def test_pick_list_aggregates_open_orders(anna: AdminSession, orders: list
     for order in orders:
         await submit_action(anna, order, "shipment")
     assert "No items to pick" in parse_page(await anna.get(f"{ORDERS}/pick-list")).text
+
+
+async def test_pick_list_marks_orders_that_await_payment(anna: AdminSession, market: OrderEnvironment) -> None:
+    await anna.node.perform(rpc(AddPaymentMethod), method={"kind": "transfer", "iban": "DE89370400440532013000"})
+    await submit_action(anna, market.buy(("salt", 1)), "accept", quantity0="1")
+    text = parse_page(await anna.get(f"{ORDERS}/pick-list")).text
+    assert text.lower().count("awaiting payment") == 1
+    assert "1 × 2027-00002 clara muster awaiting payment" in text.lower()
 
 
 async def test_orders_export_as_csv(anna: AdminSession, monkeypatch: pytest.MonkeyPatch) -> None:
