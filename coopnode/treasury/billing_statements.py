@@ -21,10 +21,13 @@ from coopnode.common.i18n import _
 from coopnode.common.money import format_amount
 from coopnode.common.text import escape_csv_formula
 from coopnode.core.context import NodeContext
+from coopnode.protocol.catalog.head import StreamId, decode_head
+from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury import statements
 from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy
 from coopnode.protocol.treasury.statements import StatementDiscrepancy, StatementRun
+from coopnode.sales.orders.treasury_reporting import PUBLISH_INTERVAL_MS
 from coopnode.storage import Transaction
 from coopnode.treasury import reports
 from coopnode.treasury.rpc_schemas import (
@@ -43,6 +46,7 @@ STATEMENT_AMOUNTS = ("sold", "sales_credits", "bought", "purchase_credits", "fee
 """The amount columns of the CSV export."""
 DUE_DAY = 14
 """A statement is due on this day of the following month."""
+_Discrepancy = AccountDiscrepancy | StatementDiscrepancy
 
 
 def load_statements(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> StatementRun:
@@ -85,6 +89,10 @@ def build_statement_report(
         )
         return DetailedStatementView(**asdict(row), number=number, sections=_build_sections(row, items, catalog))
 
+    def describe(trade: StatementDiscrepancy) -> TradeDiscrepancyView:
+        sold, bought = trade.seller_report.net_minor, trade.buyer_report.net_minor
+        return build_discrepancy_view(trade, sold, bought, catalog, is_awaiting=may_be_delayed(tx, context, trade))
+
     return StatementReportView(
         first_month=period.first,
         last_month=period.last,
@@ -104,10 +112,7 @@ def build_statement_report(
             )
             for currency in sorted({row.currency for row in rows})
         ],
-        discrepancies=[
-            build_discrepancy_view(trade, trade.seller_report.net_minor, trade.buyer_report.net_minor, catalog)
-            for trade in run.discrepancies
-        ],
+        discrepancies=list(map(describe, run.discrepancies)),
     )
 
 
@@ -195,8 +200,18 @@ def _build_sections(
     return sections
 
 
+def may_be_delayed(tx: Transaction, context: NodeContext, trade: _Discrepancy) -> bool:
+    """Return whether one side may not have had its turn to report. Nobody can prolong that beyond the month."""
+    now_ms = context.env.now_ms()
+    since_ms = now_ms - 2 * PUBLISH_INTERVAL_MS
+    states = (tx.catalogs.get_stream(StreamId(side, STREAM_MEMBERS)) for side in (trade.seller, trade.buyer))
+    return to_month(since_ms) <= trade.month <= to_month(now_ms) and any(
+        decode_head(state.head).signed_at_ms > since_ms for state in states if state and state.head
+    )
+
+
 def build_discrepancy_view(
-    trade: AccountDiscrepancy | StatementDiscrepancy, sold: int | None, bought: int | None, catalog: CatalogReader
+    trade: _Discrepancy, sold: int | None, bought: int | None, catalog: CatalogReader, *, is_awaiting: bool
 ) -> TradeDiscrepancyView:
     """Format a mismatch between a seller's and a buyer's monthly totals, in minor units; None if unreported."""
     advice = _(
@@ -212,4 +227,5 @@ def build_discrepancy_view(
         sold=None if sold is None else PriceSchema.from_minor(sold, trade.currency),
         bought=None if bought is None else PriceSchema.from_minor(bought, trade.currency),
         advice=advice if catalog.has_left(trade.seller) or catalog.has_left(trade.buyer) else "",
+        is_awaiting_confirmation=is_awaiting,
     )

@@ -120,6 +120,8 @@ class TradeDiscrepancyView(Struct):
     """The total according to the buyer, or None if they reported none."""
     advice: str
     """What to do if one of them has left the co-op; otherwise empty."""
+    is_awaiting_confirmation: bool
+    """Whether the difference may be only the delay between the two reports."""
 
 
 class DisputedTradeView(TradeDiscrepancyView):
@@ -128,8 +130,6 @@ class DisputedTradeView(TradeDiscrepancyView):
     currency: str
     sold_fee: PriceSchema | None
     bought_fee: PriceSchema | None
-    is_awaiting_confirmation: bool = False
-    """Whether the difference may be only the delay between the two reports."""
     proof_deadline_ms: int | None = None
     """Set while this node awaits the members' signed orders."""
     proven: PriceSchema | None = None

@@ -10,17 +10,13 @@ from msgspec.structs import asdict
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.core.context import NodeContext
-from coopnode.protocol.catalog.head import StreamId, decode_head
 from coopnode.protocol.governance import parameters
-from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.treasury import journal
-from coopnode.protocol.treasury.models import to_month
 from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy, MemberTotals, TradeKey
-from coopnode.sales.orders.treasury_reporting import PUBLISH_INTERVAL_MS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.treasury_totals import AuditRow
 from coopnode.treasury import reports, rpc_schemas
-from coopnode.treasury.billing_statements import build_discrepancy_view
+from coopnode.treasury.billing_statements import build_discrepancy_view, may_be_delayed
 from coopnode.treasury.payouts import PayoutCheck
 from coopnode.treasury.rpc_schemas import (
     DisputedTradeView,
@@ -58,18 +54,9 @@ class TreasuryReport:
             is_treasurer=reports.is_treasurer(self._tx, self._context),
             currencies=[self._build_currency_view(currency) for currency in sorted(currencies)],
             discrepancies=[
-                _build_dispute_view(row, audits, self._catalog, is_recent=self._is_recent(row))
+                _build_dispute_view(row, audits, self._catalog, is_delayed=may_be_delayed(self._tx, self._context, row))
                 for row in self._reconciliation.discrepancies
             ],
-        )
-
-    def _is_recent(self, trade: AccountDiscrepancy) -> bool:
-        """Return whether one side may not have had its turn to report. Nobody can prolong that beyond the month."""
-        now_ms = self._context.env.now_ms()
-        since_ms = now_ms - 2 * PUBLISH_INTERVAL_MS
-        states = (self._tx.catalogs.get_stream(StreamId(side, STREAM_MEMBERS)) for side in (trade.seller, trade.buyer))
-        return to_month(since_ms) <= trade.month <= to_month(now_ms) and any(
-            decode_head(state.head).signed_at_ms > since_ms for state in states if state and state.head
         )
 
     def _build_currency_view(self, currency: str) -> rpc_schemas.CurrencyReportView:
@@ -143,18 +130,17 @@ class TreasuryReport:
 
 
 def _build_dispute_view(
-    trade: AccountDiscrepancy, audits: Mapping[TradeKey, AuditRow], catalog: CatalogReader, *, is_recent: bool
+    trade: AccountDiscrepancy, audits: Mapping[TradeKey, AuditRow], catalog: CatalogReader, *, is_delayed: bool
 ) -> DisputedTradeView:
     price = partial(PriceSchema.from_minor, currency=trade.currency)
-    amounts = [None if total is None else total.net_minor for total in (trade.sold, trade.bought)]
+    sold, bought = (None if total is None else total.net_minor for total in (trade.sold, trade.bought))
+    audit = audits.get((trade.month, trade.currency, trade.seller, trade.buyer))
     view = DisputedTradeView(
-        **asdict(build_discrepancy_view(trade, amounts[0], amounts[1], catalog)),
+        **asdict(build_discrepancy_view(trade, sold, bought, catalog, is_awaiting=is_delayed and audit is None)),
         currency=trade.currency,
         sold_fee=None if trade.sold is None else price(trade.sold.fee_minor),
         bought_fee=None if trade.bought is None else price(trade.bought.fee_minor),
     )
-    audit = audits.get((trade.month, trade.currency, trade.seller, trade.buyer))
-    view.is_awaiting_confirmation = is_recent and audit is None
     if audit is not None and audit.proven is None:
         view.proof_deadline_ms = audit.deadline_ms
     elif audit is not None and audit.proven is not None:

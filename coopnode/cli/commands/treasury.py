@@ -98,8 +98,9 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool)
         rows = [(row.member_name, row.balance.text, row.outstanding.text) for row in summary.members]
         output.print_table(("member", ">balance", ">outstanding"), [*rows, ("co-op fees", summary.coop_fees.text, "")])
     for trade in response.discrepancies:
+        label = "Awaiting confirmation" if trade.is_awaiting_confirmation else "Discrepancy"
         output.print_line(
-            f"Discrepancy: {trade.seller_name} reports billable sales of {_format_report(trade.sold)} to "
+            f"{label}: {trade.seller_name} reports billable sales of {_format_report(trade.sold)} to "
             f"{trade.buyer_name}, who reports {_format_report(trade.bought)}. Only amounts that both confirm are "
             f"included. {trade.advice}".rstrip()
         )

@@ -13,7 +13,13 @@ from coopnode.core.own_records import publish_records
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.storefronts.rpc_schemas import GrantLicense, ListCommissions
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.protocol.treasury.sales_reports import ACCOUNT_COLLECTION, AccountEntry, AccountKey, SalesTotal
+from coopnode.protocol.treasury.sales_reports import (
+    ACCOUNT_COLLECTION,
+    AccountEntry,
+    AccountKey,
+    BilledAmounts,
+    SalesTotal,
+)
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.rpc_schemas import CloseOrder, GetOrder, SubmitOrderAction
 from coopnode.storage import Transaction
@@ -218,6 +224,19 @@ def test_report_is_disputed_only_after_the_other_side_could_have_answered(transp
     transport.execute("tools", claim)
     for is_awaiting in (True, False):
         [trade] = transport.net.run_operation("mill", rpc(GetTreasuryReport))["discrepancies"]
+        assert trade["is_awaiting_confirmation"] is is_awaiting
+        transport.net.clock.tick(121)
+
+
+def test_statement_awaits_confirmation_until_the_other_side_could_have_answered(transport: FakeTransport) -> None:
+    def claim(tx: Transaction, context: NodeContext) -> None:
+        key = AccountKey(202701, "EUR", transport.net["blog"].member_id).to_key()
+        entry = AccountEntry(SalesTotal(100, 1, 1), billed_sales=BilledAmounts(100))
+        publish_records(tx, context, [(ACCOUNT_COLLECTION, key, entry.to_value())])
+
+    transport.execute("tools", claim)
+    for is_awaiting in (True, False):
+        [trade] = transport.net.run_operation("tools", rpc(GetStatement), period=MONTH)["discrepancies"]
         assert trade["is_awaiting_confirmation"] is is_awaiting
         transport.net.clock.tick(121)
 
