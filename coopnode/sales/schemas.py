@@ -155,6 +155,7 @@ class SellerCartSchema(ApiResponse, frozen=True, kw_only=True):
         describe_field("The kind pickup applies only if the buyer collects the goods in person."),
     ]
     offers_shipping: Annotated[bool, describe_field("Whether the seller offers shipping.")]
+    needs_location: Annotated[bool, describe_field("Whether local delivery is left out for lack of a location.")]
     collector: Annotated[MemberId | None, describe_field("With `consolidate`: the member that collects the goods.")]
     total: PriceSchema | None
     tax: Annotated[PriceSchema | None, describe_field("Tax included in the total.")]

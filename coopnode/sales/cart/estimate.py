@@ -80,6 +80,7 @@ class SellerEstimate:
     """Index of the selected shipping method."""
     offers_shipping: bool = False
     """Whether the seller ships at all, even if not to this destination or for this amount."""
+    needs_location: bool = False
     collector_id: bytes | None = None
     """The member that collects and delivers the goods on a pickup route."""
     payment_methods: tuple[PaymentOptionSchema, ...] = ()
@@ -201,6 +202,7 @@ def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> Selle
         selected_method=estimate.method_index,
         payment_methods=estimate.payment_methods,
         offers_shipping=estimate.offers_shipping,
+        needs_location=estimate.needs_location,
         collector=None if estimate.collector_id is None else estimate.collector_id.hex(),
         total=build_optional_price(total.total_minor, currency) if estimate.can_be_ordered else None,
         tax=build_optional_price(total.tax_minor, currency) if estimate.can_be_ordered else None,
@@ -299,6 +301,7 @@ def _estimate_seller(
             quoted.shipping_methods,
             number,
             offers_shipping,
+            needs_location=offers_shipping and "place" not in destination and any(m.within_m for m in shipping_terms),
             payment_methods=_list_payment_options(context, seller_terms, currency, account, customer_id, can_collect),
             taxed_lines=tuple(draft.lines for draft in taxed),
             fixed_days=delivery_days.list_offered_days(seller_terms),

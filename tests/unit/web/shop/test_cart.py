@@ -97,7 +97,10 @@ async def test_shipping_methods_depend_on_buyer_location(shop: RunningNode) -> N
     await shop.wait_for_index()
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 1))
-    assert "cannot ship this order" in (await guest.page("/cart")).text
+    assert "delivers locally. Enter your postal code" in (await guest.page("/cart")).text
+    for near, note in (("6010", "cannot tell how far away you are"), ("52.5, 13.4", "cannot ship this order")):
+        await guest.post("/cart/update", {"item": f"{members[MILL]}:1:w1", "quantity": "1", "near": near})
+        assert note in (await guest.page("/cart")).text
     await guest.post("/cart/update", {"item": f"{members[MILL]}:1:w1", "quantity": "1", "near": "47.001, 8.301"})
     assert "Cargo bike , €2.50" in (await guest.page("/cart")).text
     assert "€4.10" in (await guest.page("/cart/checkout")).text
