@@ -55,7 +55,7 @@ def _parse_xml(data: bytes) -> Element:
 def _read_statement(statement: Element) -> BankStatement:
     elements = statement.findall("Ntry")
     booked = [entry for entry in elements if _find_text(entry, "Sts/Cd", "Sts") == "BOOK"]
-    entries = tuple(entry for element in booked for entry in _read_entry(element))
+    entries = tuple(entry for element in booked for entry in _read_entry(element, _read_day(element, statement)))
     amount = statement.find("Bal/Amt")
     currency = _find_text(statement, "Acct/Ccy") or (
         entries[0].currency if entries else "XXX" if amount is None else amount.get("Ccy", "")
@@ -86,7 +86,18 @@ def _list_balances(statement: Element, currency: str, codes: tuple[str, ...]) ->
     ]
 
 
-def _read_entry(entry: Element) -> Iterator[StatementEntry]:
+def _read_day(entry: Element, statement: Element) -> date:
+    """Return the day of an entry. Both of its dates are optional; without them, the bank's day of reporting counts."""
+    text = _find_text(entry, "BookgDt/Dt", "BookgDt/DtTm", "ValDt/Dt", "ValDt/DtTm") or _find_text(statement, "CreDtTm")
+    if not text:
+        raise ParseError("an entry has no date")
+    try:
+        return date.fromisoformat(text[:10])
+    except ValueError:
+        raise ParseError("'{text}' is not a date", text=truncate_input(text)) from None
+
+
+def _read_entry(entry: Element, day: date) -> Iterator[StatementEntry]:
     """Yield an entry's transactions. Their amounts always add up to what the bank has booked."""
     amount, sign = entry.find("Amt"), _read_sign(entry)
     if amount is None:
@@ -95,12 +106,12 @@ def _read_entry(entry: Element) -> Iterator[StatementEntry]:
     details = entry.findall("NtryDtls/TxDtls") or entry.findall("TxDtls")
     amounts = [minor for detail in details if (minor := _find_detail_amount(detail, currency, sign)) is not None]
     if len(details) < 2 or len(amounts) < len(details):
-        yield _build_entry(entry, details, total_minor, currency)
+        yield _build_entry(entry, day, details, total_minor, currency)
         return
     for detail, amount_minor in zip(details, amounts, strict=True):
-        yield _build_entry(entry, [detail], amount_minor, currency)
+        yield _build_entry(entry, day, [detail], amount_minor, currency)
     if rest_minor := total_minor - sum(amounts):  # charges, or transactions that are not listed
-        yield _build_entry(entry, [], rest_minor, currency)
+        yield _build_entry(entry, day, [], rest_minor, currency)
 
 
 def _find_detail_amount(detail: Element, currency: str, entry_sign: int) -> int | None:
@@ -111,19 +122,14 @@ def _find_detail_amount(detail: Element, currency: str, entry_sign: int) -> int 
     return None
 
 
-def _build_entry(entry: Element, details: list[Element], amount_minor: int, currency: str) -> StatementEntry:
-    day = _find_text(entry, "BookgDt/Dt", "BookgDt/DtTm", "ValDt/Dt", "ValDt/DtTm")
-    try:
-        booked_on = date.fromisoformat(day[:10])
-    except ValueError:
-        raise ParseError("'{text}' is not a date", text=truncate_input(day)) from None
+def _build_entry(entry: Element, day: date, details: list[Element], amount_minor: int, currency: str) -> StatementEntry:
     detail = details[0] if len(details) == 1 else Element("TxDtls")
     is_reversal = _find_text(entry, "RvslInd") in ("true", "1") or detail.find("RtrInf") is not None
     # A reversal names the parties in their original roles.
     party = "Dbtr" if (amount_minor > 0) != is_reversal else "Cdtr"
     texts = [(node.text or "").strip() for item in details for path in _TEXT_PATHS for node in item.findall(path)]
     return StatementEntry(
-        booked_on,
+        day,
         amount_minor,
         currency,
         join_texts(*(text for text in texts if text not in _PLACEHOLDERS), _find_text(entry, "AddtlNtryInf")),

@@ -105,6 +105,7 @@ def test_mt940_in_a_swift_envelope_with_a_long_reference_and_february_30() -> No
         (camt(camt_entry(950, "a")).replace(b"9.50", b"9.505"), "not a valid amount in EUR"),
         (camt(camt_entry(950, "a")).replace(b"9.50", b"NaN"), "not a valid amount in EUR"),
         (camt(camt_entry(950, "a", day="soon")), "'soon' is not a date"),
+        (camt(camt_entry(950, "a", day="")), "an entry has no date"),
         (b"<html></html>", "not a camt.053 statement"),
         (mt940((950, "a")).partition(b":62F")[0], "is incomplete"),
         (mt940((950, "a")).replace(b"CR9", b"?"), "not valid MT940"),
@@ -300,3 +301,9 @@ def test_doubtful_layout_is_never_read(data: str) -> None:
 
 def test_transfer_that_sounds_like_a_balance_is_kept() -> None:
     assert get_amounts(read(bank_csv((950, "Saldo"), (100, "Saldo finale")))) == [950, 100]
+
+
+def test_camt_entry_without_dates_has_the_day_of_its_report() -> None:
+    created = "<CreDtTm>2027-01-09T23:30:00+01:00</CreDtTm>"
+    statement = read(camt(created, camt_entry(950, "a", day=""), camt_entry(100, "b", day="2027-01-07")))
+    assert [entry.booked_on for entry in statement.entries] == [date(2027, 1, 9), date(2027, 1, 7)]
