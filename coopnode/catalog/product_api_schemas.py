@@ -9,12 +9,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta
 
-from coopnode.catalog.schemas import (
-    CoverageSchema,
-    ListingSchema,
-    PriceSchema,
-    QueryText,
-)
+from coopnode.catalog.schemas import CoverageSchema, ListingSchema, PriceSchema, QueryText
 from coopnode.common.schemas import LAT_LON_PATTERN, MAX_LIMIT, ApiRequest, ApiResponse, Count, Flag, describe_field
 
 MAX_PRICE = 10**15

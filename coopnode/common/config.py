@@ -23,12 +23,7 @@ from coopnode.common.errors import NodeError
 from coopnode.common.i18n import LANGUAGES, Message, find_zone
 from coopnode.common.logging import LOG_FORMATS, LOG_LEVELS
 from coopnode.common.replica_config import parse_region
-from coopnode.common.setting_definitions import (
-    SettingEditor,
-    SettingSection,
-    SettingValue,
-    get_definitions,
-)
+from coopnode.common.setting_definitions import SettingEditor, SettingSection, SettingValue, get_definitions
 from coopnode.protocol import validation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.replica_modes import ReplicaMode

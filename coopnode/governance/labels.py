@@ -22,10 +22,7 @@ from coopnode.protocol.crypto import signing
 from coopnode.protocol.durations import DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import VotingRule, parse_rule
-from coopnode.protocol.governance.effect_types import (
-    Effect,
-    get_parameter_name,
-)
+from coopnode.protocol.governance.effect_types import Effect, get_parameter_name
 from coopnode.protocol.governance.parameters import (
     CATEGORY_PREFIX,
     CRITERION_PREFIX,

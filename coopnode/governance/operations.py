@@ -23,9 +23,7 @@ from coopnode.governance import (
 from coopnode.governance.procedure.views import serialize_procedure
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.effect_types import (
-    get_parameter_name,
-)
+from coopnode.protocol.governance.effect_types import get_parameter_name
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction

@@ -26,11 +26,7 @@ from coopnode.governance.rpc_schemas import CreateProposal, ProposalEffect
 from coopnode.governance.service import ProposalDraft
 from coopnode.protocol.governance import effects, parameters, statements
 from coopnode.protocol.governance.charter import ELECTION, RULE_FIELDS
-from coopnode.protocol.governance.effect_types import (
-    Effect,
-    OfficeElection,
-    Spending,
-)
+from coopnode.protocol.governance.effect_types import Effect, OfficeElection, Spending
 from coopnode.protocol.governance.parameters import CATEGORY_PREFIX, CRITERION_PREFIX, PARAMETERS, SHARE_PRICE
 from coopnode.protocol.governance.secret_ballots import secrecy
 from coopnode.protocol.governance.statements import SignedStatement

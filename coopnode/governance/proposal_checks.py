@@ -21,10 +21,7 @@ from coopnode.protocol.catalog.office_records import EDITOR, STEWARD
 from coopnode.protocol.durations import SECOND_MS
 from coopnode.protocol.governance import effects, holds, member_effects, parameters, versions
 from coopnode.protocol.governance.charter import RULE_BOUNDS, RuleRow
-from coopnode.protocol.governance.effect_types import (
-    Effect,
-    get_parameter_name,
-)
+from coopnode.protocol.governance.effect_types import Effect, get_parameter_name
 from coopnode.protocol.governance.parameters import CATEGORY_PREFIX, CRITERION_PREFIX, PARAMETERS, PolicyValue
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import TELLER_SEATS, CoopState

@@ -17,10 +17,7 @@ from coopnode.governance.procedure.schedule import format_moment
 from coopnode.governance.schemas import VotingRuleSchema
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.effect_types import (
-    Effect,
-    get_parameter_name,
-)
+from coopnode.protocol.governance.effect_types import Effect, get_parameter_name
 from coopnode.protocol.governance.parameters import CATEGORY_PREFIX, CRITERION_PREFIX, PARAMETERS
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.statements import SignedStatement

@@ -15,9 +15,7 @@ from coopnode.protocol.crypto.belenios import archive, tally
 from coopnode.protocol.crypto.belenios.key_generation import KeyCeremony, KeyTranscript
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance.actions import poll_lifecycle
-from coopnode.protocol.governance.effect_types import (
-    get_parameter_name,
-)
+from coopnode.protocol.governance.effect_types import get_parameter_name
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots import elections, secrecy
 from coopnode.protocol.governance.secret_ballots.progress import MIN_TRUSTEES, TRUSTEE_STEPS, SecretStep

@@ -18,11 +18,7 @@ from coopnode.protocol.crypto.belenios.group import SEED_BYTES
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import ballot_timeliness, statements
 from coopnode.protocol.governance.actions import poll_lifecycle
-from coopnode.protocol.governance.effect_types import (
-    Effect,
-    Resolution,
-    get_parameter_name,
-)
+from coopnode.protocol.governance.effect_types import Effect, Resolution, get_parameter_name
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots import elections
 from coopnode.protocol.governance.state import DORMANT, NEWCOMER

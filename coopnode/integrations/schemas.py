@@ -6,12 +6,7 @@ from datetime import datetime
 from typing import Annotated, Literal
 
 from coopnode.catalog.schemas import PriceSchema
-from coopnode.common.schemas import (
-    ApiResponse,
-    MemberId,
-    TimestampMs,
-    describe_field,
-)
+from coopnode.common.schemas import ApiResponse, MemberId, TimestampMs, describe_field
 from coopnode.sales import schemas as sales_schemas
 from coopnode.sales.orders import rpc_schemas
 from coopnode.sales.payments.schemas import OrderPaymentSchema

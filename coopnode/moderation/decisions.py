@@ -29,9 +29,7 @@ from coopnode.protocol.catalog.records import HIDDEN, LISTING
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import holds
-from coopnode.protocol.governance.effect_types import (
-    ListingHold,
-)
+from coopnode.protocol.governance.effect_types import ListingHold
 from coopnode.protocol.governance.revisions import MAX_HOLD_WINDOW_MS
 from coopnode.protocol.governance.state import HoldEntry
 from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC

@@ -40,9 +40,7 @@ from coopnode.web.middleware.rate_limit import get_client_address
 from coopnode.web.monitoring.metrics import METRICS_KEY, MetricsCollector
 from coopnode.web.monitoring.readiness import READINESS_KEY, ReadinessChecker, create_probe_routes
 from coopnode.web.monitoring.request_metrics import RequestMetrics
-from coopnode.web.request_bodies import (
-    MAX_BODY_BYTES,
-)
+from coopnode.web.request_bodies import MAX_BODY_BYTES
 from coopnode.web.services.container import WebServices
 from coopnode.web.shutdown import (
     SHUTDOWN_KEY,

@@ -18,15 +18,9 @@ from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.cart.pricing_inputs import SellerTerms as PriceList
 from coopnode.sales.discounts.rpc_schemas import SetDiscount
-from coopnode.sales.invoices.rpc_schemas import (
-    IssueInvoice,
-    SetInvoiceSettings,
-)
+from coopnode.sales.invoices.rpc_schemas import IssueInvoice, SetInvoiceSettings
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.orders.rpc_schemas import (
-    ListOrders,
-    SubmitOrderAction,
-)
+from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
 from coopnode.web.middleware import admin_sessions

@@ -11,9 +11,7 @@ import pytest
 from playwright.async_api import Browser, BrowserContext, Page, expect
 
 from coopnode.modules.storefronts.rpc_schemas import GrantLicense, ListCommissions
-from coopnode.sales.orders.rpc_schemas import (
-    ListOrders,
-)
+from coopnode.sales.orders.rpc_schemas import ListOrders
 from coopnode.web.middleware import admin_sessions
 from tests.browser.page_checks import PHONE, check_page
 from tests.browser.test_checkout import ShopNetwork

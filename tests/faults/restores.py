@@ -29,10 +29,7 @@ from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.sales.orders.rpc_schemas import (
-    BuyItems,
-    GetOrder,
-)
+from coopnode.sales.orders.rpc_schemas import BuyItems, GetOrder
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
 from tests.e2e.shop_process import ShopProcess

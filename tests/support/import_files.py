@@ -6,9 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from coopnode.inventory.importers.column_mapping import MappingLookup
-from coopnode.inventory.importers.models import (
-    RowResult,
-)
+from coopnode.inventory.importers.models import RowResult
 from coopnode.inventory.importers.patches import encode_rows
 from coopnode.inventory.importers.reader import open_import_file
 

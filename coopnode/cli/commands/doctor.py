@@ -8,12 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import (
-    PASSPHRASE_ENV_VAR,
-    CliContext,
-    define_command,
-    get_key_passphrase,
-)
+from coopnode.cli.context import PASSPHRASE_ENV_VAR, CliContext, define_command, get_key_passphrase
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
 from coopnode.node.control_client import SocketRpcClient

@@ -32,9 +32,7 @@ from coopnode.common.i18n import Message
 from coopnode.common.money import parse_discount_input, parse_price_input
 from coopnode.protocol.decimals import Quantity
 from coopnode.sales.amendments.rpc_schemas import AmendOrder, OrderChanges, PreviewAmendment
-from coopnode.sales.invoices.rpc_schemas import (
-    ExportOrderDocument,
-)
+from coopnode.sales.invoices.rpc_schemas import ExportOrderDocument
 from coopnode.sales.orders import rpc_schemas
 from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.sales.schemas import AmendmentSchema, OrderItemInput, PostalAddress

@@ -11,9 +11,7 @@ from coopnode.governance.labels import NameResolver, Phrase, make_phrase
 from coopnode.governance.procedure import schedule
 from coopnode.governance.schemas import WordingChangeSchema
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.effect_types import (
-    Effect,
-)
+from coopnode.protocol.governance.effect_types import Effect
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.revisions import revise_proposal
 from coopnode.protocol.governance.state import PollOutcome

@@ -22,10 +22,7 @@ from coopnode.governance.views import GovernanceView
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import effects, parameters, proxies, revisions, statements
 from coopnode.protocol.governance.charter import RULE_FIELDS
-from coopnode.protocol.governance.effect_types import (
-    Effect,
-    list_candidates,
-)
+from coopnode.protocol.governance.effect_types import Effect, list_candidates
 from coopnode.protocol.governance.polls import PollState
 from coopnode.storage import Transaction
 

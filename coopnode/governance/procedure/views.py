@@ -20,9 +20,7 @@ from coopnode.governance.rpc_schemas import (
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import parameters, proxies, revisions, statements
 from coopnode.protocol.governance.actions import procedure
-from coopnode.protocol.governance.effect_types import (
-    list_candidates,
-)
+from coopnode.protocol.governance.effect_types import list_candidates
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction

@@ -12,11 +12,7 @@ from coopnode.common.i18n import Message
 from coopnode.inventory.importers.column_names import normalize_name
 from coopnode.inventory.importers.file_type import open_source
 from coopnode.inventory.importers.models import BadRow
-from coopnode.inventory.importers.tables import (
-    HeaderPredicate,
-    TableSource,
-    UnreadableFileError,
-)
+from coopnode.inventory.importers.tables import HeaderPredicate, TableSource, UnreadableFileError
 
 SKU_NAMES = (
     "(supplier |vendor |seller |our )?(sku|(item|article|product) ?(no|nr|number|code|id))|code|item"

@@ -16,10 +16,7 @@ from msgspec import Struct
 from coopnode.common.errors import ParseError
 from coopnode.common.features import Providers
 from coopnode.common.i18n import Message
-from coopnode.inventory.importers.column_names import (
-    STOCK_NAME,
-    PriceColumn,
-)
+from coopnode.inventory.importers.column_names import STOCK_NAME, PriceColumn
 from coopnode.inventory.importers.formats import native_csv
 from coopnode.inventory.importers.models import ReadContext
 from coopnode.inventory.importers.tables import TableRow, TableSource

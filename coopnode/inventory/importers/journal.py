@@ -22,13 +22,7 @@ from coopnode.inventory.importers.diff import decode_stock
 from coopnode.inventory.importers.models import PRICE_FIELDS
 from coopnode.inventory.importers.plan import BATCH_RECORDS, BLOCKS_PER_BATCH, ChangeBlock, StockChange
 from coopnode.inventory.price_schedules import drop_ended
-from coopnode.inventory.product_states import (
-    ProductChange,
-    ProductState,
-    Visibility,
-    load_products,
-    save_private_state,
-)
+from coopnode.inventory.product_states import ProductChange, ProductState, Visibility, load_products, save_private_state
 from coopnode.inventory.rpc_schemas import ImportPreview, ImportReport, LastImport
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId

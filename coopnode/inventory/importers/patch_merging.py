@@ -7,9 +7,7 @@ from datetime import UTC, date, datetime, time, tzinfo
 
 from coopnode.common.inputs import FOREVER_MS
 from coopnode.common.schemas import Json
-from coopnode.inventory.importers.models import (
-    ALL_FIELDS,
-)
+from coopnode.inventory.importers.models import ALL_FIELDS
 from coopnode.inventory.importers.patches import ListingPatch, PatchPrice
 from coopnode.inventory.price_schedules import (
     PRICE_DEFAULTS,

@@ -17,18 +17,10 @@ from msgspec import Struct
 from coopnode.common.features import Providers
 from coopnode.common.i18n import join_messages
 from coopnode.inventory.importers.archives import ArchiveSource
-from coopnode.inventory.importers.column_mapping import (
-    ColumnMapping,
-    MappingLookup,
-    load_adviser,
-)
+from coopnode.inventory.importers.column_mapping import ColumnMapping, MappingLookup, load_adviser
 from coopnode.inventory.importers.file_type import ImportSource, open_source, reject_multiple_files
 from coopnode.inventory.importers.formats import native_csv, ndjson
-from coopnode.inventory.importers.models import (
-    ImportFormat,
-    ReadContext,
-    RowResult,
-)
+from coopnode.inventory.importers.models import ImportFormat, ReadContext, RowResult
 from coopnode.inventory.importers.tables import TableSource, UnknownColumnsError, UnreadableFileError, format_columns
 from coopnode.inventory.importers.unsupported_formats import reject_unsupported_table
 

@@ -18,11 +18,7 @@ from msgspec import Struct
 from coopnode.common.errors import TranslatableError
 from coopnode.common.i18n import Message
 from coopnode.inventory.importers.cell_escaping import unescape_formula
-from coopnode.inventory.importers.models import (
-    BadRow,
-    ReadContext,
-    SourceRow,
-)
+from coopnode.inventory.importers.models import BadRow, ReadContext, SourceRow
 from coopnode.protocol.validation import is_control
 
 UNREAD = "\0"

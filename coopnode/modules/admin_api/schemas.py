@@ -19,17 +19,8 @@ from coopnode.common.schemas import (
 )
 from coopnode.integrations.schemas import AdminOrder
 from coopnode.protocol.decimals import Quantity
-from coopnode.sales.orders.rpc_schemas import (
-    CustomerDetails,
-    RemovableDetail,
-)
-from coopnode.sales.schemas import (
-    OrderId,
-    OrderItemInput,
-    PostalAddress,
-    ShipmentSchema,
-    Sku,
-)
+from coopnode.sales.orders.rpc_schemas import CustomerDetails, RemovableDetail
+from coopnode.sales.schemas import OrderId, OrderItemInput, PostalAddress, ShipmentSchema, Sku
 
 MAX_STOCK_CHANGES = 1_000
 _MAX_INTEGER = 2**53

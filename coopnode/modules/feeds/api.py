@@ -15,10 +15,7 @@ from coopnode.modules.feeds import models as feed_models
 from coopnode.modules.feeds.service import get_scheduler
 from coopnode.modules.feeds.tables import FeedTable
 from coopnode.storage import Transaction
-from coopnode.web.request_bodies import (
-    MAX_BODY_BYTES,
-    read_body,
-)
+from coopnode.web.request_bodies import MAX_BODY_BYTES, read_body
 from coopnode.web.services.container import WebServices
 
 PATH = "/webhooks/{token:[0-9a-f]{32}}"

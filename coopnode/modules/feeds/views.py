@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 from coopnode.common.errors import NotFoundError
-from coopnode.modules.feeds.rpc_schemas import (
-    FeedSaleView,
-)
+from coopnode.modules.feeds.rpc_schemas import FeedSaleView
 from coopnode.modules.feeds.run_log import FeedRunResult, parse_log_entry
 from coopnode.modules.feeds.tables import FeedRow, FeedTable
 from coopnode.modules.feeds.writeback.tables import FeedSaleRow

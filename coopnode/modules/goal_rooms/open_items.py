@@ -6,11 +6,7 @@ from collections.abc import Iterator
 from enum import StrEnum
 
 from coopnode.protocol.goal_rooms.changes import COMMITMENT, TASK
-from coopnode.protocol.goal_rooms.models import (
-    GoalProposal,
-    GoalRoom,
-    RoomItem,
-)
+from coopnode.protocol.goal_rooms.models import GoalProposal, GoalRoom, RoomItem
 
 
 class PendingRoomAction(StrEnum):

@@ -35,9 +35,7 @@ from coopnode.web.middleware import admin_sessions, csrf
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
 from coopnode.web.rendering.headers import download_response
-from coopnode.web.request_bodies import (
-    read_posted_form,
-)
+from coopnode.web.request_bodies import read_posted_form
 from coopnode.web.services.uploads import read_upload
 
 PATH = "/setup"

@@ -10,10 +10,7 @@ from urllib.parse import unquote
 from msgspec import Struct
 
 from coopnode.common.schemas import Json
-from coopnode.modules.storefronts.rpc_schemas import (
-    StorefrontItemView,
-    StorefrontSectionView,
-)
+from coopnode.modules.storefronts.rpc_schemas import StorefrontItemView, StorefrontSectionView
 
 _PRODUCT_LINE = re.compile(r"(?:https?://\S+?)?/listing/([0-9a-f]{40})/([^\s?#]+)\S*")
 """The address of a listing's page on any member's site."""

@@ -23,12 +23,7 @@ from coopnode.governance.operator_alerts import get_alerts, get_name_warnings, g
 from coopnode.governance.schemas import ProposalSchema
 from coopnode.node.notifications import governance_events, moderation, security
 from coopnode.node.notifications.builders import describe_sender
-from coopnode.node.notifications.channels import (
-    ALERT_JOB,
-    OutgoingNotification,
-    isolate,
-    publish_webhook,
-)
+from coopnode.node.notifications.channels import ALERT_JOB, OutgoingNotification, isolate, publish_webhook
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.durations import DAY_MS
 from coopnode.sales.guests import emails

@@ -17,10 +17,7 @@ from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
-from coopnode.protocol.governance.effect_types import (
-    Effect,
-    ListingHold,
-)
+from coopnode.protocol.governance.effect_types import Effect, ListingHold
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import CoopState, HoldEntry
 from coopnode.protocol.governance.statements import SignedStatement

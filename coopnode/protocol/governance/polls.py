@@ -20,9 +20,7 @@ from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import tally
 from coopnode.protocol.governance.charter import VotingRule
-from coopnode.protocol.governance.effect_types import (
-    Effect,
-)
+from coopnode.protocol.governance.effect_types import Effect
 from coopnode.protocol.governance.revisions import ProposalRevisions
 from coopnode.protocol.governance.secret_ballots.progress import SecretProgress, SecretStep
 from coopnode.protocol.governance.statements import SignedStatement

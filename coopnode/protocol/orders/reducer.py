@@ -18,13 +18,7 @@ from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.protocol.orders import amendments, events, invoices, payments, transitions
 from coopnode.protocol.orders.bodies import EventBody, QuoteBody, RequestBody
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
-from coopnode.protocol.orders.models import (
-    OrderEvent,
-    OrderLine,
-    OrderShipment,
-    OrderState,
-    compute_quote_total,
-)
+from coopnode.protocol.orders.models import OrderEvent, OrderLine, OrderShipment, OrderState, compute_quote_total
 from coopnode.protocol.orders.quantities import add_quantities, check_deposits, select_quantities
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus, StatusRule
 

@@ -36,10 +36,7 @@ from coopnode.web.middleware.rate_limit import get_client_address
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
 from coopnode.web.rendering.headers import mark_no_store
-from coopnode.web.request_bodies import (
-    MAX_BODY_BYTES,
-    read_posted_form,
-)
+from coopnode.web.request_bodies import MAX_BODY_BYTES, read_posted_form
 
 Form = Mapping[str, str]
 PageHandler = Callable[[web.Request], Awaitable[web.StreamResponse]]

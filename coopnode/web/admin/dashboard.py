@@ -31,10 +31,7 @@ from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.effect_types import list_candidates
 from coopnode.protocol.treasury.models import to_month
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.orders.rpc_schemas import (
-    GetSalesSummary,
-    ListOrders,
-)
+from coopnode.sales.orders.rpc_schemas import GetSalesSummary, ListOrders
 from coopnode.storage import Transaction
 from coopnode.storage.database import is_storage_failure
 from coopnode.storage.tables.orders import OrderFilter

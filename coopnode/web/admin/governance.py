@@ -29,9 +29,7 @@ from coopnode.node.secret_polls import fetch_export_records
 from coopnode.p2p.ballot_confirmation import confirm_ballots
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects
-from coopnode.protocol.governance.effect_types import (
-    get_parameter_name,
-)
+from coopnode.protocol.governance.effect_types import get_parameter_name
 from coopnode.protocol.governance.effects import TELLERS_OFFICE
 from coopnode.protocol.governance.statements import SECOND
 from coopnode.storage import Transaction

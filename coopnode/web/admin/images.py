@@ -15,9 +15,7 @@ from coopnode.common.image_processing import MAX_IMAGE_BYTES, read_photo
 from coopnode.core import own_records
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage.image_store import MB, ImageStore
-from coopnode.web.request_bodies import (
-    read_posted_form,
-)
+from coopnode.web.request_bodies import read_posted_form
 
 MAX_UPLOAD_BYTES = MAX_IMAGE_BYTES + MB
 """Size limit of a form with one image."""

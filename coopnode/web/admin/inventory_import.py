@@ -31,10 +31,7 @@ from coopnode.inventory.rpc_schemas import GetLastImport
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import csrf
-from coopnode.web.request_bodies import (
-    MAX_FORM_FIELDS,
-    MultipartBody,
-)
+from coopnode.web.request_bodies import MAX_FORM_FIELDS, MultipartBody
 
 MAX_FILE_BYTES = 100 * 1024 * 1024
 

@@ -25,9 +25,7 @@ from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import admin_sessions
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
-from coopnode.web.request_bodies import (
-    read_posted_form,
-)
+from coopnode.web.request_bodies import read_posted_form
 
 PATH = "/admin/coop"
 

@@ -30,9 +30,7 @@ from coopnode.web.admin.inventory import EDITOR_PATH, list_categories
 from coopnode.web.admin.product_form import ProductForm, VariantRow, format_listing
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.flash import flash
-from coopnode.web.request_bodies import (
-    read_posted_form,
-)
+from coopnode.web.request_bodies import read_posted_form
 
 MAX_FORM_BYTES = 4 * MAX_IMAGE_BYTES
 

@@ -31,11 +31,7 @@ from coopnode.storage import Transaction
 from coopnode.web.api import catalog, endpoints
 from coopnode.web.api.routing import bind_operation, no_store_json_response, parse_json_body
 from coopnode.web.middleware.rate_limit import get_client_key
-from coopnode.web.services.checkout import (
-    build_destination,
-    respond_with_transfer_file,
-    to_seller_order,
-)
+from coopnode.web.services.checkout import build_destination, respond_with_transfer_file, to_seller_order
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.locations import locate_delivery, parse_location
 

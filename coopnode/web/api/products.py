@@ -25,11 +25,7 @@ from coopnode.common.units import BaseUnit
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.web.api import endpoints
-from coopnode.web.api.catalog import (
-    get_site_url,
-    parse_product_id,
-    respond_from_snapshot,
-)
+from coopnode.web.api.catalog import get_site_url, parse_product_id, respond_from_snapshot
 from coopnode.web.api.routing import bind_operation, parse_query
 from coopnode.web.services import listing_lookup
 from coopnode.web.services.container import WebServices

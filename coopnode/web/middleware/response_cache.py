@@ -19,12 +19,7 @@ from msgspec import Struct
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.web.middleware import responses
-from coopnode.web.rendering.headers import (
-    CACHEABLE_KEY,
-    DOMAIN_STOREFRONT_KEY,
-    LANGUAGE_COOKIE,
-    get_request_language,
-)
+from coopnode.web.rendering.headers import CACHEABLE_KEY, DOMAIN_STOREFRONT_KEY, LANGUAGE_COOKIE, get_request_language
 
 MAX_CACHE_BYTES = 32 * 1024 * 1024
 API_TTL_MS, PAGE_TTL_MS = 60_000, 10_000

@@ -31,10 +31,7 @@ from coopnode.p2p.peer_client import LISTINGS_PATH, SEARCH_PATH
 from coopnode.storage import StaleDatabaseError, StorageError, StorageUnavailableError
 from coopnode.web.middleware.rate_limit import IS_TUNNEL_KEY, REJECTION_DELAY_S, ClientRateLimiter, get_client_key
 from coopnode.web.rendering.headers import DEFAULT_CSP, get_request_language
-from coopnode.web.request_bodies import (
-    MAX_BODY_BYTES,
-    close_uploads,
-)
+from coopnode.web.request_bodies import MAX_BODY_BYTES, close_uploads
 
 log = logging.getLogger(__name__)
 MAX_HEADER_BYTES = 32 * 1024

@@ -23,9 +23,7 @@ from coopnode.sales.cart import models as cart_models
 from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.payments.providers import RETURN_PATH
-from coopnode.sales.schemas import (
-    SellerCartSchema,
-)
+from coopnode.sales.schemas import SellerCartSchema
 from coopnode.storage import Transaction
 from coopnode.web.admin.forms import FormErrors
 from coopnode.web.middleware import csrf
@@ -34,10 +32,7 @@ from coopnode.web.middleware.redirects import get_shopping_path, see_other
 from coopnode.web.rendering import templates
 from coopnode.web.rendering.frames import get_referral
 from coopnode.web.rendering.headers import DOMAIN_STOREFRONT_KEY, mark_no_store
-from coopnode.web.request_bodies import (
-    parse_form,
-    read_posted_form,
-)
+from coopnode.web.request_bodies import parse_form, read_posted_form
 from coopnode.web.services.checkout import wait_for_payment_links
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.locations import LocationLookup, has_geographic_data, look_up_location

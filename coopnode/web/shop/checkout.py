@@ -49,9 +49,7 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
 from coopnode.web.rendering.filters import is_stale
 from coopnode.web.rendering.headers import mark_no_store
-from coopnode.web.request_bodies import (
-    read_posted_form,
-)
+from coopnode.web.request_bodies import read_posted_form
 from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.locations import locate_delivery

@@ -39,9 +39,7 @@ from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.frames import get_referral
 from coopnode.web.rendering.headers import download_response, mark_no_store, mark_private
 from coopnode.web.rendering.templates import get_return_cookie_name, render_page
-from coopnode.web.request_bodies import (
-    read_posted_form,
-)
+from coopnode.web.request_bodies import read_posted_form
 from coopnode.web.services.checkout import AWAITING_SELLER, respond_with_transfer_file
 from coopnode.web.services.container import WebServices
 from coopnode.web.shop import invoices

@@ -21,9 +21,7 @@ from coopnode.storage import Transaction
 from coopnode.web.middleware import csrf
 from coopnode.web.rendering.headers import mark_no_store
 from coopnode.web.rendering.templates import find_customer_id, render_page
-from coopnode.web.request_bodies import (
-    read_posted_form,
-)
+from coopnode.web.request_bodies import read_posted_form
 from coopnode.web.services import listing_lookup
 from coopnode.web.services.container import WebServices
 from coopnode.web.services.uploads import read_upload

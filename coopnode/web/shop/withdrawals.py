@@ -33,9 +33,7 @@ from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_key
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering.headers import mark_private
 from coopnode.web.rendering.templates import CART_PATH, ContextBuilder, render_page
-from coopnode.web.request_bodies import (
-    read_posted_form,
-)
+from coopnode.web.request_bodies import read_posted_form
 from coopnode.web.services.container import WebServices
 from coopnode.web.shop.account.session import BuyerAuth
 

@@ -5,15 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from tests.conformance.reference.effects import get_proposal
-from tests.conformance.reference.encoding import (
-    Validator,
-    array_of,
-    check_fields,
-    integer,
-    one_of,
-    require,
-    tuple_of,
-)
+from tests.conformance.reference.encoding import Validator, array_of, check_fields, integer, one_of, require, tuple_of
 from tests.conformance.reference.identity import KEY, MEMBER
 from tests.conformance.reference.state import DAY, ReferenceState
 

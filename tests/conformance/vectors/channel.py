@@ -10,15 +10,7 @@ from dataclasses import dataclass
 from tests.conformance.reference import channel
 from tests.conformance.reference.encoding import sha256
 from tests.conformance.reference.hpke import derive_public_key
-from tests.conformance.vectors.builders import (
-    COOP,
-    Vector,
-    flip_bit,
-    make_bytes,
-    make_seed,
-    make_vector,
-    share_value,
-)
+from tests.conformance.vectors.builders import COOP, Vector, flip_bit, make_bytes, make_seed, make_vector, share_value
 from tests.conformance.vectors.wire import make_hello
 
 SECRETS = {role: make_seed(f"{role} ephemeral key") for role in ("dialer", "listener")}

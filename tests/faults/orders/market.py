@@ -33,9 +33,7 @@ from coopnode.sales.guests.rpc_schemas import SetGuestLimits
 from coopnode.sales.orders import buyer_automation as order_buyer
 from coopnode.sales.orders import handlers as order_handlers
 from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.sales.orders.rpc_schemas import (
-    SubmitOrderAction,
-)
+from coopnode.sales.orders.rpc_schemas import SubmitOrderAction
 from coopnode.storage import Transaction
 from tests.support.members import FakeClock, InMemoryCoop
 from tests.support.rpc import rpc

@@ -17,13 +17,7 @@ from coopnode.governance.service import add_comment
 from coopnode.p2p import connection as p2p_connection
 from coopnode.p2p.connection import SEND_HIGH_WATER_BYTES, PeerConnection
 from coopnode.protocol.limits import MAX_COMMENTS, MAX_REQUESTS_IN_FLIGHT, MAX_RESPONSE_BYTES, MIB
-from coopnode.protocol.p2p.messages import (
-    ChangesRequest,
-    ChangesResponse,
-    PingMessage,
-    PongMessage,
-    ReconcileRequest,
-)
+from coopnode.protocol.p2p.messages import ChangesRequest, ChangesResponse, PingMessage, PongMessage, ReconcileRequest
 from coopnode.protocol.p2p.session import MESSAGE_OVERHEAD_BYTES
 from coopnode.storage import Transaction
 from tests.support.network import LiveNode, ScriptedPeer, connect_peer, honest_responder, run_cluster, wait_until

@@ -8,12 +8,7 @@ from typing import Any
 
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
-from coopnode.sales.orders.rpc_schemas import (
-    BuyItems,
-    GetOrder,
-    ListOrders,
-    SubmitOrderAction,
-)
+from coopnode.sales.orders.rpc_schemas import BuyItems, GetOrder, ListOrders, SubmitOrderAction
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc

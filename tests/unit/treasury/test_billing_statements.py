@@ -11,16 +11,9 @@ from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.storefronts.rpc_schemas import GrantLicense, ListCommissions, MarkCommissionsPaid
 from coopnode.p2p.messaging.send_receive import MessageBox
-from coopnode.sales.invoices.rpc_schemas import (
-    ExportOrderDocument,
-    SetInvoiceSettings,
-)
+from coopnode.sales.invoices.rpc_schemas import ExportOrderDocument, SetInvoiceSettings
 from coopnode.sales.orders import buyer_automation
-from coopnode.sales.orders.rpc_schemas import (
-    BuyItems,
-    GetOrder,
-    SubmitOrderAction,
-)
+from coopnode.sales.orders.rpc_schemas import BuyItems, GetOrder, SubmitOrderAction
 from coopnode.storage import Transaction
 from coopnode.treasury.rpc_schemas import (
     ExportJournal,

@@ -19,11 +19,7 @@ from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.protocol.treasury.models import to_month
 from coopnode.sales.orders import seller_automation, treasury_reporting
-from coopnode.sales.orders.rpc_schemas import (
-    BuyItems,
-    GetOrder,
-    SubmitOrderAction,
-)
+from coopnode.sales.orders.rpc_schemas import BuyItems, GetOrder, SubmitOrderAction
 from coopnode.storage import Transaction
 from coopnode.treasury import reports
 from coopnode.treasury.rpc_schemas import ExportJournal, GetTreasuryReport, RecordJournalEntry, SetNodeCost

@@ -13,13 +13,7 @@ from coopnode.common.i18n import Message
 from coopnode.inventory.importers.cell_escaping import split_list
 from coopnode.inventory.importers.models import BadRow, ReadContext, RowResult
 from coopnode.inventory.importers.product_rows import HIDDEN, NOT_PUBLISHED, RowRules, name_variant
-from coopnode.inventory.importers.table_formats import (
-    ApiRowParser,
-    FieldTable,
-    PreparedRow,
-    TableFormat,
-    inherit_cells,
-)
+from coopnode.inventory.importers.table_formats import ApiRowParser, FieldTable, PreparedRow, TableFormat, inherit_cells
 from coopnode.inventory.importers.tables import TableRow
 from coopnode.modules.formats.importers.woocommerce_headers import is_full_export, translate_columns
 

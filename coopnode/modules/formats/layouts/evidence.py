@@ -9,11 +9,7 @@ from functools import partial
 from coopnode.common import units
 from coopnode.common.errors import ParseError
 from coopnode.common.money import find_currencies, parse_number
-from coopnode.inventory.importers.column_mapping import (
-    ATTRIBUTE_FIELD,
-    IGNORED,
-    MappingReason,
-)
+from coopnode.inventory.importers.column_mapping import ATTRIBUTE_FIELD, IGNORED, MappingReason
 from coopnode.inventory.importers.column_names import (
     NOT_SELLING_PRICE,
     NOT_STOCK,

@@ -17,10 +17,7 @@ from xml.etree.ElementTree import Element
 from xml.parsers import expat
 
 from coopnode.common.i18n import Message
-from coopnode.inventory.importers.models import (
-    BadRow,
-    SourceRow,
-)
+from coopnode.inventory.importers.models import BadRow, SourceRow
 from coopnode.inventory.importers.tables import UnreadableFileError
 
 MAX_DEPTH = 100

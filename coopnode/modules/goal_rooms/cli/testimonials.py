@@ -8,9 +8,7 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, add_command, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.modules.goal_rooms import rpc_schemas as schemas
-from coopnode.modules.goal_rooms.cli.room_output import (
-    format_testimonial,
-)
+from coopnode.modules.goal_rooms.cli.room_output import format_testimonial
 
 
 @click.group("testimonial")

@@ -29,9 +29,7 @@ from coopnode.protocol.governance import (
     tally,
 )
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
-from coopnode.protocol.governance.effect_types import (
-    list_candidates,
-)
+from coopnode.protocol.governance.effect_types import list_candidates
 from coopnode.protocol.governance.member_effects import suspend_pending_expulsion
 from coopnode.protocol.governance.polls import PollState, PollTally
 from coopnode.protocol.governance.secret_ballots import elections, secrecy

@@ -17,9 +17,7 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import effects, polls, probation, proxies, revisions, statements, tally, versions
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
-from coopnode.protocol.governance.effect_types import (
-    list_candidates,
-)
+from coopnode.protocol.governance.effect_types import list_candidates
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.revisions import ProposalRevisions
 from coopnode.protocol.governance.state import CoopState

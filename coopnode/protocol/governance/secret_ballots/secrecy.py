@@ -9,9 +9,7 @@ from msgspec.structs import replace
 from coopnode.protocol.durations import DAY_MS, SECOND_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
-from coopnode.protocol.governance.effect_types import (
-    get_parameter_name,
-)
+from coopnode.protocol.governance.effect_types import get_parameter_name
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots.progress import MIN_TRUSTEES, SecretProgress
 from coopnode.protocol.governance.simplex import quorum_size

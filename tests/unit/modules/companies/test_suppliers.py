@@ -31,12 +31,7 @@ from coopnode.storage import Transaction
 from tests.support.companies import ADDRESS, get_user
 from tests.support.notifications import list_queued_emails
 from tests.support.rpc import rpc
-from tests.unit.modules.companies.company_environment import (
-    ADMIN,
-    RITA,
-    CompanyEnvironment,
-    create_company_environment,
-)
+from tests.unit.modules.companies.company_environment import ADMIN, RITA, CompanyEnvironment, create_company_environment
 from tests.unit.modules.trade_accounts.trade_environment import load_account, load_invoice_file, set_terms
 
 

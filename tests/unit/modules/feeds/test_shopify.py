@@ -12,14 +12,7 @@ from coopnode.modules.feeds.operations import build_feed_config
 from coopnode.modules.feeds.rpc_schemas import AddFeed
 from coopnode.modules.feeds.shopify import ShopifyConnector
 from tests.support.import_files import read_listings
-from tests.unit.modules.feeds.fake_shopify import (
-    CLIENT_CREDENTIALS,
-    MAIN,
-    NORTH,
-    FakeShopify,
-    make_level,
-    make_variant,
-)
+from tests.unit.modules.feeds.fake_shopify import CLIENT_CREDENTIALS, MAIN, NORTH, FakeShopify, make_level, make_variant
 from tests.unit.modules.feeds.harness import FeedHarness, run_conversation, serve_http
 
 SHIRT = {"id": "gid://shopify/Product/1", "handle": "shirt", "title": "Shirt", "variantsCount": {"count": 2}}

@@ -15,10 +15,7 @@ from coopnode.modules.group_buys.rpc_schemas import (
     JoinGroupBuy,
 )
 from coopnode.node.rpc_schemas import SetProfile
-from coopnode.sales.orders.rpc_schemas import (
-    GetOrder,
-    ListOrders,
-)
+from coopnode.sales.orders.rpc_schemas import GetOrder, ListOrders
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc

@@ -10,9 +10,7 @@ import pytest
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.group_buys.rpc_schemas import CreateGroupBuy, ListGroupBuys
 from coopnode.node.rpc_schemas import SetProfile
-from coopnode.sales.orders.rpc_schemas import (
-    ListOrders,
-)
+from coopnode.sales.orders.rpc_schemas import ListOrders
 from tests.support.rpc import rpc
 from tests.unit.modules.group_buys import group_buy_environment
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin

@@ -13,10 +13,7 @@ from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.group_buys.rpc_schemas import CloseGroupBuy, JoinGroupBuy, LeaveGroupBuy, ListGroupBuys
 from coopnode.node.rpc_schemas import SetProfile
-from coopnode.sales.orders.rpc_schemas import (
-    ListOrders,
-    SubmitOrderAction,
-)
+from coopnode.sales.orders.rpc_schemas import ListOrders, SubmitOrderAction
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time
 from tests.unit.modules.group_buys import group_buy_environment

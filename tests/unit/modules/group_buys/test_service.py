@@ -32,11 +32,7 @@ from coopnode.protocol.treasury import sales
 from coopnode.sales.guests.rpc_schemas import BlockBuyer, SetGuestLimits
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.sales.orders.rpc_schemas import (
-    GetOrder,
-    ListOrders,
-    SubmitOrderAction,
-)
+from coopnode.sales.orders.rpc_schemas import GetOrder, ListOrders, SubmitOrderAction
 from coopnode.storage import Transaction
 from coopnode.treasury.rpc_schemas import GetTreasuryReport
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot

@@ -9,12 +9,7 @@ from io import BytesIO
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.node.archives.archive_encryption import (
-    ArchiveDecryptor,
-    format_code,
-    open_encryptor,
-    parse_code,
-)
+from coopnode.node.archives.archive_encryption import ArchiveDecryptor, format_code, open_encryptor, parse_code
 
 CODE = bytes(range(17))
 CHUNK_BYTES = 64 * 1024

@@ -20,9 +20,7 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.sales.orders.rpc_schemas import (
-    GetOrder,
-)
+from coopnode.sales.orders.rpc_schemas import GetOrder
 from coopnode.storage import Transaction
 from tests.support.members import HYPOTHESIS_SETTINGS, InMemoryCoop
 from tests.support.rpc import rpc

@@ -28,12 +28,7 @@ from tests.support import cxml
 from tests.support.companies import add_company_user, get_user
 from tests.support.module_hooks import list_obligations
 from tests.support.rpc import rpc
-from tests.unit.modules.companies.company_environment import (
-    ADMIN,
-    RITA,
-    CompanyEnvironment,
-    create_company_environment,
-)
+from tests.unit.modules.companies.company_environment import ADMIN, RITA, CompanyEnvironment, create_company_environment
 from tests.unit.sales.order_environment import FLOUR
 
 OK = b'<cXML><Response><Status code="200" text="OK"/></Response></cXML>'

@@ -17,10 +17,7 @@ from coopnode.modules.storefronts.rpc_schemas import (
     SetSection,
     SetStorefront,
 )
-from coopnode.sales.orders.rpc_schemas import (
-    BuyItems,
-    SubmitOrderAction,
-)
+from coopnode.sales.orders.rpc_schemas import BuyItems, SubmitOrderAction
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop

@@ -38,10 +38,7 @@ from coopnode.protocol.messaging import messages
 from coopnode.protocol.orders import commissions
 from coopnode.protocol.orders.commissions import COMMISSION
 from coopnode.sales.cart.pricing_inputs import SellerTerms
-from coopnode.sales.orders.rpc_schemas import (
-    GetOrder,
-    SubmitOrderAction,
-)
+from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.sales.orders.seller_automation import QUOTE_TTL_MS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel

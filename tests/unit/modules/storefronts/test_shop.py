@@ -33,9 +33,7 @@ from coopnode.modules.storefronts.tables import CommissionRow, LicenseRequestRow
 from coopnode.p2p.image_fetcher import ImageFetcher
 from coopnode.sales.cart.models import decode_cart
 from coopnode.sales.invoices.rpc_schemas import SetInvoiceSettings
-from coopnode.sales.orders.rpc_schemas import (
-    ListOrders,
-)
+from coopnode.sales.orders.rpc_schemas import ListOrders
 from coopnode.storage import Transaction
 from coopnode.web.rendering import colors
 from coopnode.web.services import checkout

@@ -11,13 +11,7 @@ from hypothesis import given
 
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.orders.bodies import QuoteLine
-from coopnode.protocol.orders.totals import (
-    OrderTotal,
-    PricedItem,
-    TaxCategory,
-    compute_total,
-    list_quoted_lines,
-)
+from coopnode.protocol.orders.totals import OrderTotal, PricedItem, TaxCategory, compute_total, list_quoted_lines
 from tests.conformance.reference import orders as reference
 from tests.unit.protocol.builders import FAST_SETTINGS
 from tests.unit.protocol.orders.strategies import QUOTE_LINES, SHIPPING_METHODS

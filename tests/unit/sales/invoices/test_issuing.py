@@ -14,16 +14,10 @@ from coopnode.core.publisher import PublisherPhase
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.invoices import tax_ids
-from coopnode.sales.invoices.rpc_schemas import (
-    ExportOrderDocument,
-    SetInvoiceSettings,
-    VoidInvoice,
-)
+from coopnode.sales.invoices.rpc_schemas import ExportOrderDocument, SetInvoiceSettings, VoidInvoice
 from coopnode.sales.invoices.tax_ids import EU_COUNTRIES
 from coopnode.sales.orders import numbering
-from coopnode.sales.orders.rpc_schemas import (
-    EraseCustomerData,
-)
+from coopnode.sales.orders.rpc_schemas import EraseCustomerData
 from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.invoices import en16931_rules

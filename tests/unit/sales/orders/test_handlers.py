@@ -10,9 +10,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
-from coopnode.sales.orders.rpc_schemas import (
-    EraseCustomerData,
-)
+from coopnode.sales.orders.rpc_schemas import EraseCustomerData
 from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment

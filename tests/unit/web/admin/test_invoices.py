@@ -15,10 +15,7 @@ from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.invoices.rpc_schemas import GetInvoiceSettings, SetInvoiceSettings
 from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.sales.orders.rpc_schemas import (
-    GetOrder,
-    SubmitOrderAction,
-)
+from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.storage import Transaction
 from tests.support.rpc import rpc
 from tests.unit.sales.invoices import en16931_rules

@@ -16,10 +16,7 @@ from coopnode.modules.rfqs.rpc_schemas import QuoteRfq, SendRfq
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.sales.orders.rpc_schemas import (
-    EraseCustomerData,
-    GetOrder,
-)
+from coopnode.sales.orders.rpc_schemas import EraseCustomerData, GetOrder
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.storage import Transaction
 from tests.support.rpc import rpc

@@ -12,9 +12,7 @@ from coopnode.sales.amendments.rpc_schemas import AmendOrder
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders import buyer_automation
-from coopnode.sales.orders.rpc_schemas import (
-    ListOrders,
-)
+from coopnode.sales.orders.rpc_schemas import ListOrders
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage import Transaction
 from coopnode.web.middleware import admin_sessions

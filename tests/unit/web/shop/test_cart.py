@@ -11,9 +11,7 @@ import pytest
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.modules.pickup_routes.rpc_schemas import SetPickupRoute
-from coopnode.sales.orders.rpc_schemas import (
-    ListOrders,
-)
+from coopnode.sales.orders.rpc_schemas import ListOrders
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from coopnode.storage.tables.places import PlaceRow
 from coopnode.web.middleware import admin_sessions, csrf

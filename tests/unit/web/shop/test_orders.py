@@ -17,11 +17,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.sales.cart import checkout as cart_checkout
 from coopnode.sales.cart import guest_retention
 from coopnode.sales.invoices.rpc_schemas import IssueInvoice, SetInvoiceSettings
-from coopnode.sales.orders.rpc_schemas import (
-    GetOrder,
-    ListOrders,
-    SubmitOrderAction,
-)
+from coopnode.sales.orders.rpc_schemas import GetOrder, ListOrders, SubmitOrderAction
 from coopnode.storage import Transaction
 from coopnode.web.rendering.templates import get_orders_cookie_name
 from coopnode.web.services import checkout
