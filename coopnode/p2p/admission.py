@@ -54,7 +54,7 @@ def close_replaced_sessions(membership: CoopMembership, connections: Iterable[Pe
 async def close_unless_admitted(connection: PeerConnection) -> None:
     """Wait until the peer is admitted, and close the connection if that takes too long."""
     if not await wait_for_event(connection.admitted, ADMISSION_TIMEOUT_S):
-        connection.close(RejectionReason.TIMED_OUT, "the peer did not send its status")
+        connection.close(RejectionReason.TIMED_OUT, "the peer was not admitted in time")
 
 
 # Count rejected connections by reason, without recording who was rejected.

@@ -271,10 +271,7 @@ class GossipService:
             if connection.admitted.is_set():
                 return  # not the initial status, only the announcement of a block
             if not self._is_member(connection):
-                if self._context.require_roster().slot < status.slot:
-                    connection.close(None, "could not catch up with the chain")
-                else:
-                    connection.close(RejectionReason.NOT_MEMBER, "this member is not on the local roster")
+                self._refuse(connection, status.slot)
                 return
             if connection.url is not None and not connection.is_circuit:  # a circuit URL ends with its reservation
                 self.verified_addresses.append((connection.url, connection.peer))
@@ -302,6 +299,18 @@ class GossipService:
             log.debug("%r closed during setup", connection)
         except ProtocolError as rejection:
             connection.close(rejection.reason, rejection.detail)
+
+    def _refuse(self, connection: PeerConnection, peer_slot: int) -> None:
+        """Close the connection of a peer that is no member, unless it has yet to fetch the block that removed it.
+
+        That peer is never admitted, so the admission timeout closes its connection. See protocol/spec/gossip.md §2.
+        """
+        roster = self._context.require_roster()
+        entry = roster.members.get(connection.peer or b"")
+        if roster.slot < peer_slot:
+            connection.close(None, "could not catch up with the chain")
+        elif entry is None or entry.since_slot <= peer_slot:
+            connection.close(RejectionReason.NOT_MEMBER, "this member is not on the local roster")
 
     def _has_capacity(self) -> bool:
         return can_accept_connection(len(self._context.require_roster().current), len(self._list_admitted()))

@@ -7,6 +7,7 @@ import inspect
 import shutil
 import time
 from collections.abc import AsyncIterator
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -19,15 +20,19 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
 from coopnode.core.publisher import PublisherPhase
+from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.governance.rpc_schemas import CommentOnProposal, CreateProposal
 from coopnode.node.rpc_schemas import TakeOverPublishing
 from coopnode.p2p.request_handlers import handle_request
 from coopnode.p2p.secure_socket import dial_channel
 from coopnode.protocol.catalog.head import StreamVersion
 from coopnode.protocol.encoding import encode
+from coopnode.protocol.governance.blocks import decode_certificate
 from coopnode.protocol.limits import MAX_COMMENTS, MAX_INT, MAX_RECON_REQUESTS
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.messages import (
+    BlocksRequest,
+    BlocksResponse,
     ChangesRequest,
     DataRequest,
     DeltaRequest,
@@ -145,6 +150,34 @@ async def test_task_cancelled_before_it_starts_is_closed(cluster: LiveCluster) -
     anna.node.gossiper._spawn(work, "never started")
     await anna.node.gossiper.stop()
     assert inspect.getcoroutinestate(work) == inspect.CORO_CLOSED
+
+
+async def test_former_member_can_fetch_its_removal_and_nothing_else(cluster: LiveCluster) -> None:
+    anna, bert = await cluster.create_coop("anna", "bert")
+    member_id, slot = bert.context.member_id, bert.context.require_roster().slot
+    await bert.run_operation(rpc(LeaveCoop))
+    await wait_until(lambda: not anna.context.require_roster().is_member(member_id), "for the departure")
+    await cluster.stop("bert")
+    context, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
+    with ExitStack() as stack:
+        stack.callback(lock.release)
+        stack.callback(context.database.close)
+        async with connect_peer(context, anna, lambda _: None, send_status=False) as peer:
+            await peer.send(replace(peer.build_status(), slot=slot))
+            await peer.send_requests(ChangesRequest(0, bytes(8), 0, bytes(32)), BlocksRequest(0, slot))
+
+            def list_responses() -> list[WireMessage]:
+                return [message for message in peer.all_received if isinstance(message, PeerResponse)]
+
+            await wait_until(lambda: list_responses() or peer.closed is not None, "for the blocks")
+            (response,) = list_responses()
+            assert isinstance(response, BlocksResponse)
+            removed_slot = anna.context.require_roster().members[member_id].since_slot
+            assert decode_certificate(response.certificates[-1]).blocks[-1].slot >= removed_slot
+            await peer.send(replace(peer.build_status(), slot=removed_slot))
+            await wait_until(lambda: peer.closed is not None, "for the disconnect")
+            assert peer.close_reason == "not_member"
+            assert list_responses() == [response]
 
 
 # Misbehaving peers
