@@ -69,8 +69,8 @@ def _advise(stall: models.DecisionStall, reconvene: models.ReconveneProgress) ->
 
 def _advise_reconvening(reconvene: models.ReconveneProgress) -> Message:
     return Message(
-        "Ask the missing members to start their nodes. If they are gone for good, the others can call to reconvene "
-        "now, with `coopnode coop reconvene`. {rule}",
+        "Ask the missing members to run `coopnode status`: their nodes are off, or have stopped signing and say why. "
+        "If they are gone for good, the others can call to reconvene now, with `coopnode coop reconvene`. {rule}",
         rule=describe_rule(reconvene),
     )
 
