@@ -258,6 +258,10 @@ def load_keys(path: Path, passphrase: str | None) -> MemberKeys:
             )
             secret = cipher.decrypt(_decode_base64(content["nonce"]), secret, b"coopnode keys v1")
         value = json.loads(secret)
+        if set(value) == {"signing", "rotation", "log", "claim"}:
+            raise NodeError(
+                "{path} is from coopnode 0.2 or earlier. Set up a new node with `coopnode init`.", path=path
+            )
         log = tuple(_decode_base64(statement) for statement in value["log"])
         claim = value["claim"]
         member_keys = MemberKeys(

@@ -144,6 +144,14 @@ def test_missing_or_newer_file_gives_clear_error(tmp_path: Path) -> None:
         keystore.load_keys(path, None)
 
 
+def test_file_from_before_the_first_release_is_not_called_damaged(tmp_path: Path) -> None:
+    path = tmp_path / "keys.json"
+    secret = b64encode(b'{"signing": "", "rotation": "", "log": [], "claim": null}').decode()
+    path.write_text(f'{{"version": 1, "sealed": false, "keys": "{secret}"}}')
+    with pytest.raises(NodeError, match=r"is from coopnode 0\.2 or earlier"):
+        keystore.load_keys(path, None)
+
+
 # Recovery key
 
 
