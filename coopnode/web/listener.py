@@ -89,10 +89,9 @@ class FilteringSocket(socket.socket):
 
         Raises BlockingIOError if there is none or it is time to yield to the event loop.
         """
-        if self._accepted_count >= MAX_ACCEPTS_PER_TICK:
-            self._accepted_count = 0
-            raise BlockingIOError
         for _ in range(MAX_REJECTS_PER_TICK):
+            if self._accepted_count >= MAX_ACCEPTS_PER_TICK:
+                break
             try:
                 fd, address = self._accept()  # type: ignore[attr-defined]  # as in socket.accept
             except OSError:
@@ -102,8 +101,8 @@ class FilteringSocket(socket.socket):
                 os.close(fd)
                 continue
             connection = socket.socket(self.family, self.type, self.proto, fileno=fd)
+            self._accepted_count += 1  # also if intercepted: reading headers and answering cost far more than closing
             if self.interceptor is None or not self.interceptor.intercept(connection, address[0]):
-                self._accepted_count += 1
                 return connection, address
         self._accepted_count = 0
         raise BlockingIOError

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import socket
+from unittest.mock import Mock
 
 import pytest
 
@@ -100,3 +101,16 @@ def test_accept_yields_between_batches(monkeypatch: pytest.MonkeyPatch) -> None:
         with pytest.raises(BlockingIOError):
             port.accept()
         port.accept()[0].close()
+
+
+def test_intercepted_connections_count_toward_a_batch(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(listener, "MAX_ACCEPTS_PER_TICK", 2)
+    with socket.create_server(("127.0.0.1", 0)) as plain:
+        port = listener.FilteringSocket(fileno=plain.detach())
+    port.interceptor = interceptor = Mock(intercept=Mock(side_effect=lambda connection, _: not connection.close()))
+    with port, _connect(port), _connect(port), _connect(port):
+        port.setblocking(False)
+        for count in (2, 3):
+            with pytest.raises(BlockingIOError):
+                port.accept()
+            assert interceptor.intercept.call_count == count
