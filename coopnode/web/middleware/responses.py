@@ -168,6 +168,9 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
     except web.HTTPException as error:
         if error.status < 400:
             raise
+        # The request refers to the router's 404 or 405. With a traceback, that cycle would keep the whole connection
+        # until a collection, which after a flood stops the event loop for half a second.
+        error.__traceback__ = None
         default_problem = (error.reason.lower().replace(" ", "_"), Message("{reason}.", reason=error.reason))
         status, (code, detail) = error.status, HTTP_PROBLEMS.get(error.status, default_problem)
         if "Allow" in error.headers:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Mapping, MutableMapping, Sequence
-from functools import cache, partial
+from functools import cache, lru_cache, partial
 from importlib import resources
 from typing import Any
 from urllib.parse import quote, urlsplit
@@ -316,7 +316,14 @@ def render_standalone_page(
 
 def render_error_page(status: int, message: i18n.Message | str) -> web.Response:
     """Render an error page. Needs neither the database nor a co-op."""
-    return _render_html(PageVisitor(), status, "error.html", code=status, sentence=i18n.translate_message(message))
+    page = _render_error_page(status, i18n.translate_message(message), i18n.get_locale())
+    return web.Response(body=page.body, status=status, headers=page.headers.copy())
+
+
+@lru_cache(maxsize=32)
+def _render_error_page(status: int, sentence: str, _language: str) -> web.Response:
+    """Render each error once per language. A flood gets thousands of the same one, on the event loop."""
+    return _render_html(PageVisitor(), status, "error.html", code=status, sentence=sentence)
 
 
 def _render_html(visitor: PageVisitor, status: int, template: str, **values: Any) -> web.Response:

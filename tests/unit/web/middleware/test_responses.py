@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import gzip
 from collections.abc import AsyncIterator
 from dataclasses import replace
@@ -17,6 +18,7 @@ from yarl import URL
 from coopnode.protocol.catalog.quota import TokenBucket
 from coopnode.storage import StaleDatabaseError, StorageUnavailableError
 from coopnode.web.middleware import rate_limit, responses
+from coopnode.web.rendering import templates
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node
 
 
@@ -185,3 +187,28 @@ async def test_compressed_request_body_is_rejected_unread(
         )
     coop.close()
     assert (response.status, decompressed == []) == (415, defended)
+
+
+@pytest.mark.parametrize(("method", "path", "status"), [("GET", "/nothing", 404), ("DELETE", "/healthz", 405)])
+async def test_unrouted_request_is_freed_without_the_garbage_collector(
+    node: RunningNode, request: pytest.FixtureRequest, method: str, path: str, status: int
+) -> None:
+    def count_requests() -> int:
+        return sum(type(item) is web.Request and item.path == path for item in gc.get_objects())
+
+    gc.collect()
+    gc.disable()
+    request.addfinalizer(gc.enable)
+    for _ in range(20):
+        async with node.client.request(method, node.url + path) as response:
+            assert response.status == status
+    assert count_requests() <= 1, "only an open connection's last request may remain"
+
+
+async def test_error_page_is_rendered_once_per_language(node: RunningNode) -> None:
+    templates._render_error_page.cache_clear()
+    for language, heading in 3 * [("en", "Page not found"), ("de", "Seite nicht gefunden")]:
+        async with node.client.get(f"{node.url}/nothing", headers={"Accept-Language": language}) as response:
+            assert (response.status, response.content_type, response.charset) == (404, "text/html", "utf-8")
+            assert f"<h1>{heading}</h1>" in await response.text()
+    assert templates._render_error_page.cache_info().misses == 2
