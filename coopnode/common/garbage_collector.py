@@ -13,8 +13,9 @@ def reduce_collections() -> None:
 
     Imports create many long-lived objects, and replication millions of acyclic lists and dicts. At the default
     threshold of 700, the collector would keep scanning them for nothing. At 20,000, a pause takes about 30 ms.
+    The middle generation's pause grows with the second number: at 10, it reaches 60 ms if 1,000 clients connect.
     """
-    gc.set_threshold(5_000, 80, 50)
+    gc.set_threshold(5_000, 1, 200)
     atexit.unregister(gc.freeze)
     atexit.register(gc.freeze)  # Scanning everything once more would delay the end of each command.
 
