@@ -78,7 +78,7 @@ class TableFormat:
     def matches(self, columns: frozenset[str]) -> bool:
         """Return whether a table with these columns has this format."""
         return all(
-            any(pattern.fullmatch(column[:_MAX_NAME_CHARS]) for column in columns for pattern in self._find(name))
+            any(pattern.fullmatch(column[:_MAX_NAME_CHARS]) for pattern in self._find(name) for column in columns)
             for name in self.required
         )
 

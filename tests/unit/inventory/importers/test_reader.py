@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections import defaultdict
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
 from coopnode.inventory.importers.file_type import estimate_row_count, open_source
 from coopnode.inventory.importers.models import BadRow, ImportedListing, RowResult, SkippedRow
 from coopnode.inventory.importers.reader import FORMATS
+from coopnode.inventory.importers.table_formats import TableFormat
 from coopnode.inventory.importers.tables import TableSource, UnreadableFileError
 from coopnode.protocol.catalog import records
 from tests.support.import_files import read_listings
@@ -95,6 +97,16 @@ def test_formats_are_registered_and_detected_by_header() -> None:
     ):
         columns = frozenset(header.split())
         assert [file_format.name for file_format in tables if file_format.matches(columns)] == [name]
+
+
+def test_wide_header_needs_no_more_patterns_than_a_narrow_one() -> None:
+    def count_lookups(width: int) -> int:
+        columns = frozenset(f"column {number}" for number in range(width))
+        with patch.object(TableFormat, "_find", autospec=True, side_effect=TableFormat._find) as find:
+            assert not FORMATS["square"].matches(columns)
+        return find.call_count
+
+    assert count_lookups(500) == count_lookups(1) > 0
 
 
 def test_each_format_has_an_unambiguous_example() -> None:
