@@ -117,7 +117,7 @@ class EmailChannel:
         config, server = self._context.config, self._server
         if not config.smtp_server:
             raise NotificationDeliveryError(Message("No mail server is set up."))
-        sock, message = None, self.build_email(notification)
+        sock, message = None, await asyncio.to_thread(self.build_email, notification)
         try:
             if config.hosting_url and not server.is_local:  # only the host can set a local server
                 sock = await _connect_to_public_address(server)
