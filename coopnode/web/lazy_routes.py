@@ -1,17 +1,45 @@
-"""Groups of routes whose handlers are imported when the first request for them arrives."""
+"""Groups of routes, and other code, that is imported when the first request for it arrives."""
 
 from __future__ import annotations
 
 import asyncio
 import re
+import sys
 import threading
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
-from typing import Any, NoReturn
+from typing import Any, Generic, NoReturn, TypeVar
 
 from aiohttp import web
 
+T = TypeVar("T")
+LOADING_SWITCH_INTERVAL_S = 0.0001
+"""How long the event loop waits for the GIL after each system call while code is loaded. Python's default is 5 ms."""
 _loading_lock = threading.Lock()
 """Groups share services, which must be created only once."""
+
+
+class Lazy(Generic[T]):
+    """The result of *load*, which runs once and may take hundreds of milliseconds, as imports do."""
+
+    def __init__(self, load: Callable[[], T]) -> None:
+        self._load = load
+        self._value: T | None = None
+
+    async def get(self) -> T:
+        """Return the result. Other requests go on while it is loaded."""
+        return await asyncio.to_thread(self.get_blocking) if self._value is None else self._value
+
+    def get_blocking(self) -> T:
+        """Return the result, loading it on the calling thread."""
+        with _loading_lock:
+            if self._value is None:
+                interval_s = sys.getswitchinterval()
+                sys.setswitchinterval(LOADING_SWITCH_INTERVAL_S)
+                try:
+                    self._value = self._load()
+                finally:
+                    sys.setswitchinterval(interval_s)
+            return self._value
 
 
 class LazyRoutes(web.AbstractResource):
@@ -35,32 +63,27 @@ class LazyRoutes(web.AbstractResource):
         if len(prefixes) == 1 and re.fullmatch(r"[^*]+[/$]", prefixes[0]):
             self._section = prefixes[0][:-1]
         self._create_routes, self._condition = create_routes, condition
-        self._router: web.UrlDispatcher | None = None
+        self._router = Lazy(self._create_router)
 
-    def _load(self) -> web.UrlDispatcher:
-        with _loading_lock:
-            if self._router is None:
-                router = web.UrlDispatcher()
-                router.add_routes(self._create_routes())
-                self._router = router
-            return self._router
+    def _create_router(self) -> web.UrlDispatcher:
+        router = web.UrlDispatcher()
+        router.add_routes(self._create_routes())
+        return router
 
     async def resolve(self, request: web.Request) -> tuple[web.UrlMappingMatchInfo | None, set[str]]:
         """Return the matching route, or else the methods that the request's path allows."""
         if not self._prefixes.match(request.rel_url.path_safe) or (self._condition and not await self._condition()):
             return None, set()
-        # The imports take hundreds of milliseconds, during which other requests must go on.
-        router = await asyncio.to_thread(self._load) if self._router is None else self._router
-        match = await router.resolve(request)
+        match = await (await self._router.get()).resolve(request)
         if isinstance(match.http_exception, web.HTTPMethodNotAllowed):
             return None, match.http_exception.allowed_methods
         return None if match.http_exception is not None else match, set()
 
     def __iter__(self) -> Iterator[web.AbstractRoute]:
-        return iter(self._load().routes())
+        return iter(self._router.get_blocking().routes())
 
     def __len__(self) -> int:
-        return len(self._load().routes())
+        return len(self._router.get_blocking().routes())
 
     @property
     def canonical(self) -> str:

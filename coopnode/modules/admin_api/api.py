@@ -80,7 +80,7 @@ def _create_handler(
             headers |= quota.to_headers()
             if quota.wait_ms:
                 message = Message("Too many requests. Wait a moment and try again.")
-                rejection = responses.error_response(request, 429, "too_many_requests", message)
+                rejection = await responses.error_response(request, 429, "too_many_requests", message)
                 rejection.headers.update(headers)
                 return rejection
         if now_ms - (token.last_used_ms or 0) >= LAST_USED_INTERVAL_MS:

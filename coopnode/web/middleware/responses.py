@@ -13,7 +13,7 @@ import json
 import logging
 import re
 import zlib
-from collections.abc import Mapping, MutableMapping
+from collections.abc import Callable, Mapping, MutableMapping
 from functools import cache
 from urllib.parse import unquote_to_bytes
 
@@ -29,6 +29,7 @@ from coopnode.common.i18n import Message
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.peer_client import LISTINGS_PATH, SEARCH_PATH
 from coopnode.storage import StaleDatabaseError, StorageError, StorageUnavailableError
+from coopnode.web.lazy_routes import Lazy
 from coopnode.web.middleware.rate_limit import IS_TUNNEL_KEY, REJECTION_DELAY_S, ClientRateLimiter, get_client_key
 from coopnode.web.rendering.headers import DEFAULT_CSP, get_request_language
 from coopnode.web.request_bodies import MAX_BODY_BYTES, close_uploads
@@ -134,7 +135,7 @@ def create_rate_limit_middleware(node: NodeRuntime) -> Middleware:
                 if request.transport is not None:
                     request.transport.pause_reading()  # never read pipelined requests
                 await asyncio.sleep(REJECTION_DELAY_S)
-            response: web.StreamResponse = error_response(
+            response: web.StreamResponse = await error_response(
                 request, 429, "too_many_requests", Message("Too many requests. Wait a moment and try again.")
             )
             if quota.is_persistent:
@@ -182,7 +183,7 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
         status, code, detail = 500, "internal", Message("Internal server error. See the server log for details.")
     if status == 503:
         headers["Retry-After"] = str(RETRY_AFTER_S)
-    response = error_response(request, status, code, detail)
+    response = await error_response(request, status, code, detail)
     response.headers.update(headers)
     return response
 
@@ -193,12 +194,18 @@ def _get_route_pattern(request: web.Request) -> str:
     return "an unknown route" if resource is None else resource.canonical
 
 
-def error_response(request: web.Request, status: int, code: str, detail: Message | str) -> web.Response:
+@Lazy
+def _error_page_renderer() -> Callable[[int, Message | str], web.Response]:
+    from coopnode.web.rendering.templates import render_error_page
+
+    render_error_page(404, HTTP_PROBLEMS[404][1])  # compiles the templates
+    return render_error_page
+
+
+async def error_response(request: web.Request, status: int, code: str, detail: Message | str) -> web.Response:
     """Return problem details (RFC 9457) for API requests, otherwise an error page."""
     if not is_api_request(request):
-        from coopnode.web.rendering import templates
-
-        return templates.render_error_page(status, detail)
+        return (await _error_page_renderer.get())(status, detail)
     body = {
         "type": f"urn:coopnode:problem:{code}",
         "title": http.client.responses.get(status, "Error"),

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import re
+import sys
 import threading
 from collections.abc import Iterator
 from unittest.mock import AsyncMock, Mock
 
+import pytest
 from aiohttp import web
 from aiohttp.test_utils import make_mocked_request
 
 from coopnode.web.app import create_app
-from coopnode.web.lazy_routes import LazyRoutes
+from coopnode.web.lazy_routes import LOADING_SWITCH_INTERVAL_S, Lazy, LazyRoutes
 
 
 async def respond(_: web.Request) -> web.Response:
@@ -60,3 +62,21 @@ async def test_group_is_loaded_once_and_off_the_event_loop() -> None:
     await asyncio.gather(*(group.resolve(make_mocked_request("GET", "/")) for _ in range(3)))
     (thread,) = threads
     assert thread is not threading.current_thread()
+
+
+async def test_loading_hands_the_gil_back_quickly_and_can_be_retried() -> None:
+    intervals, usual = [], sys.getswitchinterval()
+
+    def load() -> str:
+        intervals.append(sys.getswitchinterval())
+        if len(intervals) == 1:
+            raise OSError
+        return "loaded"
+
+    lazy = Lazy(load)
+    with pytest.raises(OSError):
+        await lazy.get()
+    assert sys.getswitchinterval() == usual
+    assert [await lazy.get(), await lazy.get()] == ["loaded", "loaded"]
+    assert intervals == 2 * [pytest.approx(LOADING_SWITCH_INTERVAL_S, rel=0.02)]
+    assert sys.getswitchinterval() == usual

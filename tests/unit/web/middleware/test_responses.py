@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import gzip
+import threading
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path
@@ -203,6 +204,21 @@ async def test_unrouted_request_is_freed_without_the_garbage_collector(
         async with node.client.request(method, node.url + path) as response:
             assert response.status == status
     assert count_requests() <= 1, "only an open connection's last request may remain"
+
+
+async def test_error_page_is_loaded_off_the_event_loop(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    threads, render = [], templates._render_html
+
+    def record_thread(*arguments: Any, **values: Any) -> web.Response:
+        threads.append(threading.current_thread())
+        return render(*arguments, **values)
+
+    templates._render_error_page.cache_clear()
+    monkeypatch.setattr(responses._error_page_renderer, "_value", None)
+    monkeypatch.setattr(templates, "_render_html", record_thread)
+    assert (await node.get("/nothing")).status == 404
+    (thread,) = threads
+    assert thread is not threading.current_thread()
 
 
 async def test_error_page_is_rendered_once_per_language(node: RunningNode) -> None:
