@@ -92,13 +92,11 @@ class AttackReport(logging.Handler):
         run, thread, own_task = asyncio.Handle._run, threading.current_thread(), asyncio.current_task()
 
         def run_measured(handle: Any) -> None:
-            started_s, modules, task = (
-                time.thread_time(),
-                len(sys.modules),
-                getattr(handle._callback, "__self__", handle),
-            )
+            modules, task = len(sys.modules), getattr(handle._callback, "__self__", handle)
+            started_s, started_cpu_s = time.perf_counter(), time.thread_time()
             run(handle)
-            cpu_ms = 1_000 * (time.thread_time() - started_s)
+            # A thread cannot use more time than has passed, but in a virtual machine its clock can jump by 100 ms.
+            cpu_ms = 1_000 * min(time.thread_time() - started_cpu_s, time.perf_counter() - started_s)
             # The test's mail server shares the loop, and reads a whole message with attachments in one step.
             is_mail_server = isinstance(task, asyncio.Task) and "SMTP._handle_client" in repr(task.get_coro())
             is_node = threading.current_thread() is thread and task is not own_task and not is_mail_server
