@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
@@ -13,7 +14,9 @@ from coopnode.core.context import NodeContext, open_context
 from coopnode.governance.members.rpc_schemas import CreateInvitation
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import GetStatus, SetProfile
+from coopnode.p2p.sync import scheduler
 from coopnode.p2p.sync.retention import find_lagging_heads
+from coopnode.p2p.sync.scheduler import SyncScheduler
 from coopnode.protocol.catalog import chunks
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import StreamId
@@ -241,7 +244,9 @@ async def test_scope_name_resolves_when_member_joins_later(tmp_path: Path) -> No
         assert bert.context.scope_resolver.problems == []
 
 
-async def test_partial_replica_syncs_from_scoped_but_not_light_peer(tmp_path: Path) -> None:
+async def test_partial_replica_syncs_from_scoped_but_not_light_peer(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """With the author offline, cleo fetches anna's listings from bert (scoped), not from dora (light)."""
     async with run_cluster(tmp_path) as cluster:
         scoped: dict[str, Any] = {"replica": "scoped", "replica_collections": ("listing",)}
@@ -257,11 +262,11 @@ async def test_partial_replica_syncs_from_scoped_but_not_light_peer(tmp_path: Pa
         await wait_until(lambda: count_stored(cleo, anna) == {LISTING: 40, PROFILE: 1}, "for the listings from bert")
         assert {connection.replica.value for connection in cleo.get_open_connections()} == {"scoped", "light"}
         # A full node takes what a scoped peer has and does not keep asking for the rest.
-        cleo = await cluster.restart("cleo", replica="full")
-        await wait_until(
-            lambda: len(cleo.get_open_connections()) == 2 and not cleo.node.sync_scheduler.pending_count,
-            "for the sync scheduler to give up",
-        )
+        monkeypatch.setattr(scheduler, "INITIAL_BACKOFF_MS", 2)
+        with patch.object(SyncScheduler, "_back_off", autospec=True, side_effect=SyncScheduler._back_off) as back_off:
+            cleo = await cluster.restart("cleo", replica="full")
+            await wait_until(lambda: back_off.call_count >= scheduler.MAX_ROUNDS, "for all attempts")
+            await wait_until(lambda: not cleo.node.sync_scheduler.pending_count, "for the sync scheduler to give up")
         assert get_stream(anna) in [
             lag.stream for lag in cleo.context.database.read(find_lagging_heads, cleo.context.scope)
         ]
