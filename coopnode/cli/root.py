@@ -12,6 +12,7 @@ import click
 
 from coopnode.cli.command_index import EVERYDAY_COMMANDS, LazyCommands, find_owners, list_entries, list_topics
 from coopnode.cli.errors import report_errors
+from coopnode.cli.replaced_commands import find_replacement
 from coopnode.common.garbage_collector import reduce_collections
 
 if TYPE_CHECKING:
@@ -60,6 +61,14 @@ class RootGroup(click.Group):
         """Run the subcommand, and print errors that the user can correct without a traceback."""
         with report_errors(as_json=context.meta[_JSON_KEY]), _explain_misplaced_json():
             return super().invoke(context)
+
+    def resolve_command(
+        self, context: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        """Find the subcommand. For one that an earlier release had, raise a usage error that names its replacement."""
+        if not context.resilient_parsing and (message := find_replacement(args)):
+            raise click.UsageError(message)
+        return super().resolve_command(context, args)
 
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         """List the everyday commands, or all of them, by topic."""

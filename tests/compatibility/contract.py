@@ -11,6 +11,7 @@ import msgspec
 
 from coopnode import __version__
 from coopnode.cli import main
+from coopnode.cli.replaced_commands import REPLACED_COMMANDS
 from coopnode.common.config import SETTINGS
 from coopnode.common.rpc import get_result_type
 from coopnode.modules.api_docs.openapi import build_openapi
@@ -20,6 +21,8 @@ from tests.support.operations import load_operations
 
 _ANNOTATIONS = {"description", "summary", "title", "example", "examples", "tags", "discriminator", "deprecated"}
 _LOWER_LIMITS, _UPPER_LIMITS = {"minimum", "minLength", "minItems"}, {"maximum", "maxLength", "maxItems"}
+REMOVED_OPERATIONS: tuple[str, ...] = ()
+"""Operations whose result was the `--json` output of a replaced command and of no other."""
 
 
 def build_contracts() -> dict[str, Any]:
@@ -38,6 +41,22 @@ def build_contracts() -> dict[str, Any]:
         "$defs": definitions,
     }
     return dict(json.loads(msgspec.json.encode({"openapi": build_openapi(__version__), "cli": cli})))
+
+
+def drop_replaced_commands(cli: dict[str, Any]) -> None:
+    """Remove from an earlier release's document the commands and options that now name their replacement."""
+    for old in REPLACED_COMMANDS:
+        command, _, option = old.partition(" --")
+        *group_names, name = command.split()
+        siblings = cli["commands"]["properties"]
+        for group_name in group_names:
+            siblings = siblings[group_name]["properties"]
+        if option:
+            siblings[name]["options"].remove(f"--{option}")
+        else:
+            del siblings[name]
+    for operation in REMOVED_OPERATIONS:
+        del cli["results"][operation]
 
 
 def _describe_command(command: click.Command) -> dict[str, Any]:

@@ -14,11 +14,12 @@ from typing import Any
 import pytest
 
 from coopnode import __version__
+from coopnode.cli.replaced_commands import REPLACED_COMMANDS
 from coopnode.storage import open_database
 from coopnode.storage.change_log import ChangeLog
 from coopnode.storage.migrations import DEFINITIONS_TABLE, MIGRATIONS
 from tests.compatibility.clock import fixture_clock
-from tests.compatibility.contract import ContractComparison, build_contracts
+from tests.compatibility.contract import ContractComparison, build_contracts, drop_replaced_commands
 from tests.compatibility.freeze import PASSPHRASE, RELEASES
 from tests.unit.cli.runner import NodeCli
 
@@ -92,7 +93,16 @@ def test_stored_shop_and_chain_are_intact(stored: Path, source: str) -> None:
 def test_api_commands_and_settings_are_only_extended(release: Path) -> None:
     for name, contract in build_contracts().items():
         frozen = json.loads(lzma.decompress((release / f"{name}.json.xz").read_bytes()))
+        if name == "cli":
+            drop_replaced_commands(frozen)
         assert ContractComparison(frozen, contract).list_breaks() == []
+
+
+@pytest.mark.parametrize("old", REPLACED_COMMANDS)
+def test_replaced_command_says_what_to_do(old: str, tmp_path: Path) -> None:
+    result = NodeCli(tmp_path).invoke(*old.split())
+    assert result.exit_code == 2
+    assert REPLACED_COMMANDS[old] in result.output
 
 
 @pytest.mark.parametrize(
