@@ -47,7 +47,7 @@ from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import blocks, invitation, statements, versions
+from coopnode.protocol.governance import blocks, invitation, parameters, statements, versions
 from coopnode.protocol.governance.effect_types import get_parameter_name
 from coopnode.protocol.governance.invitation import InvitationCode
 from coopnode.protocol.governance.state import CoopState
@@ -484,12 +484,13 @@ class NodeContext:
     # Creating, inviting and joining
 
     def create_coop(self, tx: Transaction, name: str, preset: charter_presets.CharterPreset) -> None:
-        """Create a co-op with this member as its only founder."""
+        """Create a co-op with this member as its only founder, under the newest rules that this software has."""
         if self.membership is not None:
             raise NodeError("This node already belongs to the co-op '{name}'.", name=self.membership.roster.name)
+        policy = {parameters.RULES_VERSION: versions.SUPPORTED_VERSION, **preset.policy}
         try:
             genesis = sign_sole_genesis(
-                self.keys, self.env, name, founder_name=self.config.name, policy=preset.policy, rules=preset.rules
+                self.keys, self.env, name, founder_name=self.config.name, policy=policy, rules=preset.rules
             )
         except ProtocolError as error:
             raise InvalidInputError("Cannot create the co-op: {detail}.", detail=error.detail) from error

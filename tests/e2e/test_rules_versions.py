@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.protocol.governance.versions import SUPPORTED_VERSION
 from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state, wait_for_same_roots, wait_until
 from tests.e2e.test_order_messaging import INITIAL_STOCK, add_stock, wait_for_relays
 from tests.e2e.test_version_compatibility import VersionedShop, hold_vote, search_and_order
-from tests.support.next_release import build_next_release
+from tests.support.next_release import NEXT_RULES, build_next_release
 from tests.unit.cli.runner import NodeCli
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
@@ -64,16 +65,16 @@ def test_member_left_behind_trades_and_returns(shops: list[ShopProcess], next_so
     create_coop(shops)
     install(anna, next_source)
     install(cora, next_source)
-    wait_for_versions(bert, anna=2, cora=2)
+    wait_for_versions(bert, anna=NEXT_RULES, cora=NEXT_RULES)
     install(cora, None)
-    wait_for_versions(anna, bert=1, cora=1)
+    wait_for_versions(anna, bert=SUPPORTED_VERSION, cora=SUPPORTED_VERSION)
     assert anna.get("/api/v1/policy/stalls")["value"] == 1
-    for change in ("custom_levy=1", "stalls=3", "rules_version=2"):
+    for change in ("custom_levy=1", "stalls=3", f"rules_version={NEXT_RULES}"):
         assert "Still to upgrade: bert, cora." in anna.try_cli("vote", "propose", "Early", "--set", change).stderr
 
     install(cora, next_source)
-    wait_for_versions(anna, bert=1, cora=2)
-    pass_change(anna, "rules_version=2")
+    wait_for_versions(anna, bert=SUPPORTED_VERSION, cora=NEXT_RULES)
+    pass_change(anna, f"rules_version={NEXT_RULES}")
     wait_for_alert(bert, "upgrade_needed")
     wait_for_alert(bert, "left_behind")
     pass_change(anna, "custom_levy=1")
@@ -88,13 +89,16 @@ def test_member_left_behind_trades_and_returns(shops: list[ShopProcess], next_so
     search_and_order(bert, anna, INITIAL_STOCK - 1)
     assert "77.1.0" in bert.cli("peers")
     assert "Install a newer one" in bert.try_cli("vote", "propose", "Late").stderr
-    assert "rules version 2" in bert.try_cli("doctor").stdout
+    assert f"rules version {NEXT_RULES}" in bert.try_cli("doctor").stdout
     refusal = ShopProcess.create(tmp_path, "dora").try_cli(
         "coop", "join", anna.cli_json("coop", "invite")["invitation"]
     )
     assert "Install a newer one" in refusal.stderr
     key = ShopProcess(tmp_path / "emil").cli_json("init", "--port", "0")["recovery_key"]
-    assert "rules version 2" in NodeCli(tmp_path / "new disk").invoke("restore", "--from", anna.url, stdin=key).output
+    assert (
+        f"rules version {NEXT_RULES}"
+        in NodeCli(tmp_path / "new disk").invoke("restore", "--from", anna.url, stdin=key).output
+    )
 
     install(bert, next_source)
     wait_for_levy(bert)
@@ -106,7 +110,7 @@ def test_member_left_behind_trades_and_returns(shops: list[ShopProcess], next_so
     assert isinstance(bert, VersionedShop)
     bert.stop()
     bert.use_source(None)
-    assert "The co-op uses rules version 2" in bert.try_cli("status").stderr
+    assert f"The co-op uses rules version {NEXT_RULES}" in bert.try_cli("status").stderr
 
 
 def test_member_left_behind_drops_a_leaver_and_founds_a_successor(shops: list[ShopProcess], next_source: Path) -> None:
@@ -116,19 +120,19 @@ def test_member_left_behind_drops_a_leaver_and_founds_a_successor(shops: list[Sh
         add_stock(shop)
     install(anna, next_source)
     install(cora, next_source)
-    wait_for_versions(anna, bert=1, cora=2)
-    wait_for_versions(cora, anna=2, bert=1)
-    pass_change(anna, "rules_version=2")
+    wait_for_versions(anna, bert=SUPPORTED_VERSION, cora=NEXT_RULES)
+    wait_for_versions(cora, anna=NEXT_RULES, bert=SUPPORTED_VERSION)
+    pass_change(anna, f"rules_version={NEXT_RULES}")
     wait_for_alert(bert, "left_behind")
     wait_until(lambda: bert.get("/api/v1/listings?q=flour")["total"] == 3, "all listings")
 
     cora.cli("coop", "leave", "--yes")
     wait_until(lambda: bert.get("/api/v1/listings?q=flour")["total"] == 2, "the leaver's listing to go")
-    wait_for_versions(bert, anna=2)
+    wait_for_versions(bert, anna=NEXT_RULES)
     bert.cli("minutes", "verify")
 
     invitation = bert.cli_json("coop", "successor", "create", "--yes", "--force")["invitation"]
     anna.cli("coop", "successor", "join", invitation, "--yes")
-    wait_for_versions(bert, anna=2)
+    wait_for_versions(bert, anna=NEXT_RULES)
     hold_vote(bert, [anna, bert], "Open on Sundays?")
     assert bert.rpc("status")["alerts"] == []

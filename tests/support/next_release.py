@@ -7,8 +7,10 @@ from pathlib import Path
 
 import coopnode
 from coopnode.catalog.search.index import INDEX_FORMAT
+from coopnode.protocol.governance.versions import SUPPORTED_VERSION
 
 NEXT_VERSION = "77.1.0"
+NEXT_RULES = SUPPORTED_VERSION + 1
 FUTURE_COLLECTION = "later"
 """The name under which the future version publishes discounts, so that this version does not know the record type."""
 INSERTIONS = (
@@ -16,7 +18,8 @@ INSERTIONS = (
     (
         "protocol/governance/effects.py",
         '    "resolve": Effect',
-        '"levy": EffectDefinition({}, "number", lambda _, __, old: _set_policy_value(old, "fee_bp", 700), since=2),',
+        '"levy": EffectDefinition({}, "number", lambda _, __, old: _set_policy_value(old, "fee_bp", 700), '
+        f"since={NEXT_RULES}),",
     ),
     (
         "governance/proposal_builder.py",
@@ -28,7 +31,7 @@ INSERTIONS = (
     (
         "protocol/governance/parameters.py",
         '    "branding":',
-        '"stalls": PolicyParameter(1, "market stalls", 1, 9, decision=ORDINARY, since=2),',
+        f'"stalls": PolicyParameter(1, "market stalls", 1, 9, decision=ORDINARY, since={NEXT_RULES}),',
     ),
     # A field in every listing.
     (

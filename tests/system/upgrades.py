@@ -15,7 +15,7 @@ from typing import Any
 from coopnode import __version__
 from coopnode.protocol.durations import DAY_MS
 from tests.e2e.shop_process import count_yes_no
-from tests.support.next_release import NEXT_VERSION, build_next_release
+from tests.support.next_release import NEXT_RULES, NEXT_VERSION, build_next_release
 from tests.system.machine import Machine, wait_for
 from tests.system.scenario import MINUTE_MS, NET_PRICE_MINOR, CoopYear, read_minutes
 
@@ -85,7 +85,7 @@ class RollingUpgrade(CoopYear):
     def _activate(self) -> None:
         """Switch the rules during a secret poll of which the holdout is a trustee, or just as it is counted."""
         _report(f"the rules change without {self._holdout.name}")
-        self._pass_change("rules_version=2")
+        self._pass_change(f"rules_version={NEXT_RULES}")
         assert self._holdout.list_alerts() == {"upgrade_needed"}
         poll = self._open_poll("Across the activation", "--secret")
         self._start_secret_vote(poll)

@@ -131,6 +131,7 @@ def admit_member(
     )
     log = ((identity.member_id, statement) for statement in identity.log)
     state = state.with_member(entry).with_name(identity.member_id, application.fields["name"])
+    state = state.with_assumed_version([identity.member_id])
     return replace(state, new_identity_statements=(*state.new_identity_statements, *log))
 
 

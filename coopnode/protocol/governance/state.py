@@ -433,6 +433,16 @@ class CoopState:
         changed = {entry.member_id: entry for entry in entries}
         return replace(self, members=MemberRoster(self.members | changed)) if changed else self
 
+    def with_assumed_version(self, member_ids: Iterable[bytes]) -> CoopState:
+        """Return the state in which these new members support the active rules, as their nodes must to have joined.
+
+        Under version 1 nothing is recorded, since that is what a missing entry means.
+        """
+        if self.rules_version == 1:
+            return self
+        entry = VersionEntry(self.rules_version, epoch=0, revision=0)
+        return replace(self, versions={**self.versions, **dict.fromkeys(member_ids, entry)})
+
     def with_probation(self, member_id: bytes, entry: ProbationEntry | None) -> CoopState:
         """Return the state with a member's probation set or ended."""
         return replace(self, probations=_with_entry(self.probations, member_id, entry))
@@ -587,7 +597,7 @@ def create_genesis_state(genesis: CoopGenesis) -> CoopState:
     )
     members = MemberRoster((entry.member_id, entry) for entry in entries)
     policy = {name: PolicyEntry(value, 0, time_ms) for name, value in genesis.policy.items()}
-    return CoopState(
+    state = CoopState(
         coop_id=genesis.coop_id,
         name=genesis.name,
         slot=0,
@@ -599,3 +609,4 @@ def create_genesis_state(genesis: CoopGenesis) -> CoopState:
         charter=resolve_rules(genesis.charter),
         names={member_id: (NameEntry(name, 0, time_ms),) for member_id, name in genesis.founder_names.items()},
     )
+    return state.with_assumed_version(members)

@@ -17,7 +17,7 @@ from coopnode.protocol.governance.state import CoopState, VersionEntry
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import MAX_REPORTED_MEMBERS
 
-SUPPORTED_VERSION = 1
+SUPPORTED_VERSION = 2
 """The highest rules version that this software can execute."""
 
 

@@ -286,13 +286,16 @@ def activate_version(state: ReferenceState) -> bool:
         for poll_id, poll in state.polls.items()
         if poll["enact"] is not None and get_proposal(poll)["effect"].get("name") == "rules_version"
     ]
+    before = state.get_number("rules_version")
     if passed and min(passed)[0] <= state.time_ms:
         enact_poll(state, min(passed)[1])
     version = state.get_number("rules_version")
+    if version == before:
+        return False
     for member, row in state.members.items():
         if not state.supports(member, version):
             row["ready_ms"] = None
-    return version > 1
+    return True
 
 
 # Blocks and finality certificates
@@ -320,7 +323,7 @@ def execute_block(
     if parent.teller_epoch != epoch_state.teller_epoch:
         require(not actions, "bad_action")
         return state
-    require(parent.get_number("rules_version") == 1, "wrong_version")
+    require(parent.get_number("rules_version") <= 2, "wrong_version")
     for poll_id, poll in list(state.polls.items()):
         secret = secret_polls.get_secret(poll)
         is_stuck = secret.get("step") == "keys" and len(parent.tellers()) < 3

@@ -397,6 +397,8 @@ class ReferenceState:
         self.members[member] = dict(zip(MEMBER_FIELDS, member_row, strict=True))
         self.names[member] = [[application["name"], self.slot, self.time_ms]]
         self.add_identities(application["log"])
+        if self.get_number("rules_version") >= 2:
+            self.versions[member] = [self.get_number("rules_version"), 0, 0]
 
     def meets_criterion(self, member: bytes, criterion: str) -> bool:
         authors = self.attested.get((member, criterion), {})
@@ -503,6 +505,8 @@ def parse_genesis(bundle: bytes, coop: bytes) -> tuple[ReferenceState, str]:
         member_row = ["active", first["key"], first["epoch"], first["id"], None, 0, time_ms, 0, 0, 0, time_ms]
         state.members[member] = dict(zip(MEMBER_FIELDS, member_row, strict=True))
     state.policy = {name: [value, 0, time_ms] for name, value in charter["policy"].items()}
+    if state.get_number("rules_version") >= 2:
+        state.versions = {member: [state.get_number("rules_version"), 0, 0] for member in founders}
     for name, (notice, window, quorum, threshold, timelock) in DEFAULT_RULES.items():
         rule = [notice * DAY, window * DAY, quorum, threshold, timelock * DAY]
         state.charter[name] = charter["charter"].get(name, rule)

@@ -207,6 +207,8 @@ def build_admission_vectors() -> list[Vector]:
         "bad_action",
         make_admit_action(good, make_application(good, "ivan")),
     )
+    version_2 = BASE_STATE.with_policy(rules_version=2)
+    add_case("under version 2", "the new member supports it", "ok", make_admit_action(good), fixture=version_2)
     swapped = {"kind": "admit", "invitation": make_application(good), "application": good}
     add_case("kinds swapped", "invitation and application", "unknown_kind", swapped)
     add_case(

@@ -167,6 +167,7 @@ def build_genesis_vectors() -> list[Vector]:
     add_charter("founders out of order", "ascending", "not_canonical", founders=founders[::-1])
     add_charter("founder twice", "strictly", "not_canonical", founders=[founders[0], founders[0], founders[2]])
     add_charter("no founders", "at least one", "out_of_range", founders=[])
+    add_charter("rules version 2", "the founders support it", "ok", policy={"rules_version": 2})
     add_charter("version 2", "not known", "wrong_version", v=2)
     add_charter("version 300", "any other number", "wrong_version", v=300)
     add_charter("another kind", "genesis", "out_of_range", kind="block")

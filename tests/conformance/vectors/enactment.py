@@ -122,7 +122,7 @@ def build_version_vectors() -> list[Vector]:
     add_case("activated", "anna ceases to be a teller", most.with_polls(poll))
     add_case("activated last", "anna stays, and the epoch still ends", most.with_polls(poll), announce(2))
     add_case("void", "support was withdrawn", few.with_polls(poll))
-    add_case("unsupported", "by a version 1 node", most.with_policy(rules_version=2), expect="wrong_version")
+    add_case("unsupported", "by a version 2 node", most.with_policy(rules_version=3), expect="wrong_version")
     return vectors
 
 

@@ -11,6 +11,7 @@ from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.modules.storefronts.rpc_schemas import GrantLicense, ListCommissions, MarkCommissionsPaid
 from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.protocol.governance.versions import SUPPORTED_VERSION
 from coopnode.sales.invoices.rpc_schemas import ExportOrderDocument, SetInvoiceSettings
 from coopnode.sales.orders import buyer_automation
 from coopnode.sales.orders.rpc_schemas import BuyItems, GetOrder, SubmitOrderAction
@@ -261,10 +262,10 @@ def test_fee_is_billed_at_once_without_central_billing(transport: FakeTransport)
 
 def test_fee_missed_while_left_behind_is_corrected(transport: FakeTransport) -> None:
     net = transport.net
-    set_policy(net, "rules_version", 2)
+    set_policy(net, "rules_version", SUPPORTED_VERSION + 1)
     complete_order(transport, "anna", "bert", 2)
     pass_days(transport, 40)  # No other deadline of the order remains.
-    set_policy(net, "rules_version", 1)  # Stands for the upgrade,
+    set_policy(net, "rules_version", SUPPORTED_VERSION)  # Stands for the upgrade,
     set_policy(net, "fee_bp", 500)  # which reveals the fee that was in force.
     pass_days(transport, 2)
     publish_all_accounts(transport)

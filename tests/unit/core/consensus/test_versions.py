@@ -30,7 +30,7 @@ def outdated(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> set[str]:
         return commit(context, *args, **options)
 
     monkeypatch.setattr(NodeContext, "commit", commit_with_version)
-    set_initial_policy(monkeypatch, {"decryption_ms": 20_000})
+    set_initial_policy(monkeypatch, {"decryption_ms": 20_000, "rules_version": 1})
     net.create_coop(*NAMES[:5])
     return names
 

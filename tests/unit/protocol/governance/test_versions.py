@@ -14,7 +14,16 @@ from coopnode.protocol.governance.parameters import PARAMETERS, PolicyParameter
 from coopnode.protocol.governance.state import PolicyEntry, create_genesis_state
 from coopnode.protocol.governance.state_restoration import restore_state
 from coopnode.protocol.limits import MAX_POLICY_PARAMETERS
-from tests.unit.protocol.builders import CoopHarness, make_coop, raises_rejection
+from tests.unit.protocol.builders import CoopHarness, make_coop, make_member, raises_rejection
+
+LATER_FIELDS: dict[str, set[str]] = {}
+"""By kind of statement, the optional fields that version 1 rejects although they can be decoded."""
+
+
+@pytest.fixture(autouse=True)
+def support_only_version_1(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Start each test with software that has yet to be upgraded."""
+    monkeypatch.setattr(versions, "SUPPORTED_VERSION", 1)
 
 
 def install_next_version(patch: pytest.MonkeyPatch) -> None:
@@ -31,7 +40,7 @@ def activate(coop: CoopHarness, upgraded: int = 2) -> CoopHarness:
 
 
 def test_version_1_is_frozen() -> None:
-    """If this fails after a release, put the change into a new rules version instead of updating the hash."""
+    """If this fails, put the change into the unreleased rules version instead of updating the hash."""
     rules = [
         {
             name: [item.default, item.low, item.high, item.step, list(item.choices), item.decision]
@@ -49,7 +58,7 @@ def test_version_1_is_frozen() -> None:
             if item.since == 1
         },
         {
-            kind: [sorted(schema.required), sorted(schema.optional or {})]
+            kind: [sorted(schema.required), sorted(set(schema.optional or {}) - LATER_FIELDS.get(kind, set()))]
             for kind, schema in statements.STATEMENT_SCHEMAS.items()
             if not schema.allow_extra
         },
@@ -111,7 +120,7 @@ def test_outdated_teller_returns_after_upgrading(monkeypatch: pytest.MonkeyPatch
     assert late in coop.tellers
     assert not versions.may_lack_blocks(coop.state, late.member_id)
 
-    monkeypatch.undo()
+    monkeypatch.setattr(versions, "SUPPORTED_VERSION", 1)
     with raises_rejection(RejectionReason.WRONG_VERSION):
         restore_state(coop.state.rows(), coop.genesis, coop.certificates[-1].blocks[0])
 
@@ -146,3 +155,11 @@ def test_announcement_cannot_be_replayed_after_a_rollback() -> None:
     coop.commit_block(upgrade, rollback)
     with raises_rejection(RejectionReason.BAD_ACTION):
         coop.commit_block(upgrade)
+
+
+def test_founders_and_new_members_support_the_active_version(monkeypatch: pytest.MonkeyPatch) -> None:
+    install_next_version(monkeypatch)
+    coop = make_coop(rules_version=2)
+    coop.admit(make_member(9))
+    assert len(coop.state.current) == 4
+    assert versions.list_outdated_members(coop.state, 2) == []
