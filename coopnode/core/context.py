@@ -526,7 +526,7 @@ class NodeContext:
     def create_application(
         self, tx: Transaction, parsed_invitation: InvitationCode, *, associate: bool = False
     ) -> bytes:
-        """Sign a membership application, and keep the invitation until we are admitted."""
+        """Sign a membership application."""
         statement = statements.sign_statement(
             statements.APPLICATION,
             member_id=self.member_id,
@@ -541,9 +541,6 @@ class NodeContext:
                 **({"associate": True} if associate else {}),
             },
         )
-        tx.meta.set("invitation", invitation.format_invitation(parsed_invitation).encode())
-        for endpoint in parsed_invitation.endpoints:
-            tx.peers.add_invitation_url(endpoint)
         return statement.signed.to_bytes()
 
     # Statements

@@ -11,8 +11,9 @@ from coopnode.node.runtime import NodeRuntime
 
 
 async def _join_coop(node: NodeRuntime, request: JoinCoop) -> JoinResult:
-    result = await founding.join_coop(node.context, request)
+    result = await founding.join_coop(node.context, request, node)
     await node.start_coop_services()
+    node.dial_now()
     return result
 
 

@@ -242,6 +242,11 @@ class NodeRuntime:
             )
             await self._discovery.start()
 
+    def dial_now(self) -> None:
+        """Dial the missing peers without waiting for their backoff."""
+        if self._dialer is not None:
+            self._dialer.end_backoff()
+
     @property
     def local_url(self) -> str:
         """The URL at which this machine reaches the node."""
@@ -355,8 +360,8 @@ class NodeRuntime:
             await self._update_scope()
         if post_commit.roster_changed or any(item.kind is ItemKind.IDENTITY for item in post_commit.items):
             close_replaced_sessions(self.context.require_membership(), self.gossiper.connections)
-        if self._dialer is not None and any(item.kind is ItemKind.IDENTITY for item in post_commit.own_items):
-            self._dialer.end_backoff()
+        if any(item.kind is ItemKind.IDENTITY for item in post_commit.own_items):
+            self.dial_now()
         if post_commit.roster_changed:
             self.recent_changes.record_block(self.context.require_roster().slot)
             log.info("chain advanced to block %d", self.context.require_roster().slot)

@@ -118,8 +118,10 @@ class PeerDialer:
             self.wake()
 
     def end_backoff(self) -> None:
-        """Dial again at once, because this node has a new key."""
+        """Dial again at once, because this node has a new key or a new address to try."""
         self._backoffs.clear()
+        self._failures.clear()
+        self._blocked.clear()
         self.wake()
 
     async def run(self) -> None:

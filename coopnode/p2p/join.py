@@ -12,7 +12,7 @@ import json
 import logging
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TypeVar
-from urllib.parse import unquote
+from urllib.parse import unquote, urlsplit
 
 from msgspec import Struct
 
@@ -21,7 +21,7 @@ from coopnode.common.i18n import Message
 from coopnode.core import local_coop_state
 from coopnode.core.context import NodeContext
 from coopnode.core.supervision import contain_errors, idle
-from coopnode.p2p.address_policy import open_client
+from coopnode.p2p.address_policy import AddressKind, classify_url, open_client
 from coopnode.p2p.host import PeerHost
 from coopnode.p2p.peer_client import (
     BLOCKS_PATH,
@@ -40,7 +40,8 @@ from coopnode.protocol.governance import blocks, invitation, statements
 from coopnode.protocol.governance.blocks import CoopGenesis
 from coopnode.protocol.governance.invitation import InvitationCode
 from coopnode.protocol.governance.state import CoopState
-from coopnode.protocol.limits import MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_STATEMENT_BYTES
+from coopnode.protocol.limits import MAX_ENDPOINT_BYTES, MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_STATEMENT_BYTES
+from coopnode.protocol.p2p.circuits import get_direct_url
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 from coopnode.storage.tables.peers import PeerAddressRow, get_invitation_source
@@ -108,30 +109,38 @@ async def fetch_chain(context: NodeContext, text: str) -> dict[bytes, str]:
     """
     code = _parse_invitation(context, text)
     names = await _try_endpoints(context, code, lambda peer: _fetch_chain_from(context, peer))
-    context.write(_save_invitation, code)
+    context.write(save_invitation, code)
     return names
 
 
 async def fetch_roster(context: NodeContext, source: str) -> list[PeerAddressRow]:
-    """Download the public state from a member's address or invitation, and return the address that answered.
+    """Download the public state from a member's address or invitation. Return the address that answered, if any.
 
-    Without an invitation, nothing vouches for the co-op's ID. Raises NodeError.
+    Without an invitation, nothing vouches for the co-op's ID. Raises NodeError if *source* is malformed.
     """
-    code = decode_invitation(source) if "coopnode:" in unquote(source) else None
-    urls = [source] if "://" in source else [f"https://{source}", f"http://{source}"]
-    async with _create_client(context) as client:
-        for url in urls if code is None else code.endpoints:
-            address = PeerAddressRow(url.rstrip("/"), None, "invitation", 0)
-            try:
-                coop_id = code.coop_id if code else blocks.compute_coop_id(await _fetch_public_genesis(client, address))
-                await _import_chain(context, _BootstrapPeer(client, address, coop_id))
-            except (PeerRequestError, ProtocolError) as error:
-                log.debug("Cannot fetch the roster from %s: %s", url, error)
-            else:
-                return [address]
-    raise NodeError(
-        Message("No member's node answered there. Try another member's address, or an invitation from one.")
-    )
+    coop_id = decode_invitation(source).coop_id if is_invitation(source) else None
+    for address in parse_addresses(source):
+        try:
+            await import_roster(context, address, coop_id)
+        except (PeerRequestError, ProtocolError) as error:
+            log.debug("Cannot fetch the roster from %s: %s", address.url, error)
+        else:
+            return [address]
+    return []
+
+
+async def import_roster(context: NodeContext, address: PeerAddressRow, coop_id: bytes | None) -> None:
+    """Download the public state of the co-op that answers at *address*. Raises PeerRequestError or ProtocolError."""
+    async with create_client(context) as client:
+        coop_id = coop_id or blocks.compute_coop_id(await _fetch_public_genesis(client, address))
+        await _import_chain(context, _BootstrapPeer(client, address, coop_id))
+
+
+async def fetch_blocks(
+    context: NodeContext, client: PeerClient, address: PeerAddressRow, host: PeerHost | None
+) -> None:
+    """Import the blocks that we lack from whoever answers at *address*. Raises PeerRequestError or ProtocolError."""
+    await _fetch_blocks(context, _BootstrapPeer(client, address, context.require_membership().coop_id), host)
 
 
 async def fetch_genesis(context: NodeContext, text: str) -> tuple[CoopGenesis, InvitationCode]:
@@ -177,7 +186,7 @@ async def restore_chain(context: NodeContext, urls: Sequence[str]) -> bool:
     or be one for which we have signed data.
     """
     stored = {address.url: address for address in context.database.read(lambda tx: tx.peers.list_addresses())}
-    async with _create_client(context) as client:
+    async with create_client(context) as client:
         client.invitation_urls = [url for url, address in stored.items() if address.is_from_invitation]
         for url in urls:
             try:
@@ -189,7 +198,7 @@ async def restore_chain(context: NodeContext, urls: Sequence[str]) -> bool:
     return context.membership is not None
 
 
-def _create_client(context: NodeContext) -> PeerClient:
+def create_client(context: NodeContext) -> PeerClient:
     """Return a client for use without a running node."""
     return PeerClient(context, context.config.public_url or f"http://{context.config.host}")
 
@@ -246,6 +255,47 @@ def _has_signed_for(tx: Transaction, context: NodeContext, coop_id: bytes) -> bo
     return False
 
 
+def is_invitation(text: str) -> bool:
+    """Return whether *text* is meant as an invitation, rather than as an address."""
+    return invitation.SCHEME in unquote("".join(text.split()))
+
+
+def parse_addresses(text: str) -> list[PeerAddressRow]:
+    """Return where to look for a member, given an invitation, a node's address or a link to any of its pages.
+
+    Raises NodeError if *text* is none of these.
+    """
+    if is_invitation(text):
+        return list_invitation_addresses(decode_invitation(text))
+    text = text.strip()
+    problem = InvalidInputError("This is neither an invitation nor an address such as https://bakery.example.")
+    urls = []
+    for link in [text] if "://" in text else [f"https://{text}", f"http://{text}"]:
+        try:
+            parts = urlsplit(link)
+            is_valid = parts.scheme in ("http", "https") and bool(parts.hostname) and parts.port != 0
+        except ValueError as error:
+            raise problem from error
+        origin = f"{parts.scheme}://{parts.netloc}"
+        if not is_valid or " " in link or not link.isprintable() or len(origin + parts.path) > MAX_ENDPOINT_BYTES:
+            raise problem
+        urls += [origin, origin + parts.path.rstrip("/")]  # behind a proxy, the path may be part of the address
+    return [PeerAddressRow(url, None, "invitation", 0) for url in dict.fromkeys(urls)]
+
+
+def list_invitation_addresses(code: InvitationCode) -> list[PeerAddressRow]:
+    """Return the addresses in an invitation, with the source that says how far each is trusted.
+
+    A public address after the first may have been chosen by another member, whose host name must not be able to lead
+    us into our own network.
+    """
+    addresses = []
+    for position, url in enumerate(code.endpoints):
+        is_secondhand = position > 0 and classify_url(url) is AddressKind.PUBLIC
+        addresses.append(PeerAddressRow(url, None, "contact" if is_secondhand else get_invitation_source(url), 0))
+    return addresses
+
+
 def decode_invitation(text: str) -> InvitationCode:
     """Decode an invitation code, or a link that has one as its fragment."""
     try:
@@ -266,18 +316,15 @@ def _parse_invitation(context: NodeContext, text: str) -> InvitationCode:
 
 
 def _list_peers(client: PeerClient, code: InvitationCode) -> list[_BootstrapPeer]:
-    return [
-        _BootstrapPeer(client, PeerAddressRow(url, None, get_invitation_source(url), 0), code.coop_id)
-        for url in code.endpoints
-    ]
+    return [_BootstrapPeer(client, address, code.coop_id) for address in list_invitation_addresses(code)]
 
 
 async def _try_endpoints(
     context: NodeContext, code: InvitationCode, action: Callable[[_BootstrapPeer], Awaitable[T]]
 ) -> T:
     """Call *action* for each endpoint of the invitation and return the first successful result."""
-    async with _create_client(context) as client:
-        client.invitation_urls = code.endpoints
+    async with create_client(context) as client:
+        client.invitation_urls = [entry.url for entry in list_invitation_addresses(code) if entry.is_from_invitation]
         errors = []
         for peer in _list_peers(client, code):
             try:
@@ -317,12 +364,12 @@ def parse_member_names(body: bytes) -> dict[bytes, str]:
         raise ProtocolError(RejectionReason.MALFORMED, "the node returned an invalid member list") from error
 
 
-def _save_invitation(tx: Transaction, code: InvitationCode) -> None:
+def save_invitation(tx: Transaction, code: InvitationCode) -> None:
     """Save the invitation and its node URLs, and clear any pending membership application."""
     tx.meta.set("invitation", invitation.format_invitation(code).encode())
     tx.meta.set("application", None)
-    for endpoint in code.endpoints:
-        tx.peers.add_invitation_url(endpoint)
+    for address in list_invitation_addresses(code):
+        tx.peers.add_address(get_direct_url(address.url), None, address.source)
 
 
 async def _join_via(context: NodeContext, peer: _BootstrapPeer, code: InvitationCode, *, associate: bool) -> None:
@@ -333,7 +380,7 @@ async def _join_via(context: NodeContext, peer: _BootstrapPeer, code: Invitation
         try:
             context.database.read(context.check_name, context.config.name)
         except InvalidInputError:
-            context.write(_save_invitation, code)  # so that the node does not apply later either
+            context.write(save_invitation, code)  # so that the node does not apply later either
             raise
         await peer.submit_application(code, application)
 
@@ -343,6 +390,7 @@ def _prepare_application(
 ) -> bytes:
     if context.membership is None:  # otherwise an earlier attempt already imported it
         context.import_genesis(tx, bundle, code.coop_id)
+    save_invitation(tx, code)
     application = context.create_application(tx, code, associate=associate)
     tx.meta.set("application", application)
     return application

@@ -10,9 +10,9 @@ import asyncio
 import hashlib
 import io
 import logging
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, contextmanager
 from contextvars import ContextVar
 from enum import Enum, auto
 from functools import partial
@@ -38,7 +38,7 @@ from coopnode.p2p.address_policy import (
 )
 from coopnode.p2p.connection import MAX_INLINE_PROOF_BYTES
 from coopnode.p2p.dialer_proof import ChannelBoundRequest, sign_for_channel
-from coopnode.p2p.secure_socket import ChannelError, SecureSocket, dial_channel
+from coopnode.p2p.secure_socket import ChannelError, SecureSocket, WrongCoopError, dial_channel
 from coopnode.p2p.tunnel_transport import TunnelTransport
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.p2p.channel import ChannelService
@@ -68,6 +68,10 @@ class PeerUnreachableError(PeerRequestError):
 
 class PeerTimeoutError(PeerRequestError):
     """No complete response arrived in time."""
+
+
+class ForeignListenerError(PeerRequestError):
+    """A node answered, but did not prove to be a member of the co-op."""
 
 
 class AnyListener(Enum):
@@ -192,27 +196,31 @@ class PeerClient:
         sign = partial(sign_dialer_proof, keys.identity, keys.signing_seed, target.coop_id)
         sign_for_channel.set(sign if path.startswith(MEMBERS_ONLY_PATHS) else None)
         try:
-            async with session.request(
-                hdrs.METH_GET if body is None else hdrs.METH_POST,
-                f"http://{self._get_pool_key(target)}{path}",
-                data=None if body is None else io.BytesIO(body),
-                headers=None if body is None else {hdrs.CONTENT_TYPE: MSGPACK_CONTENT_TYPE},
-                timeout=aiohttp.ClientTimeout(total=timeout_s, connect=CONNECT_TIMEOUT_S),
-                allow_redirects=False,
-            ) as response:
-                return TunnelResponse(response.status, await read_limited_body(response, max_bytes))
-        except AddressNotAllowedError as error:
-            raise PeerRequestError(f"the node's address is not allowed: {error}") from error
-        except TimeoutError as error:
-            raise PeerTimeoutError("the request timed out") from error
-        except (aiohttp.ClientError, OSError) as error:
-            raise PeerUnreachableError(str(error) or type(error).__name__) from error
-        except PeerRequestError:
-            raise
-        except Exception as error:  # the HTTP and URL parsers do not limit themselves to documented errors
-            raise PeerRequestError(str(error) or type(error).__name__) from error
+            with _translate_errors():
+                async with session.request(
+                    hdrs.METH_GET if body is None else hdrs.METH_POST,
+                    f"http://{self._get_pool_key(target)}{path}",
+                    data=None if body is None else io.BytesIO(body),
+                    headers=None if body is None else {hdrs.CONTENT_TYPE: MSGPACK_CONTENT_TYPE},
+                    timeout=aiohttp.ClientTimeout(total=timeout_s, connect=CONNECT_TIMEOUT_S),
+                    allow_redirects=False,
+                ) as response:
+                    return TunnelResponse(response.status, await read_limited_body(response, max_bytes))
         finally:
             _open_tunnel.reset(token)
+
+    async def identify(self, address: PeerAddressRow) -> bytes:
+        """Return the current member who answers at *address*. Raises ForeignListenerError or PeerRequestError."""
+        target = TunnelTarget(address, self._context.require_membership().coop_id, AnyListener.ON_ROSTER)
+        with _translate_errors():
+            async with AsyncExitStack() as resources, asyncio.timeout(CONNECT_TIMEOUT_S):
+                try:
+                    socket = await self._dial(target, resources)
+                except WrongCoopError as error:
+                    raise ForeignListenerError(str(error)) from error
+                member_id = await self._check_listener(target, socket)
+        assert member_id is not None
+        return member_id
 
     def _get_session(self) -> aiohttp.ClientSession:
         if self._session is None:  # aiohttp needs a running event loop
@@ -242,24 +250,29 @@ class PeerClient:
 
     async def _open_tunnel(self, target: TunnelTarget, protocol: asyncio.Protocol) -> None:
         """Dial *target*, check who answers, and connect *protocol* to the channel."""
-        url, policy = target.address.url, self.get_policy(target.address.source)
-        policy.check_url(url)
         async with AsyncExitStack() as resources:
-            client = await resources.enter_async_context(open_client(policy, self._lookup))
-            socket = await dial_channel(client, url, target.coop_id, ChannelService.HTTP, self._context.env)
-            resources.push_async_callback(socket.close)
+            socket = await self._dial(target, resources)
             await self._check_listener(target, socket)
             task = asyncio.create_task(_run_tunnel(TunnelTransport(socket, protocol), resources.pop_all()))
         self._tunnels.add(task)
         task.add_done_callback(self._tunnels.discard)
 
-    async def _check_listener(self, target: TunnelTarget, socket: SecureSocket) -> None:
-        """Receive the listener's proof. Raises PeerRequestError unless it is from the expected listener."""
+    async def _dial(self, target: TunnelTarget, resources: AsyncExitStack) -> SecureSocket:
+        """Open a channel to *target*, which *resources* closes."""
+        policy = self.get_policy(target.address.source)
+        policy.check_url(target.address.url)
+        client = await resources.enter_async_context(open_client(policy, self._lookup))
+        socket = await dial_channel(client, target.address.url, target.coop_id, ChannelService.HTTP, self._context.env)
+        resources.push_async_callback(socket.close)
+        return socket
+
+    async def _check_listener(self, target: TunnelTarget, socket: SecureSocket) -> bytes | None:
+        """Return the member whom the listener proves to be, if that matters. Raises PeerRequestError if unexpected."""
         data = await socket.receive()
         if data is None:
             raise ChannelError("the node closed the connection before it identified itself")
         if target.listener is AnyListener.UNVERIFIED:
-            return  # a key that was recovered by vote cannot be verified without the blocks
+            return None  # a key that was recovered by vote cannot be verified without the blocks
         membership = self._context.require_membership()
         try:
             is_long = len(data) > MAX_INLINE_PROOF_BYTES
@@ -270,12 +283,30 @@ class PeerClient:
                 proof, target.coop_id, socket.handshake_hash, () if known is None else known.log, recorded_id
             )
         except ProtocolError as error:
-            raise PeerRequestError(f"the node could not prove its identity: {error.detail}") from error
+            raise ForeignListenerError(f"the node could not prove its identity: {error.detail}") from error
         if target.listener is AnyListener.ON_ROSTER:
             if not membership.roster.is_member(proof.member_id):
-                raise PeerRequestError("the node at this address is not a member of the co-op")
+                raise ForeignListenerError("the node at this address is not a member of the co-op")
         elif proof.member_id != target.listener:
             raise PeerRequestError("another node answered at this address")
+        return proof.member_id
+
+
+@contextmanager
+def _translate_errors() -> Iterator[None]:
+    """Turn whatever a request to an untrusted node raises into a PeerRequestError."""
+    try:
+        yield
+    except AddressNotAllowedError as error:
+        raise PeerRequestError(f"the node's address is not allowed: {error}") from error
+    except TimeoutError as error:
+        raise PeerTimeoutError("the request timed out") from error
+    except (aiohttp.ClientError, OSError) as error:
+        raise PeerUnreachableError(str(error) or type(error).__name__) from error
+    except PeerRequestError:
+        raise
+    except Exception as error:  # the HTTP and URL parsers do not limit themselves to documented errors
+        raise PeerRequestError(str(error) or type(error).__name__) from error
 
 
 async def _run_tunnel(transport: TunnelTransport, resources: AsyncExitStack) -> None:

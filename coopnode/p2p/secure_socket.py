@@ -40,6 +40,10 @@ class ChannelError(ConnectionError):
     """The handshake failed or a frame was invalid. Anyone on the path can cause this, so it blames nobody."""
 
 
+class WrongCoopError(ChannelError):
+    """The listener's handshake does not match the co-op ID."""
+
+
 class ConnectionOrigin(Struct, frozen=True):
     """Where an inbound connection comes from."""
 
@@ -136,7 +140,7 @@ async def dial_channel(
         try:
             return SecureSocket(websocket, initiator.finish(response))
         except ProtocolError as error:
-            raise ChannelError("the node belongs to another co-op, or the connection was tampered with") from error
+            raise WrongCoopError("the node belongs to another co-op, or the connection was tampered with") from error
     except BaseException:
         await websocket.close()
         raise

@@ -140,7 +140,8 @@ class ControlOperations:
         request.endpoints = node.relay_client.get_invitation_urls() or await node.reachability.get_invitation_urls()
         result, report = await node.execute(request), await connectivity.get_report(node)
         assert report.peer_access is not None
-        result.warning = describe_invitation_problem(report.peer_access, result.warning)
+        if set(result.endpoints) <= set(request.endpoints):  # otherwise it also leads to other members
+            result.warning = describe_invitation_problem(report.peer_access, result.warning)
         return result
 
     async def _send_test_notification(

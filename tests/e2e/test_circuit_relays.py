@@ -97,7 +97,7 @@ def test_shops_behind_double_nat_trade_vote_and_survive_the_loss_of_relays(shops
     # A shop behind NAT invites another one.
     wait_until(lambda: count_circuit_urls(ash, cedar), "cedar to have a relay")
     invitation = cedar.rpc("coop.invite")
-    assert invitation["endpoints"] == [f"{ash.url}/circuit/{get_member_id(cedar)}"]
+    assert invitation["endpoints"] == [f"{ash.url}/circuit/{get_member_id(cedar)}", ash.url]
     join(dogwood, invitation["invitation"])
     wait_until(lambda: list_relays_in_use(hidden) == {ash.url}, "a circuit between the shops")
 

@@ -27,6 +27,7 @@ from coopnode.core.charter_presets import CHARTER_PRESETS, CharterPreset
 from coopnode.core.context import NodeContext, open_context
 from coopnode.core.ingest.pipeline import IngestResult
 from coopnode.core.publisher import PublisherPhase
+from coopnode.p2p.join import save_invitation
 from coopnode.p2p.messaging import recovery
 from coopnode.p2p.request_handlers import handle_request, indicates_rollback
 from coopnode.protocol.catalog import head as catalog_head
@@ -364,6 +365,7 @@ class InMemoryCoop:
 
         def begin(tx: Transaction) -> bytes:
             context.import_genesis(tx, bundle, parsed.coop_id)
+            save_invitation(tx, parsed)
             return context.create_application(tx, parsed)
 
         application = context.write(begin)

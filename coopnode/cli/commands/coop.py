@@ -83,11 +83,8 @@ def create_invitation(state: CliContext, uses: int, days: int) -> None:
     )
     if result.warning is not None:
         output.print_note(str(result.warning))
-    if not is_running:
-        output.print_note(
-            "This node is not running, and the invitation works only while it is. Behind a router, run `coopnode run` "
-            "first and invite again, so that the invitation includes the node's relays or its public address."
-        )
+    if not is_running and len(result.endpoints) == 1:
+        output.print_note("This node is not running. The invitation works only while the node at that address is.")
     if result.admission == "vote":
         output.print_note("This co-op admits members by vote. Run `coopnode coop applications` to list applicants.")
     output.print_line(result.invitation)
@@ -114,6 +111,10 @@ def list_invitations(state: CliContext, revoke: str | None) -> None:
 
 
 def _print_joined(result: rpc_schemas.JoinResult) -> None:
+    if result.reconnected:
+        output.print_line(f"Found '{result.coop}' at {', '.join(result.reconnected)}.")
+        output.print_line("This node connects there whenever it runs. `coopnode status` shows its connections.")
+        return
     output.print_line(f"Found the co-op '{result.coop}' with {output.pluralize(result.member_count, 'member')}.")
     if result.state == "member":
         output.print_line("This node is a member.")
@@ -121,6 +122,7 @@ def _print_joined(result: rpc_schemas.JoinResult) -> None:
         by_vote = " The members will vote on it." if result.admission == "vote" else ""
         output.print_line(f"Application submitted.{by_vote}")
         output.print_line("Next: `coopnode run`. `coopnode status` shows when you have been admitted.")
+    output.print_line(f"Write these addresses on your recovery sheet: {', '.join(result.addresses)}")
 
 
 def _print_coop(result: rpc_schemas.CoopView) -> None:
@@ -302,7 +304,7 @@ def reconvene(state: CliContext, *, yes: bool) -> None:
     output.print_findings(liveness.findings)
 
 
-add_operation(coop, rpc_schemas.JoinCoop, _print_joined, "coopnode:...")
+add_operation(coop, rpc_schemas.JoinCoop, _print_joined, "coopnode:...", "https://bakery.example")
 add_operation(coop, rpc_schemas.ListApplications, _print_applications)
 add_operation(coop, rpc_schemas.ReactivateMembership, _REACTIVATED, broadcast=True)
 add_operation(coop, rpc_schemas.SupportMember, "You support giving {member} a vote.", "'Hill Farm'", broadcast=True)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import msgspec
 
 from coopnode.catalog.queries import CatalogReader
@@ -12,13 +14,19 @@ from coopnode.core.charter_presets import CHARTER_PRESETS
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.governance.members import rpc_schemas
-from coopnode.p2p import join
-from coopnode.p2p.address_policy import AddressKind, classify_url
+from coopnode.p2p import join, reconnect
+from coopnode.p2p.address_policy import AddressKind, classify_url, filter_advertised_urls
+from coopnode.p2p.host import PeerHost
+from coopnode.p2p.messaging.addresses_and_relays import get_contact, list_public_addresses
+from coopnode.p2p.query_forwarding import load_invitation_urls
 from coopnode.protocol.governance import parameters, statements
 from coopnode.protocol.governance.invitation import InvitationCode, format_invitation
+from coopnode.protocol.limits import MAX_ENDPOINTS
 from coopnode.storage import Transaction
 
 MAX_INVITATION_DAYS = 366
+MAX_OTHER_ADDRESSES = 4
+"""How many other members an invitation or a recovery sheet names. More would make the QR code hard to scan."""
 
 
 def create_coop(tx: Transaction, context: NodeContext, request: rpc_schemas.CreateCoop) -> rpc_schemas.CreatedCoop:
@@ -44,7 +52,7 @@ def create_invitation(
         raise InvalidInputError("An invitation must be valid for 1 to {limit} days.", limit=MAX_INVITATION_DAYS)
     if not 1 <= request.uses <= 100:
         raise InvalidInputError("An invitation must allow 1 to 100 uses.")
-    urls = request.endpoints or get_own_endpoints(context)
+    urls = _list_endpoints(tx, context, request.endpoints)
     text = context.create_invitation(tx, request.uses, request.days, urls)
     admission = parameters.get_choice_parameter(context.require_roster().policy, "admission")
     return rpc_schemas.CreatedInvitation(text, request.uses, request.days, urls, admission, _check_urls(urls))
@@ -55,7 +63,7 @@ def list_invitations(
 ) -> rpc_schemas.InvitationList:
     """Return this member's invitations that are neither expired nor used up."""
     membership = context.require_membership()
-    urls = tuple(get_own_endpoints(context) if request.endpoints is None else request.endpoints)
+    urls = () if request.endpoints == [] else tuple(_list_endpoints(tx, context, request.endpoints))
     invitations = [
         rpc_schemas.OpenInvitation(
             id=_get_invitation_id(statement),
@@ -104,12 +112,18 @@ def _check_urls(urls: list[str]) -> Message | None:
     )
 
 
-async def join_coop(context: NodeContext, request: rpc_schemas.JoinCoop) -> rpc_schemas.JoinResult:
-    """Apply for membership in a co-op.
+async def join_coop(
+    context: NodeContext, request: rpc_schemas.JoinCoop, host: PeerHost | None = None
+) -> rpc_schemas.JoinResult:
+    """Apply for membership in a co-op, or reconnect a member to theirs. *host* is the running node, if any.
 
-    Cannot run in one transaction, because it alternates database writes with network requests.
+    Cannot run in one transaction, because it alternates database writes with network requests. Raises NodeError.
     """
-    await join.join_coop(context, request.invitation, associate=request.associate)
+    verified = []
+    if context.is_member:
+        verified = await reconnect.reconnect(context, request.invitation, host)
+    else:
+        await join.join_coop(context, request.invitation, associate=request.associate)
     membership = context.require_membership()
     return rpc_schemas.JoinResult(
         coop=membership.roster.name,
@@ -118,6 +132,8 @@ async def join_coop(context: NodeContext, request: rpc_schemas.JoinCoop) -> rpc_
         block=membership.preview_slot or membership.roster.slot,
         state="member" if context.is_member else "applied",
         admission=parameters.get_choice_parameter(membership.roster.policy, "admission"),
+        reconnected=[address.url for address in verified],
+        addresses=context.database.read(list_other_urls, context),
     )
 
 
@@ -134,22 +150,46 @@ def get_coop(tx: Transaction, context: NodeContext, request: rpc_schemas.GetCoop
     )
 
 
-def get_own_endpoints(context: NodeContext) -> list[str]:
-    """Return the URLs at which other nodes can reach this one, according to its settings."""
-    if context.config.hosting_url:  # new members contact our host, which is also in the co-op
-        return [context.config.hosting_url]
-    if context.config.public_url:
-        return [context.config.public_url]
-    if context.config.host in ("0.0.0.0", "::"):  # noqa: S104  # only compared, not bound
-        raise InvalidInputError(
-            "This node listens on all addresses, so its public address is unknown. Set 'public_url' in its "
-            'settings, for example "http://192.168.1.20:8420".'
-        )
+def list_own_urls(tx: Transaction, context: NodeContext) -> list[str]:
+    """Return where other nodes can reach this one, by its settings or else as it last announced. May be empty."""
+    config = context.config
+    if config.hosting_url:  # new members contact our host, which is also in the co-op
+        return [config.hosting_url]
+    contact = get_contact(tx, context.member_id)
+    announced: list[str] = [] if contact is None else contact.fields["endpoints"]
+    url = config.public_url or f"http://{f'[{config.host}]' if ':' in config.host else config.host}:{config.port}"
+    is_discovered = config.uses_port_mapping and bool(announced)
+    if is_discovered or classify_url(url) is AddressKind.UNSPECIFIED or not (config.public_url or config.port):
+        return announced
+    return filter_advertised_urls([url], load_invitation_urls(tx))
+
+
+def list_other_urls(tx: Transaction, context: NodeContext) -> list[str]:
+    """Return the addresses of a few other members' nodes, best first."""
+    if context.membership is None:
+        return []
+    urls = [address.url for address in list_public_addresses(tx, context)]
+    # Until it has met the members, a newcomer knows only the addresses in its invitation.
+    urls = urls or [address.url for address in tx.peers.list_addresses() if address.member_id is None]
+    return urls[:MAX_OTHER_ADDRESSES]
+
+
+def _list_endpoints(tx: Transaction, context: NodeContext, own_urls: Sequence[str] | None) -> list[str]:
+    """Return the URLs for an invitation: this node's, then other members', so that it works while this one is off."""
+    others = list_other_urls(tx, context)
+    own_urls = own_urls or list_own_urls(tx, context)
+    if others:
+        own_urls = filter_advertised_urls(own_urls, load_invitation_urls(tx))
+    if urls := list(dict.fromkeys([*own_urls, *others])):
+        return urls[:MAX_ENDPOINTS]
     if context.config.port == 0:
         raise InvalidInputError(
             "This node uses a random port. Start it first, or set 'port' or 'public_url' in its settings."
         )
-    return [f"http://{context.config.host}:{context.config.port}"]
+    raise InvalidInputError(
+        "This node listens on all addresses, so its public address is unknown. Set 'public_url' in its "
+        'settings, for example "http://192.168.1.20:8420".'
+    )
 
 
 OPERATIONS = (

@@ -46,7 +46,7 @@ class CreatedInvitation(Struct):
 
 
 class CreateInvitation(RpcRequest[CreatedInvitation], tag="coop.invite"):
-    """Create an invitation. The endpoints default to this node's URLs."""
+    """Create an invitation. It leads to `endpoints`, by default this node's URLs, and to other members."""
 
     permission = Permission.GOVERNANCE_VOTE
     uses: Annotated[int, Input("Number of businesses", limits=(1, 100))] = 1
@@ -74,7 +74,7 @@ class InvitationList(Struct):
 
 
 class ListInvitations(RpcRequest[InvitationList], tag="coop.invitations"):
-    """List this member's invitations. Their codes lead to `endpoints`, by default this node's configured URL."""
+    """List this member's invitations. Their codes lead where a new one's would, or nowhere if `endpoints` is []."""
 
     permission = Permission.GOVERNANCE_VOTE
     endpoints: list[str] | None = None
@@ -102,10 +102,17 @@ class JoinResult(Struct):
     block: int
     state: Literal["member", "applied"]
     admission: str
+    reconnected: list[str] = []
+    """If this node was already a member, the addresses at which others have answered."""
+    addresses: list[str] = []
+    """Other members' addresses, for the recovery sheet."""
 
 
 class JoinCoop(RpcRequest[JoinResult], tag="coop.join"):
-    """Join a co-op using an INVITATION from a member."""
+    """Join a co-op using an INVITATION from a member, or reconnect to yours.
+
+    To reconnect, any invitation of your co-op will do, even an old one, and so will a member's address.
+    """
 
     permission = Permission.GOVERNANCE_VOTE
     is_long_running = True

@@ -17,6 +17,7 @@ from coopnode.core.consensus import state_proofs
 from coopnode.core.context import NodeContext
 from coopnode.governance import minutes_document, operations
 from coopnode.governance.rpc_schemas import GetMinutes
+from coopnode.p2p.join import save_invitation
 from coopnode.protocol.catalog.countersignatures import COUNTERSIGNED, RECORD_COPIES
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.encoding import encode, unpack
@@ -77,7 +78,9 @@ def _hand_over(tx: Transaction, context: NodeContext) -> None:
         context.ingest.store_identity(tx, context.member_id, statement)
     context.publisher.sign_for_successor(tx, coop_id)
     if invitation_text is not None:  # the running node submits the application until it is admitted
-        tx.meta.set("application", context.create_application(tx, parse_invitation(invitation_text)))
+        code = parse_invitation(invitation_text)
+        save_invitation(tx, code)
+        tx.meta.set("application", context.create_application(tx, code))
     tx.meta.set(SCHEDULED_KEY, None)
 
 

@@ -99,6 +99,10 @@ async def restore_from_sheet(
     else:
         with _open_visitor(staging, env) as context:
             addresses = await join.fetch_roster(context, source)
+            if not addresses:
+                raise NodeError(
+                    Message("No member's node answered there. Try another member's address, or an invitation from one.")
+                )
             for identity in _find_identities(context, seed):
                 keys = context.keys = keystore.recover_keys(
                     MemberKeys(b"", b"", ()), identity, env.random_bytes, seed, None

@@ -13,7 +13,13 @@ from typing import Any
 
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import RECOVER_SINCE_KEY
-from coopnode.p2p.address_policy import AddressSource, parse_address_source
+from coopnode.p2p.address_policy import (
+    AddressNotAllowedError,
+    AddressSource,
+    classify_url,
+    get_address_policy,
+    parse_address_source,
+)
 from coopnode.p2p.circuits.addresses import list_circuit_addresses, list_endpoints
 from coopnode.p2p.messaging import keys
 from coopnode.protocol.governance import statements
@@ -57,6 +63,31 @@ def _get_direct_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddress
     for url in () if contact is None else list_endpoints(contact):
         by_url.setdefault(url, PeerAddressRow(url, member_id, "contact", 0))
     return [*by_url.values(), *discovered[:MAX_MDNS_ATTEMPTS]]
+
+
+def list_public_addresses(tx: Transaction, context: NodeContext) -> list[PeerAddressRow]:
+    """Return one address for each other member that accepts connections, fit to be passed on. Best first."""
+    invitation_urls = [address.url for address in tx.peers.list_addresses() if address.is_from_invitation]
+    own_url = context.config.public_url or f"http://{context.config.host}"
+
+    def is_allowed(address: PeerAddressRow) -> bool:
+        source = parse_address_source(address.source)
+        policy = get_address_policy(source, own_url, invitation_urls)
+        try:
+            policy.check_url(address.url)
+        except AddressNotAllowedError:
+            return False
+        return source is not AddressSource.MDNS and classify_url(address.url) in policy.kinds
+
+    addresses = []
+    for member_id in context.require_roster().current:
+        contact = get_contact(tx, member_id)
+        if member_id == context.member_id or (contact is not None and contact.fields.get("circuit_relays")):
+            continue
+        allowed = list(filter(is_allowed, _get_direct_addresses(tx, member_id)))
+        advertised = [address for address in allowed if contact is not None and address.url in list_endpoints(contact)]
+        addresses += (advertised or allowed)[:1]
+    return sorted(addresses, key=lambda address: -address.last_seen_ms)
 
 
 def build_messaging_fields(tx: Transaction, context: NodeContext) -> dict[str, Any]:

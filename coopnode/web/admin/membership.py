@@ -168,6 +168,8 @@ async def _get_endpoints(node: NodeRuntime, request: web.Request) -> list[str]:
 
 
 async def _get_warning(node: NodeRuntime, urls: list[str]) -> Message | None:
+    if AddressKind.PUBLIC in map(classify_url, await node.read(founding.list_other_urls, node.context)):
+        return None
     if AddressKind.PUBLIC not in map(classify_url, urls):
         return Message(
             "Invitations lead to {url}, which cannot be reached from the internet. To invite someone elsewhere, set "

@@ -174,7 +174,7 @@ def test_coop_create_show_invite(member: NodeCli) -> None:
     assert "random port" in member.run_failing("coop", "invite")
     invitation = member.invoke("coop", "invite", "--uses", "2", COOPNODE_PORT="8420").stdout.strip()
     assert member.run_json("coop", "invite", COOPNODE_PORT="8420")["endpoints"] == ["http://127.0.0.1:8420"]
-    assert "already" in member.run_failing("coop", "join", invitation)
+    assert "Nothing was changed" in member.run_failing("coop", "join", invitation)
     joiner = NodeCli(member.work_dir / "other").init_node(coop=False)
     assert "invalid or incomplete" in joiner.run_failing("coop", "join", invitation[:-3])
     assert "invalid or incomplete" in joiner.run_failing("coop", "join", "nonsense")

@@ -17,6 +17,7 @@ from coopnode.modules.hub.workers.service import WorkerPool
 from coopnode.node.liveness import report as liveness
 from coopnode.node.liveness.models import LivenessReport
 from coopnode.node.notifications import scheduler
+from coopnode.p2p.join import save_invitation
 from coopnode.protocol.governance import invitation, statements
 from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.p2p import overlay
@@ -217,6 +218,7 @@ def test_applicant_is_told_the_obstacle(
     def apply(tx: Transaction) -> None:
         assert genesis is not None
         context.import_genesis(tx, genesis, code.coop_id)
+        save_invitation(tx, code)
         tx.meta.set("application", context.create_application(tx, code))
 
     context.write(apply)
