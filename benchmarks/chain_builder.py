@@ -157,7 +157,7 @@ class ChainBuilder:
         context, lock = open_context(data_dir, environment, None)
         context.write(context.import_genesis, self.bundle, self.coop_id)
         context.ingest.membership = self.membership
-        context.write(lambda tx: context.publisher.force_ready(tx, self.membership))
+        context.write(lambda tx: context.publisher.update_phase(tx, self.membership))
         return OfflineNode(context, lock)
 
 

@@ -250,7 +250,6 @@ async def _run_hub(node: NodeRuntime) -> None:
     context = node.context
     await asyncio.to_thread(_wait_for_workers, context.config.workers, node.url)
     ready_s = time.monotonic()
-    context.write(context.publisher.force_ready, context.membership)  # No peer is running to confirm the latest head.
     times = []
     for iteration in range(CHANGES):
         word, started = "".join(random.choices("bcdfghklmnprstvwz", k=12)), time.perf_counter()

@@ -28,12 +28,8 @@ def get_publication_status(tx: Transaction, context: NodeContext) -> Publication
         reason = _("the members have not approved your new key yet; run `coopnode key show` for details")
     elif not context.is_member:
         reason = _("this node has not been admitted yet")
-    elif phase is PublisherPhase.WAITING:
-        needed = context.publisher.count_required_peers(tx, context.membership)
-        responded = context.publisher.synced_peer_count
-        reason = _("{count} of {needed} members have responded since this node started", count=responded, needed=needed)
-    elif phase is PublisherPhase.BEHIND:
-        reason = _("a newer version of this member's catalog was found on another node and is being restored")
+    elif phase is PublisherPhase.MERGING:
+        reason = _("this shop's products are being fetched back from other members")
     elif context.publish_due_ms is not None:
         wait_s = -(-(context.publish_due_ms - context.env.monotonic_ms()) // 1000)
         rule = describe_rate_quota(context.get_quota(context.member_id), context.exhausted_bucket)

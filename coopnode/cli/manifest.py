@@ -54,7 +54,6 @@ MANIFEST = Manifest(
         "outbox": Command(
             "commands.order:show_outbox", "Network", "Show undelivered messages, which are being retried."
         ),
-        "publish": Command("commands.status:publish", "Network", "Publish pending changes without waiting for peers."),
         "takeover": Command(
             "commands.status:takeover", "Network", "Resume publishing here after two nodes used your keys."
         ),

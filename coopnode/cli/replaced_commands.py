@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-REPLACED_COMMANDS: Mapping[str, str] = {}
+REPLACED_COMMANDS: Mapping[str, str] = {
+    "publish": "A node now publishes its changes at once, without waiting for other members.",
+}
 """Advice by old command line. A key is a command's words, optionally followed by the option that was removed."""
 
 

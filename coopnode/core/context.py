@@ -7,7 +7,7 @@ thread and sends the resulting `PostCommit`.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from msgspec import structs
@@ -20,19 +20,27 @@ from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.replica_config import ReplicaScope
-from coopnode.core import backup_secret, charter_presets, keystore, local_coop_state, restore_detection, suspect_threads
+from coopnode.core import (
+    backup_secret,
+    catalog_history,
+    charter_presets,
+    keystore,
+    local_coop_state,
+    restore_detection,
+    suspect_threads,
+)
+from coopnode.core.catalog_merge import BranchRecords
 from coopnode.core.consensus import block_dates
 from coopnode.core.consensus.engine import ConsensusEngine
 from coopnode.core.genesis import sign_sole_genesis
 from coopnode.core.ingest.pipeline import DEFERRED_KEY, IngestPipeline, IngestResult, IngestStatus, get_head_slot
 from coopnode.core.isolation import ItemOutcome, isolate
 from coopnode.core.local_coop_state import CoopMembership
-from coopnode.core.publisher import CatalogPublisher, PublisherPhase
+from coopnode.core.publisher import OWN_STREAMS, CatalogPublisher, PublisherPhase
 from coopnode.core.replica_scope import ReplicaScopeResolver
 from coopnode.core.supervision import TaskSupervisor
 from coopnode.core.trading_names import TradingNames
-from coopnode.protocol.catalog import records
-from coopnode.protocol.catalog.head import SignedHead
+from coopnode.protocol.catalog.head import SignedHead, decode_head
 from coopnode.protocol.catalog.quota import (
     AuthorQuota,
     AuthorRateLimiter,
@@ -42,7 +50,6 @@ from coopnode.protocol.catalog.quota import (
     get_quota,
     get_quota_tier,
 )
-from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.durations import DAY_MS
@@ -87,7 +94,7 @@ class NodeContext:
         self.member_id = keys.identity.member_id
         self.tasks = TaskSupervisor()
         self.scope_resolver = ReplicaScopeResolver(self.member_id, config)
-        self.ingest = IngestPipeline(self.member_id, env.now_ms)
+        self.ingest = IngestPipeline(self.member_id, env.now_ms, has_publisher=True)
         self.publisher = CatalogPublisher(data_dir, keys, env)
         self.consensus = ConsensusEngine(self.ingest, self.publisher, env)
         self.publish_due_ms: int | None = None
@@ -146,6 +153,7 @@ class NodeContext:
         self.import_draft.clear()
         self.resolve_scope(tx)
         self._was_member = self.is_member
+        self._update_publisher(tx)
 
     @property
     def scope(self) -> ReplicaScope:
@@ -361,13 +369,7 @@ class NodeContext:
 
     def process_pending(self, tx: Transaction) -> None:
         """Run consensus, retry deferred gossip and publish pending catalog edits."""
-        self.publisher.update_phase(tx, self.membership)
-        if self.publisher.may_have_voted:
-            self.publisher.may_have_voted = False
-            self.consensus.suspend_voting(tx)
-        if self.publisher.needs_rebroadcast:
-            self.publisher.needs_rebroadcast = False
-            tx.post_commit.own_items.extend(self._load_own_statements(tx))
+        self._update_publisher(tx)
         while True:
             progress = self.consensus.advance(tx)
             tx.post_commit.own_items.extend(progress.statements)
@@ -385,6 +387,58 @@ class NodeContext:
         self.publisher.update_phase(tx, self.membership)
         self.publish(tx)
 
+    def _update_publisher(self, tx: Transaction) -> None:
+        """Update the publisher's phase, and pass on what a recovery means for consensus."""
+        self.publisher.update_phase(tx, self.membership)
+        state = self.publisher.state
+        if state.may_have_voted:
+            state.may_have_voted = False
+            self.consensus.suspend_voting(tx)
+        if state.needs_rebroadcast:
+            state.needs_rebroadcast = False
+            tx.post_commit.own_items.extend(self._load_own_statements(tx))
+
+    def record_peer_synced(self, tx: Transaction, member_id: bytes) -> None:
+        """Record that a peer has sent all its gossip, which may allow this node to sign as a teller."""
+        catch_up = self.consensus.catch_up
+        self.publisher.record_contact()
+        catch_up.record_peer(member_id)
+        catch_up.update(tx, self.require_roster())
+        if catch_up.is_complete and not self.publisher.state.branches:
+            # Enough peers had their chance to return what a lost machine signed with an earlier key.
+            self.publisher.ignore_replaced_keys(tx)
+        self.process_pending(tx)
+
+    # Other branches of our own catalog
+
+    def find_unknown_heads(self, tx: Transaction, heads: Iterable[bytes]) -> list[SignedHead]:
+        """Return those of the encoded *heads* that this member has signed and this database does not descend from."""
+        unknown = []
+        for data in heads:
+            with suppress(ProtocolError):  # the ingest pipeline counts and defers these
+                head = decode_head(data)
+                if self._is_other_branch(tx, head):
+                    self.ingest.verify_head(head)
+                    unknown.append(head)
+        return unknown
+
+    def notice_branches(self, tx: Transaction, heads: Iterable[bytes]) -> list[SignedHead]:
+        """Like `find_unknown_heads`, and hold back publishing briefly. Call `merge_branch` for each result."""
+        unknown = self.find_unknown_heads(tx, heads)
+        for head in unknown:
+            self.publisher.notice_branch(tx, head, is_news=False)
+        self._update_publisher(tx)
+        return unknown
+
+    def merge_branch(self, tx: Transaction, head: SignedHead, branch: BranchRecords) -> None:
+        """Merge another branch of this member's catalog, and publish the result."""
+        self.publisher.merge_branch(tx, head, branch)
+        self.process_pending(tx)
+
+    def _is_other_branch(self, tx: Transaction, head: SignedHead) -> bool:
+        is_own = head.stream.member_id == self.member_id and head.stream.number in OWN_STREAMS
+        return is_own and not catalog_history.is_known(tx, head)
+
     def _load_own_statements(self, tx: Transaction) -> list[GossipItem]:
         own_statements = [
             statements.decode_statement(item.data)
@@ -397,6 +451,9 @@ class NodeContext:
 
     def _handle_ingest_results(self, tx: Transaction, results: Iterable[IngestResult]) -> None:
         for result in results:
+            if result.head is not None and self._is_other_branch(tx, result.head):
+                self.publisher.notice_branch(tx, result.head, is_news=True)
+                tx.post_commit.heads.append(result.head)
             if result.status is not IngestStatus.ACCEPTED or result.item is None:
                 continue
             tx.post_commit.items.append(result.item)
@@ -408,12 +465,7 @@ class NodeContext:
             ):
                 tx.post_commit.recovery_requests.append((statement.member_id, statement.fields["recover_since_ms"]))
             if result.head is not None:
-                if result.head.stream.member_id == self.member_id:
-                    self.publisher.handle_own_head(tx, result.head)
-                    if self.publisher.phase is PublisherPhase.BEHIND:
-                        tx.post_commit.heads.append(result.head)
-                else:
-                    tx.post_commit.heads.append(result.head)
+                tx.post_commit.heads.append(result.head)
 
     # Publishing
 
@@ -429,7 +481,7 @@ class NodeContext:
             self.publish(tx)
 
     def publish(self, tx: Transaction) -> None:
-        """Publish pending catalog edits, if it is safe to sign a new catalog version now."""
+        """Publish pending catalog edits, unless the phase, a running import or the quota holds them back."""
         if self._deferred_publications is not None:
             self._deferred_publications += 1
             return
@@ -440,14 +492,12 @@ class NodeContext:
             return
         if tx.meta.get(PUBLISHING_PAUSED_KEY) is not None:
             return
-        if self.publisher.get_own_head(tx) is None and not tx.pending_edits.get(PROFILE, PROFILE_KEY)[0]:
-            # Every member publishes its profile first, so having no head for a member always means that data is
-            # missing.
-            profile = records.encode_record(PROFILE, PROFILE_KEY, {"name": self.config.name})
-            tx.pending_edits.add([(PROFILE, PROFILE_KEY, profile)])
+        if self.publisher.is_confirmed:  # a machine without a battery starts in the past
+            peers_ms = 0 if self.peer_clock_base_ms is None else self.peer_clock_base_ms + self.env.monotonic_ms()
+            self.publisher.redate_future_heads(tx, max(self.env.now_ms(), peers_ms))
         if self._is_over_quota(tx):
             return  # the edits stay queued on disk; one later head will cover them all
-        for published in self.publisher.publish(tx, self.membership.coop_id):
+        for published in self.publisher.publish(tx, self.membership.coop_id, self.config.name):
             self._get_own_account().force_consume(self.env.monotonic_ms(), get_head_cost(published.head))
             tx.post_commit.published.append(published)
             tx.post_commit.own_items.append(_head_to_item(published.head))
@@ -593,7 +643,8 @@ class NodeContext:
             raise NodeError("The new key was rejected: {detail}.", detail=result.detail)
         tx.meta.set_int("own_epoch", identity.decode_identity_statement(new_keys.identity_log[-1]).epoch)
         tx.post_commit.own_items.append(result.item)
-        self.publisher.resume_with_new_key(tx, self.membership, is_recovery=is_recovery)
+        if self.publisher.resume_with_new_key(tx, is_recovery=is_recovery):
+            self.consensus.catch_up.reset()
         self.process_pending(tx)
 
     # Helpers

@@ -7,6 +7,8 @@ from itertools import chain
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.schemas import Json
+from coopnode.core import catalog_history
+from coopnode.core.catalog_history import StockMovement
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
@@ -29,6 +31,18 @@ def publish_records(tx: Transaction, context: NodeContext, rows: Iterable[tuple[
     ]
     tx.pending_edits.add(encoded)
     check_listing_quota(tx, context)
+    context.publish(tx)
+
+
+def publish_stock_movements(
+    tx: Transaction, context: NodeContext, levels: Mapping[bytes, Json], movements: Iterable[StockMovement]
+) -> None:
+    """Publish the stock records, by key, that result from sales or other relative changes.
+
+    Unlike a count, these are added to what another branch of the catalog has sold. Raises InvalidInputError.
+    """
+    rows = [(STOCK, key, encode_own_record(STOCK, key, level)) for key, level in levels.items()]
+    catalog_history.queue_derived_edits(tx, rows, movements)
     context.publish(tx)
 
 

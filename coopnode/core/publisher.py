@@ -1,18 +1,17 @@
-"""Publish this member's catalog without ever signing two different contents under one version.
+"""Publish this member's catalog, at once and without asking any peer.
 
 A catalog has a public and a members-only part, called streams. A head is a stream's signed root hash and version; the
-epoch is the major part of that version.
+epoch is the major part of that version. Edits are queued durably, and each publication signs one head per stream.
 
-Edits are queued durably. They are published only after enough peers have told us the newest head that they have from
-us. If that is newer than our own, this node was restored from backup: it fetches the lost records, applies the queued
-edits and starts a new epoch. If two nodes run with the same key, both stop publishing.
+A restore, a rollback that nobody noticed and a second copy of the node all leave heads that this database does not
+descend from. They are handled alike when a peer shows one: the node switches its number series, asks for lost messages
+and merges that branch (`catalog_history.py`, `catalog_merge.py`). It halts only while another copy is running too.
 
-Runs in a write transaction. Call `mark_announced` before sending new heads. See protocol/spec/catalog.md.
+Runs in a write transaction. Call `mark_announced` before sending new heads. See protocol/spec/catalog.md, section 3.6.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection
 from datetime import UTC, datetime
 from enum import Enum
 
@@ -22,7 +21,15 @@ from msgspec import Struct
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.i18n import Message
-from coopnode.core import catalog_rollback, database_rollback_reports, high_water_mark, restore_detection
+from coopnode.core import (
+    catalog_history,
+    catalog_merge,
+    database_rollback_reports,
+    fork_report,
+    high_water_mark,
+    restore_detection,
+)
+from coopnode.core.catalog_history import CatalogChanges
 from coopnode.core.high_water_mark import HighWaterMark
 from coopnode.core.ingest.pipeline import get_head_slot
 from coopnode.core.keystore import MemberKeys
@@ -31,21 +38,13 @@ from coopnode.protocol.catalog import chunks, records
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.chunks import DeltaSummary
 from coopnode.protocol.catalog.head import ZERO_HASH, SignedHead, StreamId, StreamVersion
+from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
 from coopnode.protocol.crypto import signing
 from coopnode.protocol.crypto.identity import MemberIdentity
 from coopnode.protocol.crypto.keys import derive_public_key
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.encoding import deflate, encode
-from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.simplex import quorum_size
-from coopnode.protocol.limits import (
-    EPOCHS_PER_KEY,
-    MAX_CLOCK_SKEW_MS,
-    MAX_DELTA_BYTES,
-    MAX_DELTA_OPS,
-    STREAM_MEMBERS,
-    STREAM_PUBLIC,
-)
+from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_DELTA_BYTES, MAX_DELTA_OPS, STREAM_MEMBERS, STREAM_PUBLIC
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction, instance_ids
 from coopnode.storage.post_commit import PublishedHead
@@ -53,7 +52,6 @@ from coopnode.storage.tables.catalogs import StreamState
 from coopnode.storage.trie.collections import CollectionChanges
 from coopnode.storage.trie.staged_edits import commit_staged_edits
 
-REQUIRED_SYNCED_PEERS = 3
 OWN_STREAMS = (STREAM_PUBLIC, STREAM_MEMBERS)
 RECOVER_SINCE_KEY = "recover_since_ms"
 """Key in `meta`: the time from which peers should resend direct messages after a restore."""
@@ -64,6 +62,12 @@ RESTORED_AT_KEY = "restored_ms"
 """Key in `meta`: when the restore was detected, by the local clock."""
 NUMBER_SERIES_KEY = "number_series"
 """Key in `meta`: a number that is unique to the latest restore, and is part of order and invoice numbers since."""
+MAX_MERGE_WAIT_MS = 20_000
+"""How long publishing waits for another branch's records, which peers drop once they have our next head."""
+_KNOWN_RESTORE_KEY = "known_restore_ms"
+"""Key in `meta`: when the operator last restored this node or took over. That explains any earlier branch."""
+_NOTICED_PREFIX = "noticed_branch/"
+"""Keys in `meta`, followed by a head's hex ID: the heads of other branches that were noticed but are not merged."""
 
 
 class HaltReason(Enum):
@@ -107,13 +111,13 @@ class HaltReason(Enum):
 class PublisherPhase(Enum):
     """Whether this node may publish new versions of its catalog."""
 
-    WAITING = "waiting"
-    """Too few peers have reported the latest version of our catalog since startup."""
-    BEHIND = "behind"
-    """A peer has a newer version of our own catalog, which is being recovered."""
+    JOINING = "waiting"
+    """The co-op has not admitted this member, or this node's key, yet."""
+    MERGING = "behind"
+    """Another branch of our catalog is being fetched. Edits are queued meanwhile, and sales go on."""
     READY = "ready"
     HALTED = "halted"
-    """Another live node publishes for this member; run `coopnode takeover` on one of them."""
+    """See `HaltReason`."""
 
 
 class _StreamDraft(Struct):
@@ -122,15 +126,35 @@ class _StreamDraft(Struct):
     stream_state: StreamState
     ops: dict[str, dict[bytes, bytes | None]] = msgspec.field(default_factory=dict)
     changed: dict[str, CollectionChanges] = msgspec.field(default_factory=dict)
+    history: CatalogChanges = msgspec.field(default_factory=CatalogChanges)
 
 
-PublisherSnapshot = tuple[
-    PublisherPhase, HaltReason | None, dict[int, SignedHead], set[bytes], frozenset[bytes], tuple[bool, ...]
-]
+class PublisherState(Struct):
+    """The part of the publisher's memory that a failed transaction must roll back. Its values are never mutated."""
+
+    phase: PublisherPhase = PublisherPhase.JOINING
+    halt_reason: HaltReason | None = None
+    branches: dict[int, SignedHead] = {}
+    """The latest head of another branch that is yet to be merged, by stream number."""
+    merge_deadline_ms: int = 0
+    """Monotonic time after which publishing no longer waits for `branches`."""
+    first_contact_us: int = 0
+    """When this run first caught up with a peer, or 0."""
+    rollback_reporters: frozenset[bytes] = frozenset()
+    has_recovered: bool = False
+    """Whether this run has started a recovery. One is enough for unproven reports."""
+    needs_rebroadcast: bool = False
+    """Set after a recovery, since peers may have ignored the statements published before."""
+    may_have_voted: bool = False
+    """Set if consensus votes that this member signed may be missing here.
+
+    Not set if only peers report a rollback: a false report could silence all tellers. Lost votes come back, signed,
+    from the peers that received them.
+    """
 
 
 class CatalogPublisher:
-    """Publishes this member's catalog. Writer thread only, though any thread may read `phase`."""
+    """Publishes this member's catalog. Writer thread only, though any thread may read the properties."""
 
     def __init__(self, data_dir: DataDirectory, keys: MemberKeys, env: Environment) -> None:
         self._data_dir = data_dir
@@ -138,85 +162,78 @@ class CatalogPublisher:
         self._env = env
         self.stream = StreamId(keys.identity.member_id, STREAM_PUBLIC)
         """ID of the catalog's public part. Members-only records go to a separate part (stream)."""
-        self.instance = env.random_bytes(8)
-        self.phase = PublisherPhase.WAITING
-        self.halt_reason: HaltReason | None = None
-        self.recovery_targets: dict[int, SignedHead] = {}
-        """While BEHIND, the newer signed versions of our catalog to recover, by catalog part (stream number)."""
-        self._synced_peers: set[bytes] = set()
-        self._overridden = False
-        self._restored = False
-        self._rollback_reporters: frozenset[bytes] = frozenset()
-        self._recovery_requested = False
-        """Whether message recovery was requested. Once per process is enough: an open database cannot be restored."""
+        self.instance = bytes(instance_ids.ID_BYTES)
+        """Identifies this run in heads and sessions. Set by `start`."""
+        self._parent_id: bytes | None = None
+        """The head that this run has signed or merged last."""
+        self.state = PublisherState()
+        self._peer_count = 0
+        """How many other members the co-op has."""
         self._marked_versions: dict[int, StreamVersion] = {}
         self._last_known_ms = 0
-        """Arrival time of the newest gossip item in the database at startup."""
+        """When the database last received gossip before this run."""
         self._head_cache: dict[int, tuple[bytes, SignedHead]] = {}
         self._key_match_cache: tuple[MemberIdentity | None, bool] = (None, False)
         """Our identity as the co-op records it, and whether our signing key is its current key."""
-        self.awaited_tellers: frozenset[bytes] = frozenset()
-        """The tellers that this restored teller must hear from before it can help to end a stall."""
-        self.needs_rebroadcast = False
-        """Set after a detected restore, since peers may have ignored the statements published since."""
-        self.may_have_voted = False
-        """Whether consensus votes that this node signed may have been lost in a restore from backup.
 
-        Not set if only peers report the restore: a false report could silence all tellers. Lost votes come back,
-        signed, from the peers that received them.
-        """
+    @property
+    def phase(self) -> PublisherPhase:
+        """Whether this node may publish."""
+        return self.state.phase
 
-    # Startup and rollback detection
+    @property
+    def halt_reason(self) -> HaltReason | None:
+        """Why the phase is HALTED."""
+        return self.state.halt_reason
+
+    @property
+    def is_confirmed(self) -> bool:
+        """Whether a peer, if there is any, had the chance to reveal a rollback. Cleanups wait for that."""
+        return self.phase is PublisherPhase.READY and (self.state.first_contact_us > 0 or not self._peer_count)
+
+    # Startup
 
     def start(self, tx: Transaction) -> None:
-        """At startup, detect a restore from backup by comparing the database with the last announced version."""
-        instance_ids.record_id(tx.meta, instance_ids.RUN_IDS_KEY, self.instance)
-        nonce = tx.meta.get("store_nonce")
-        if nonce is None:
-            nonce = self._env.random_bytes(8)
-            tx.meta.set("store_nonce", nonce)
-        own_heads = self.get_own_heads(tx)
-        latest = max(own_heads, key=lambda head: head.version, default=None)
-        self._last_known_ms = tx.gossip_items.get_last_received_ms()
+        """At startup, detect a known restore by comparing the database with the last announced version."""
+        self._start_instance(tx, tx.own_heads.get_last_id())
+        if tx.meta.get("store_nonce") is None:
+            tx.meta.set("store_nonce", self._env.random_bytes(8))
+        self._last_known_ms = tx.gossip_items.get_last_received_ms(self.stream.member_id)
+        self.state.rollback_reporters = frozenset(database_rollback_reports.get_reporters(tx.meta))
+        latest = self._get_latest_version(tx)
         mark = high_water_mark.load_mark(self._data_dir.high_water)
         if mark is None:
-            self._restored = latest is not None
+            is_restored = latest > StreamVersion(0, 0)
         else:
-            self._restored = mark.store_nonce != nonce or latest is None or latest.version < mark.version
-        if self._restored:
-            self._start_store_generation(tx)
-        self._rollback_reporters = frozenset(database_rollback_reports.get_reporters(tx.meta))
-        for head in own_heads:
-            stream_state = tx.catalogs.get_stream(head.stream)
-            if stream_state is None or stream_state.head != head.signed.to_bytes():
-                # The head is newer than the stored state: a recovery was interrupted.
-                self.phase = PublisherPhase.BEHIND
-                self.recovery_targets[head.stream.number] = head
-        halted = tx.meta.get("halted")
-        if halted is not None:
-            self.phase, self.halt_reason = PublisherPhase.HALTED, HaltReason(halted.decode())
-        if latest is not None and not self._restored and self.phase is PublisherPhase.WAITING:
-            # A crash may have separated the commit from the mark, and peers are served from the database.
-            self.mark_announced(tx, latest)
+            is_restored = mark.store_nonce != tx.meta.get("store_nonce") or latest < mark.version
+        if (halted := tx.meta.get("halted")) is not None:
+            self.halt(tx, HaltReason(halted.decode()))
+        if is_restored:
+            self._resume_after_restore(tx)
+        for head in self.get_own_heads(tx):
+            self._adopt_head(tx, head)
 
-    def snapshot(self) -> PublisherSnapshot:
+    def _adopt_head(self, tx: Transaction, head: SignedHead) -> None:
+        """Make the history and the mark cover a stored head, which release 0.3 may have left without either."""
+        stream_state = tx.catalogs.get_stream(head.stream)
+        held = None if stream_state is None else stream_state.head
+        if held != head.signed.to_bytes():  # its records were still being fetched, and now get merged instead
+            tx.gossip_items.delete(head.head_id)
+            if held is None:
+                return
+            head = catalog_head.decode_head(held)
+            self._store_head(tx, head)
+        if not catalog_history.is_known(tx, head):
+            catalog_history.accept_until(tx, head.stream.number, head.version)
+        self.mark_announced(tx, head)
+
+    def snapshot(self) -> PublisherState:
         """Return a copy of the in-memory state, for `restore` if the transaction fails."""
-        flags = self._overridden, self._restored, self._recovery_requested, self.needs_rebroadcast, self.may_have_voted
-        return (
-            self.phase,
-            self.halt_reason,
-            dict(self.recovery_targets),
-            set(self._synced_peers),
-            self._rollback_reporters,
-            flags,
-        )
+        return msgspec.structs.replace(self.state)
 
-    def restore(self, saved_state: PublisherSnapshot) -> None:
+    def restore(self, saved_state: PublisherState) -> None:
         """Roll back the in-memory state after a failed transaction, including any recovery that it started."""
-        self.phase, self.halt_reason, self.recovery_targets, self._synced_peers, self._rollback_reporters, flags = (
-            saved_state
-        )
-        self._overridden, self._restored, self._recovery_requested, self.needs_rebroadcast, self.may_have_voted = flags
+        self.state = saved_state
 
     def get_own_head(self, tx: Transaction, number: int = STREAM_PUBLIC) -> SignedHead | None:
         """Return the latest signed version of one part of our catalog, whether or not it has been announced."""
@@ -232,93 +249,6 @@ class CatalogPublisher:
         """Return the latest signed version of each published part of our catalog (public and members-only)."""
         candidates = (self.get_own_head(tx, number) for number in OWN_STREAMS)
         return [head for head in candidates if head is not None]
-
-    def record_peer_synced(self, tx: Transaction, member_id: bytes, membership: CoopMembership | None) -> None:
-        """Record that a peer has told us the newest version of our catalog that it knows. This may allow publishing."""
-        self._synced_peers.add(member_id)
-        self.update_phase(tx, membership)
-
-    def force_ready(self, tx: Transaction, membership: CoopMembership | None) -> None:
-        """Publish on the operator's request, even if too few peers have synced or recovery is impossible."""
-        self._overridden = True
-        if self.phase is PublisherPhase.BEHIND:
-            self.phase, self.recovery_targets, self._restored = PublisherPhase.WAITING, {}, True
-        self.update_phase(tx, membership)
-
-    def count_required_peers(self, tx: Transaction, membership: CoopMembership | None) -> int:
-        """Return how many teller candidates must sync with this node after startup before it may publish."""
-        return (
-            0
-            if membership is None
-            else min(
-                REQUIRED_SYNCED_PEERS, len(self._get_reachable_members(tx, membership.roster.members.teller_candidates))
-            )
-        )
-
-    def list_awaited_peers(self, membership: CoopMembership) -> frozenset[bytes]:
-        """Return the members with whom a sync would bring this node closer to publishing or voting."""
-        if self.phase is not PublisherPhase.WAITING:
-            return self.awaited_tellers - self._synced_peers
-        return membership.roster.members.teller_candidates.difference(self._synced_peers, [self.stream.member_id])
-
-    @property
-    def synced_peer_count(self) -> int:
-        """Number of peers that have synced since startup."""
-        return len(self._synced_peers)
-
-    @property
-    def is_up_to_date(self) -> bool:
-        """Whether this node's stock data is current enough to sell from: no peer is known to hold a newer version.
-
-        Syncing with one peer is enough, so that a shop can keep selling while most members are offline.
-        """
-        return self.is_intact and (self.phase is PublisherPhase.READY or bool(self._synced_peers))
-
-    @property
-    def is_intact(self) -> bool:
-        """Whether this node may publish, or merely waits for peers without any sign of a restore from backup."""
-        if self.phase is PublisherPhase.WAITING:
-            return not (self._restored or self._rollback_reporters)
-        return self.phase is PublisherPhase.READY
-
-    def can_vote_among(self, tx: Transaction, tellers: Collection[bytes]) -> bool:
-        """Return whether this node has caught up enough to vote as one of *tellers*.
-
-        Publishing can require more peers than a quorum, and a restart must not stall a co-op that still has one.
-        """
-        if self.phase is not PublisherPhase.WAITING or not self.is_intact:
-            return self.phase is PublisherPhase.READY
-        others = self._get_reachable_members(tx, tellers)
-        required = min(REQUIRED_SYNCED_PEERS, len(others), quorum_size(len(tellers)) - 1)
-        return len(self._synced_peers & others) >= required
-
-    def has_synced_with_tellers(self, tx: Transaction, tellers: Collection[bytes]) -> bool:
-        """Return whether every reachable teller has synced with this node since startup.
-
-        Always true unless the operator has forced this node to publish.
-        """
-        return not self._overridden or self._get_reachable_members(tx, tellers) <= self._synced_peers
-
-    def await_tellers(self, tx: Transaction, tellers: Collection[bytes]) -> bool:
-        """Ask for a sync with every reachable teller, and return whether each has had one since startup."""
-        self.awaited_tellers = frozenset(self._get_reachable_members(tx, tellers) - self._synced_peers)
-        return not self.awaited_tellers
-
-    def _get_reachable_members(self, tx: Transaction, members: Collection[bytes]) -> set[bytes]:
-        """Return those of *members* that this node can connect with, excluding itself.
-
-        Two nodes that both lack a public address connect only if they happen to choose a circuit.
-        """
-        own_id = self.stream.member_id
-        others = {member_id for member_id in members if member_id != own_id}
-        if len(others) > 1:
-            contacts = map(
-                statements.decode_statement,
-                (item.data for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode())),
-            )
-            without_address = {contact.member_id for contact in contacts if not contact.fields["endpoints"]}
-            others -= without_address if own_id in without_address else set()
-        return others
 
     def is_awaiting_key_vote(self, membership: CoopMembership) -> bool:
         """Return whether members have yet to approve this node's new key; until then, peers reject its signatures."""
@@ -341,21 +271,95 @@ class CatalogPublisher:
         return self._key_match_cache[1]
 
     def update_phase(self, tx: Transaction, membership: CoopMembership | None) -> None:
-        """Allow publishing (phase WAITING to READY) once this member is admitted and enough peers have synced."""
-        if self.phase is not PublisherPhase.WAITING or membership is None or membership.preview_slot:
+        """Derive the phase from the membership and from the branches that are being merged."""
+        if self.phase is PublisherPhase.HALTED or membership is None or membership.preview_slot:
             return
         if not membership.roster.is_member(self.stream.member_id) or self.is_awaiting_key_vote(membership):
             return
-        others = self._get_reachable_members(tx, membership.roster.members.teller_candidates)
-        if not self._overridden and len(self._synced_peers & others) < min(REQUIRED_SYNCED_PEERS, len(others)):
-            return
-        if self._restored or self._should_trust_reports(tx):
+        self._peer_count = len(membership.roster.current) - 1
+        self._act_on_reports(tx)
+        self.state.phase = PublisherPhase.MERGING if self._must_wait_for_merge(tx) else PublisherPhase.READY
+
+    def _must_wait_for_merge(self, tx: Transaction) -> bool:
+        if self.state.branches and self._env.monotonic_ms() < self.state.merge_deadline_ms:
+            return True
+        if self.phase is PublisherPhase.READY or catalog_history.has_history(tx):
+            return False
+        # Only the keys were recovered, and an empty catalog must not replace the real one.
+        may_have_published = len(self.keys.identity_log) > 1 and self._peer_count > 0
+        return bool(self.state.branches) or (may_have_published and not self.state.first_contact_us)
+
+    def record_contact(self) -> None:
+        """Record that this run has caught up with a peer."""
+        self.state.first_contact_us = self.state.first_contact_us or self._env.now_us()
+
+    # Other branches
+
+    def notice_branch(self, tx: Transaction, head: SignedHead, *, is_news: bool) -> None:
+        """React to a verified head of ours that this database does not descend from. The caller has it fetched.
+
+        *is_news* tells that it reached us as gossip, rather than from a peer that held it when we connected.
+        """
+        number = head.stream.number
+        waiting = self.state.branches.get(number)
+        if waiting is None or head.version > waiting.version:
+            self.state.branches = {**self.state.branches, number: head}
+        if tx.meta.get(key := _NOTICED_PREFIX + head.head_id.hex()) is not None:
+            return  # or a member could hold up publishing by replaying it
+        tx.meta.set(key, b"1")
+        self.state.merge_deadline_ms = self._env.monotonic_ms() + MAX_MERGE_WAIT_MS
+        if is_news and self._is_from_running_copy(tx, head):
+            self.halt(tx, HaltReason.DUPLICATE_NODE, head.instance)
+        elif self.phase is PublisherPhase.READY:
+            self.state.phase = PublisherPhase.MERGING
+        self.notice_other_copy(tx, head.version.rev // 1_000)
+
+    def notice_other_copy(self, tx: Transaction, active_ms: int) -> None:
+        """React to proof that another copy of this shop, lost or running, changed something at *active_ms*."""
+        if active_ms > tx.meta.get_int(_KNOWN_RESTORE_KEY) and catalog_history.has_history(tx):
+            with fork_report.edit_report(tx) as report:
+                report.other_copy_ms = max(report.other_copy_ms, active_ms)
+            self.state.may_have_voted = True
+        if all(until_ms < active_ms for _, until_ms in restore_detection.list_missing_periods(tx)):
+            restore_detection.record_missing_period(tx, min(self._last_known_ms, active_ms), self._env.now_ms())
+        database_rollback_reports.confirm_loss(tx.meta, self._env.now_ms())
+        if active_ms > tx.meta.get_int(RESTORED_AT_KEY) and self.phase is not PublisherPhase.HALTED:
+            self._last_known_ms = min(self._last_known_ms, active_ms)
             self._start_recovery(tx)
-            self.may_have_voted = self._restored
-            self._restored = False
-        catalog_rollback.finish_rollback(tx, self.stream.member_id, self._env.now_ms())
-        self._rollback_reporters = frozenset()
-        self.phase, self.halt_reason = PublisherPhase.READY, None
+            self.state.may_have_voted = True
+
+    def _is_from_running_copy(self, tx: Transaction, head: SignedHead) -> bool:
+        """Return whether another instance signed a head while this one was online. Each counts only once."""
+        keys = instance_ids.RUN_IDS_KEY, instance_ids.DUPLICATE_RUN_IDS_KEY
+        is_known = any(head.instance in instance_ids.get_recorded_ids(tx.meta, key) for key in keys)
+        return 0 < self.state.first_contact_us < head.version.rev and not is_known
+
+    def merge_branch(self, tx: Transaction, head: SignedHead, branch: catalog_merge.BranchRecords) -> None:
+        """Queue the merge of another branch, unless that is done. The next head supersedes the branch's."""
+        if not catalog_history.is_known(tx, head):
+            key_epoch = self.keys.identity.current.epoch
+            catalog_merge.merge_branch(tx, head, branch, self._env.now_ms(), key_epoch=key_epoch)
+            self._supersede(tx, head)
+            self._start_instance(tx, head.head_id)
+        tx.meta.set(_NOTICED_PREFIX + head.head_id.hex(), None)
+        self._drop_known_branches(tx)
+
+    def _supersede(self, tx: Transaction, head: SignedHead) -> None:
+        """Have the next publication outrank another branch's head, even if nothing has changed."""
+        own_head = self.get_own_head(tx, head.stream.number)
+        if own_head is None or own_head.version.epoch <= head.version.epoch:
+            tx.meta.set_int("own_epoch", max(self.get_epoch(tx), head.version.epoch + 1))
+
+    def ignore_replaced_keys(self, tx: Transaction) -> None:
+        """Merge no further heads that an earlier key has signed, because a thief may hold that key."""
+        if (key_epoch := self.keys.identity.current.epoch) and catalog_history.has_history(tx):
+            for number in OWN_STREAMS:
+                catalog_history.accept_until(tx, number, StreamVersion(key_epoch, 0))
+            self._drop_known_branches(tx)
+
+    def _drop_known_branches(self, tx: Transaction) -> None:
+        branches = self.state.branches.items()
+        self.state.branches = {number: head for number, head in branches if not catalog_history.is_known(tx, head)}
 
     def report_data_loss(self, tx: Transaction, reporter_id: bytes, store_generation: bytes = b"") -> None:
         """Handle a peer's report that this database has lost data, starting recovery if it is credible.
@@ -366,37 +370,26 @@ class CatalogPublisher:
         now_ms = self._env.now_ms()
         if reporter_id == self.stream.member_id:
             database_rollback_reports.confirm_loss(tx.meta, now_ms)
-        self._rollback_reporters |= {reporter_id}
+        self.state.rollback_reporters |= {reporter_id}
         if database_rollback_reports.is_report_trusted(tx.meta, reporter_id, now_ms):
             database_rollback_reports.record_report(tx.meta, reporter_id, store_generation)
-        if self.phase is PublisherPhase.READY and self._should_trust_reports(tx):
-            if self._recovery_requested:
-                database_rollback_reports.accept_reports(tx.meta, now_ms)  # covered by the recovery already requested
-            else:
-                self._start_recovery(tx)
+        if self.phase in (PublisherPhase.READY, PublisherPhase.MERGING):
+            self._act_on_reports(tx)
 
-    def _should_trust_reports(self, tx: Transaction) -> bool:
-        """Return whether to believe peers' reports that our database was rolled back.
-
-        True if any one reporting peer is trusted, or if more than a third of all peers report it.
-        """
-        return bool(database_rollback_reports.get_reporters(tx.meta)) or 3 * len(self._rollback_reporters) > len(
-            self._rollback_reporters | self._synced_peers
-        )
-
-    def handle_own_head(self, tx: Transaction, head: SignedHead) -> None:
-        """Handle a catalog version that we signed but do not have, which indicates a restore or a duplicate node."""
-        number = head.stream.number
-        own_head, marked = self.get_own_head(tx, number), self._marked_versions.get(number)
-        if own_head is not None and head.version < own_head.version:
+    def _act_on_reports(self, tx: Transaction) -> None:
+        """Start a recovery if a trusted peer, or more than a third of all peers, has reported a rollback."""
+        if not self.state.rollback_reporters:
             return
-        if marked is not None and head.version < marked:
-            return  # our own older head; the newer one was dropped after conflicting key rotations
-        self._record_recovery_target(head)
-        if self.phase is PublisherPhase.READY:
-            self.halt(tx, HaltReason.DUPLICATE_NODE)
-        elif self.phase is PublisherPhase.WAITING:
-            self.phase = PublisherPhase.BEHIND
+        if self.state.has_recovered:
+            database_rollback_reports.accept_reports(tx.meta, self._env.now_ms())
+            self.state.rollback_reporters = frozenset()
+        elif (
+            database_rollback_reports.get_reporters(tx.meta)
+            or 3 * len(self.state.rollback_reporters) > self._peer_count
+        ):
+            self._start_recovery(tx)
+
+    # Halting
 
     def halt(self, tx: Transaction, reason: HaltReason, duplicate_instance: bytes | None = None) -> None:
         """Stop publishing until the operator intervenes; edits stay queued.
@@ -405,66 +398,45 @@ class CatalogPublisher:
         """
         if duplicate_instance is not None:
             instance_ids.record_id(tx.meta, instance_ids.DUPLICATE_RUN_IDS_KEY, duplicate_instance)
-        self.phase, self.halt_reason = PublisherPhase.HALTED, reason
+        self.state.phase = PublisherPhase.HALTED
+        self.state.halt_reason = reason
         tx.meta.set("halted", reason.value.encode())
 
-    def take_over(self, tx: Transaction, membership: CoopMembership | None, *, waits_for_peers: bool = False) -> None:
-        """Resume publishing after a halt, for example one caused by a second node that ran with this member's key.
-
-        Any newer catalog versions are first recovered from peers.
-        """
+    def take_over(self, tx: Transaction) -> None:
+        """Go on as this member's only node, as after a restore. Call `update_phase` next."""
         tx.meta.set("halted", None)
-        # Use a new instance ID, to distinguish this node from a duplicate that shared the old one.
-        self.instance = self._env.random_bytes(8)
-        instance_ids.record_id(tx.meta, instance_ids.RUN_IDS_KEY, self.instance)
-        self._restored, self._overridden = True, not waits_for_peers
-        self.halt_reason = None
-        self.phase = PublisherPhase.BEHIND if self.recovery_targets else PublisherPhase.WAITING
-        self.on_own_stream_synced(tx, membership)  # the newer states may have been synced while halted
-        self.update_phase(tx, membership)
+        self.state.halt_reason = None
+        self.state.phase = PublisherPhase.JOINING
+        self.state.first_contact_us = self.state.first_contact_us and self._env.now_us()
+        self.state.merge_deadline_ms = self._env.monotonic_ms() + MAX_MERGE_WAIT_MS
+        if not catalog_history.has_history(tx):  # stop waiting for a catalog that nobody can supply
+            catalog_history.forget_stream(tx, STREAM_PUBLIC)
+        self._start_instance(tx, self._parent_id)  # a clone may share the old one
+        self._resume_after_restore(tx)
+        tx.post_commit.heads.extend(self.state.branches.values())
 
-    def resume_with_new_key(self, tx: Transaction, membership: CoopMembership, *, is_recovery: bool) -> None:
-        """End a halt that a key change resolves. After a recovery, this node's catalog supersedes a thief's."""
+    def resume_with_new_key(self, tx: Transaction, *, is_recovery: bool) -> bool:
+        """Shut out the previous key, and end a halt that this resolves. Return whether one was ended."""
         self._key_match_cache = None, False
-        is_stopped = self.phase in (PublisherPhase.HALTED, PublisherPhase.BEHIND)
-        if self.halt_reason is HaltReason.KEY_MISMATCH or (is_recovery and is_stopped):
-            if is_recovery:
-                self.recovery_targets = {}
-            self._synced_peers = set()  # the other holder of our keys may have voted since
-            self.take_over(tx, membership, waits_for_peers=not is_recovery)
-            tx.post_commit.heads.extend(self.recovery_targets.values())
-
-    def on_own_stream_synced(self, tx: Transaction, membership: CoopMembership | None) -> None:
-        """After a restore from backup, allow publishing again once peers have sent our whole catalog back."""
-        if self.phase is not PublisherPhase.BEHIND or not self.recovery_targets:
-            return
-        for target in self.recovery_targets.values():
-            stream_state = tx.catalogs.get_stream(target.stream)
-            if (
-                stream_state is None
-                or stream_state.head is None
-                or catalog_head.decode_head(stream_state.head).version < target.version
-            ):
-                return
-        self.recovery_targets = {}
-        self._restored = True
-        database_rollback_reports.confirm_loss(tx.meta, self._env.now_ms())
-        # A restore that has not reported itself, such as that of a disk image.
-        if all(until_ms < self._last_known_ms for _, until_ms in restore_detection.list_missing_periods(tx)):
-            restore_detection.record_missing_period(tx, self._last_known_ms, self._env.now_ms())
-        # The mark now reveals the restore, even after a crash before enough peers have synced.
-        self._start_store_generation(tx)
-        self.phase = PublisherPhase.WAITING
-        self.update_phase(tx, membership)
+        if is_recovery or not self.state.branches:
+            self.ignore_replaced_keys(tx)
+        can_resume = self.halt_reason is HaltReason.KEY_MISMATCH or (is_recovery and self.halt_reason is not None)
+        if can_resume:
+            self.take_over(tx)
+        return can_resume
 
     # Publishing
 
-    def publish(self, tx: Transaction, coop_id: bytes) -> list[PublishedHead]:
+    def publish(self, tx: Transaction, coop_id: bytes, name: str) -> list[PublishedHead]:
         """Apply all queued edits and sign a new version (head) of each part of the catalog that changed.
 
         Call only when `phase` is READY. Afterward, call `mark_announced`, send the heads to peers and update the read
-        models.
+        models. *name* is for the first profile.
         """
+        if self.get_own_head(tx) is None and not self._has_profile(tx):
+            # Every member publishes a profile first, so having no head for a member always means that data is missing.
+            profile = records.encode_record(PROFILE, PROFILE_KEY, {"name": name})
+            catalog_history.queue_derived_edits(tx, [(PROFILE, PROFILE_KEY, profile)])
         current_epoch = tx.meta.get_int("own_epoch")
         drafts = self._apply_edits(tx) if tx.pending_edits.count() else {}
         for own_head in self.get_own_heads(tx):  # a new epoch starts in every stream
@@ -480,6 +452,13 @@ class CatalogPublisher:
             ):
                 published.append(self._sign_head(tx, draft, previous, coop_id))
         return published
+
+    def redate_future_heads(self, tx: Transaction, now_ms: int) -> None:
+        """Have the catalog signed again if a clock that was ahead has dated it, because peers defer such a head."""
+        epoch = tx.meta.get_int("own_epoch")
+        versions = [head.version for head in self.get_own_heads(tx)]
+        if any(version.rev // 1_000 > now_ms + MAX_CLOCK_SKEW_MS and version.epoch >= epoch for version in versions):
+            self.advance_epoch(tx)
 
     def sign_for_successor(self, tx: Transaction, coop_id: bytes) -> None:
         """Sign the unchanged catalog again, for the successor co-op with the given ID."""
@@ -510,10 +489,16 @@ class CatalogPublisher:
 
     # Internals
 
+    def _has_profile(self, tx: Transaction) -> bool:
+        is_pending = tx.pending_edits.get(PROFILE, PROFILE_KEY)[0]
+        return is_pending or tx.catalogs.get(self.stream, PROFILE, PROFILE_KEY) is not None
+
     def _apply_edits(self, tx: Transaction) -> dict[int, _StreamDraft]:
         drafts: dict[int, _StreamDraft] = {}
+        derived = catalog_history.pop_derived_edits(tx)
         if staged := commit_staged_edits(tx, self.stream):
             drafts[STREAM_PUBLIC] = _StreamDraft(tx.catalogs.get_or_create_stream(self.stream), changed=dict(staged))
+            drafts[STREAM_PUBLIC].history.imported.update(staged)
         fits_in_delta = not staged and tx.pending_edits.count() <= MAX_DELTA_OPS
         for collection, changes in tx.pending_edits.iter_batches(staged):
             number = records.get_stream_number(collection)
@@ -523,6 +508,7 @@ class CatalogPublisher:
             draft.stream_state, new_changes = tx.catalogs.apply_deltas(draft.stream_state, {collection: changes})
             for name, change in new_changes.items():
                 draft.changed.setdefault(name, CollectionChanges()).merge(change)
+            draft.history.add(derived.classify(collection, changes))
             if fits_in_delta:
                 draft.ops.setdefault(collection, {}).update(changes)
         tx.pending_edits.clear()
@@ -532,7 +518,8 @@ class CatalogPublisher:
         self, tx: Transaction, draft: _StreamDraft, previous: SignedHead | None, coop_id: bytes
     ) -> PublishedHead:
         stream_state, now_us = draft.stream_state, self._env.now_us()
-        if previous is not None and previous.version.rev > now_us + MAX_CLOCK_SKEW_MS * 1000:
+        is_current_epoch = previous is not None and previous.version.epoch == self.get_epoch(tx)
+        if previous is not None and is_current_epoch and previous.version.rev > now_us + MAX_CLOCK_SKEW_MS * 1000:
             # Our clock was ahead, so peers would defer any later revision. A new epoch resets the revisions.
             self.advance_epoch(tx)
         version = catalog_head.next_version(None if previous is None else previous.version, self.get_epoch(tx), now_us)
@@ -566,30 +553,47 @@ class CatalogPublisher:
         if has_deltas:
             compressed = encode([[name, deflate(raw)] for name, raw in sorted(bodies.items())])
             tx.catalogs.save_deltas(stream_state, version.epoch, since_rev, version.rev, compressed)
-        tx.gossip_items.save(
-            ItemKind.HEAD,
-            get_head_slot(head),
-            head.head_id,
-            self.stream.member_id,
-            signed.to_bytes(),
-            self._env.now_ms(),
-        )
+        self._store_head(tx, head)
+        catalog_history.record_head(tx, head, draft.history)
+        self._parent_id = head.head_id
         seq = tx.catalogs.set_head(stream_state, signed.to_bytes())
         # Mark before the commit, after which readers can serve the head. A crash in between looks like a restore and
         # only costs an epoch.
         self.mark_announced(tx, head)
         return PublishedHead(head, draft.changed, seq)
 
+    def _store_head(self, tx: Transaction, head: SignedHead) -> None:
+        data = head.signed.to_bytes()
+        now_ms = self._env.now_ms()
+        tx.gossip_items.save(ItemKind.HEAD, get_head_slot(head), head.head_id, self.stream.member_id, data, now_ms)
+
+    def _get_latest_version(self, tx: Transaction) -> StreamVersion:
+        return max((head.version for head in self.get_own_heads(tx)), default=StreamVersion(0, 0))
+
+    def _start_instance(self, tx: Transaction, parent_id: bytes | None) -> None:
+        self._parent_id = parent_id
+        self.instance = catalog_history.create_instance(self._env, parent_id)
+        instance_ids.record_id(tx.meta, instance_ids.RUN_IDS_KEY, self.instance)
+
+    def _resume_after_restore(self, tx: Transaction) -> None:
+        tx.meta.set_int(_KNOWN_RESTORE_KEY, self._env.now_ms())
+        self._start_recovery(tx)
+        self.state.may_have_voted = True
+
     def _start_store_generation(self, tx: Transaction) -> None:
         """Give the database a new random ID (nonce), which makes this node and its peers resync with each other."""
         instance_ids.record_id(tx.meta, instance_ids.STORE_NONCES_KEY, tx.meta.get("store_nonce") or b"")
-        tx.meta.set("store_nonce", self._env.random_bytes(8))
+        nonce = self._env.random_bytes(8)
+        tx.meta.set("store_nonce", nonce)
         tx.peers.clear_cursors()
+        mark = HighWaterMark(nonce, self.instance, self._get_latest_version(tx))
+        high_water_mark.save_mark(self._data_dir.high_water, mark)
 
     def _start_recovery(self, tx: Transaction) -> None:
         """Start recovery after a restore from backup.
 
-        Raises the catalog's major version (epoch), resyncs with peers and asks them to resend recent direct messages.
+        Raises the catalog's major version (epoch), starts a new number series, resyncs with peers and asks them to
+        resend recent direct messages.
         """
         self.advance_epoch(tx)
         self._start_store_generation(tx)
@@ -601,17 +605,13 @@ class CatalogPublisher:
         # Randomize the time, or peers would mistake a second request for the first.
         tx.meta.set_int(RECOVER_SINCE_KEY, max(1, since_ms - int.from_bytes(self._env.random_bytes(2), "big")))
         tx.meta.set_int(RESTORED_AT_KEY, now_ms)
-        # Without a peer, restoring one backup twice gives the same epoch. After a key change, it is unwieldy.
-        epoch, stamp = self.get_epoch(tx), int(f"{datetime.fromtimestamp(now_ms // 1_000, UTC):%j%H%M%S}")
-        tx.meta.set_int(NUMBER_SERIES_KEY, epoch if self._synced_peers and epoch < EPOCHS_PER_KEY else stamp)
+        # The time, because two copies that cannot see each other would choose the same epoch.
+        tx.meta.set_int(NUMBER_SERIES_KEY, int(f"{datetime.fromtimestamp(now_ms // 1_000, UTC):%j%H%M%S}"))
         database_rollback_reports.accept_reports(tx.meta, now_ms)
-        self._recovery_requested = self.needs_rebroadcast = True
+        self.state.rollback_reporters = frozenset()
+        self.state.has_recovered = True
+        self.state.needs_rebroadcast = True
 
     def advance_epoch(self, tx: Transaction) -> None:
         """Start a new epoch, whose versions supersede all earlier ones whatever their revision."""
         tx.meta.set_int("own_epoch", self.get_epoch(tx) + 1)
-
-    def _record_recovery_target(self, head: SignedHead) -> None:
-        target = self.recovery_targets.get(head.stream.number)
-        if target is None or head.version > target.version:
-            self.recovery_targets[head.stream.number] = head

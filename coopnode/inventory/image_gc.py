@@ -16,7 +16,6 @@ from itertools import chain
 
 from coopnode.core.context import NodeContext
 from coopnode.core.host import NodeHost
-from coopnode.core.publisher import PublisherPhase
 from coopnode.core.supervision import idle
 from coopnode.protocol.catalog.records import LISTING
 from coopnode.protocol.durations import DAY_S
@@ -42,7 +41,7 @@ async def run_image_gc(host: NodeHost) -> None:
         await idle(wait_s)
         wait_s = INTERVAL_S
         # the database may lack records that were already published
-        if context.publisher.phase is not PublisherPhase.READY:
+        if not context.publisher.is_confirmed:
             continue
         try:
             deleted_count = await host.read(

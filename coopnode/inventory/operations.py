@@ -16,6 +16,7 @@ from coopnode.common.image_processing import list_image_sources
 from coopnode.common.money import format_milli
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
+from coopnode.core.catalog_history import StockMovement
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.inventory import product_states
@@ -279,8 +280,17 @@ def change_stock(tx: Transaction, context: NodeContext, request: schemas.ChangeS
             levels[change.sku] = {} if value is None else records.decode_record(STOCK, key, value)
         levels[change.sku] = _apply_change(levels[change.sku], change, stop_at_zero=request.stop_at_zero)
     updated = {"updated_at_ms": context.env.now_ms()}
-    rows = [(STOCK, records.make_stock_key(sku), level | updated) for sku, level in levels.items()]
-    own_records.publish_records(tx, context, rows)
+    counted = {change.sku for change in request.changes if change.delta_milli is None}
+    counts = [(STOCK, records.make_stock_key(sku), levels[sku] | updated) for sku in sorted(counted)]
+    moved = {records.make_stock_key(sku): level | updated for sku, level in levels.items() if sku not in counted}
+    movements = [
+        StockMovement(records.make_stock_key(change.sku), change.delta_milli)
+        for change in request.changes
+        if change.delta_milli and change.sku not in counted
+    ]
+    with context.publish_together(tx):
+        own_records.publish_records(tx, context, counts)
+        own_records.publish_stock_movements(tx, context, moved, movements)
     results = [schemas.StockChange(sku, **level) for sku, level in levels.items()]
     return schemas.StockBatchChanged(get_publication_status(tx, context), results)
 

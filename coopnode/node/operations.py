@@ -12,7 +12,7 @@ from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import CoverageSchema, MemberSchema, ProfileSchema
 from coopnode.common import regions
 from coopnode.common.i18n import _
-from coopnode.core import own_records
+from coopnode.core import fork_report, own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.hooks import list_warnings
 from coopnode.core.rpc import mutation, query
@@ -88,20 +88,14 @@ def _list_membership_warnings(context: NodeContext) -> list[str]:
     return warnings
 
 
-def force_publish(tx: Transaction, context: NodeContext, request: rpc_schemas.ForcePublish) -> PublishResult:
-    """Publish pending catalog changes now, without first asking peers whether they hold a newer version."""
-    context.publisher.force_ready(tx, context.require_membership())
-    context.process_pending(tx)
-    return PublishResult(publication_status.get_publication_status(tx, context))
-
-
 def take_over_publishing(
     tx: Transaction, context: NodeContext, request: rpc_schemas.TakeOverPublishing
 ) -> PublishResult:
     """Resume publishing from this node after another node with the same keys was detected."""
-    context.publisher.take_over(tx, context.require_membership())
+    context.require_membership()
+    context.publisher.take_over(tx)
+    fork_report.clear_report(tx)
     context.process_pending(tx)
-    tx.post_commit.heads.extend(context.publisher.recovery_targets.values())
     return PublishResult(publication_status.get_publication_status(tx, context))
 
 
@@ -134,7 +128,6 @@ def set_profile(tx: Transaction, context: NodeContext, request: rpc_schemas.SetP
 
 OPERATIONS = (
     query(rpc_schemas.GetStatus, get_status),
-    mutation(rpc_schemas.ForcePublish, force_publish),
     mutation(rpc_schemas.TakeOverPublishing, take_over_publishing),
     query(rpc_schemas.GetProfile, get_profile),
     mutation(rpc_schemas.SetProfile, set_profile),

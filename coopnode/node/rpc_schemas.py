@@ -217,12 +217,6 @@ class GetStatus(RpcRequest[NodeStatus], tag="status"):
 # Publishing
 
 
-class ForcePublish(RpcRequest[PublishResult], tag="publish"):
-    """Publish pending catalog changes now, without first asking peers whether they hold a newer version."""
-
-    permission = Permission.SECURITY_WRITE
-
-
 class TakeOverPublishing(RpcRequest[PublishResult], tag="takeover"):
     """Resume publishing from this node after another node with the same keys was detected."""
 

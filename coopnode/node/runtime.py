@@ -29,7 +29,6 @@ from coopnode.common.config import HTTPS_AUTO
 from coopnode.common.inline_work import InlineRunner
 from coopnode.common.replica_config import ReplicaScope
 from coopnode.common.rpc import RpcRequest, get_operation_name
-from coopnode.core import own_records
 from coopnode.core.consensus import block_dates
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult
@@ -232,8 +231,6 @@ class NodeRuntime:
         membership = self.context.membership
         if membership is None or not self.context.is_member:
             return
-        for head in list(self.context.publisher.recovery_targets.values()):
-            self.sync_scheduler.schedule(head, None)
         if self._discovery is None and self.context.config.discovery:
             from coopnode.p2p import mdns
 
@@ -426,17 +423,8 @@ class NodeRuntime:
             raise error
 
     async def record_peer_synced(self, member_id: bytes) -> None:
-        """Record that a peer reported which version of our catalog it has, which may unblock publishing."""
-
-        def record_response(tx: Transaction) -> None:
-            self.context.publisher.record_peer_synced(tx, member_id, self.context.membership)
-            self.context.process_pending(tx)
-
-        previous_phase = self.context.publisher.phase
-        await self.run_action(record_response)
-        if previous_phase is not PublisherPhase.READY and self.context.publisher.phase is PublisherPhase.READY:
-            log.info("enough members have responded: publishing resumes")
-            await self.start_coop_services()
+        """Record that a peer has sent all its gossip, which may allow this node to sign as a teller."""
+        await self.run_action(lambda tx: self.context.record_peer_synced(tx, member_id))
 
     async def halt_publishing(self, reason: str, instance: bytes | None, key: bytes) -> None:
         """Stop publishing if another node, identified by `instance`, signs with our `key`. `reason` is logged."""
@@ -501,17 +489,9 @@ class NodeRuntime:
         return await run(self._writer, lambda: call_context.run(lambda: function(*args, **kwargs)))
 
     async def on_stream_synced(self, result: StreamSyncResult) -> None:
-        """Index a catalog that has finished syncing, and resume publishing if it is our own."""
+        """Index a catalog that has finished syncing."""
         self.indexer.submit_change(result.stream, result.changed, result.change_seq)
         self.recent_changes.record_change(result.stream, result.changed)
-        if result.stream.member_id == self.context.member_id:
-
-            def resume_publishing(tx: Transaction) -> None:
-                own_records.rebuild_inventory_index(tx, self.context.member_id)
-                self.context.publisher.on_own_stream_synced(tx, self.context.membership)
-                self.context.process_pending(tx)
-
-            await self.run_action(resume_publishing)
 
     # Internals
 

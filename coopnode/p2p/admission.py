@@ -53,8 +53,10 @@ def close_replaced_sessions(membership: CoopMembership, connections: Iterable[Pe
 
 async def close_unless_admitted(connection: PeerConnection) -> None:
     """Wait until the peer is admitted, and close the connection if that takes too long."""
-    if not await wait_for_event(connection.admitted, ADMISSION_TIMEOUT_S):
-        connection.close(RejectionReason.TIMED_OUT, "the peer was not admitted in time")
+    while not await wait_for_event(connection.admitted, ADMISSION_TIMEOUT_S):
+        if not connection.is_merging:
+            connection.close(RejectionReason.TIMED_OUT, "the peer was not admitted in time")
+            return
 
 
 # Count rejected connections by reason, without recording who was rejected.

@@ -36,11 +36,13 @@ class AntiEntropy:
                 self.rotate_unproductive_peer()
 
     async def visit_awaited_peer(self) -> None:
-        """Catch up with a teller candidate that publishing waits for. Without a full mesh, no neighbor may be one."""
+        """Catch up with a teller candidate that voting waits for. Without a full mesh, no neighbor may be one."""
         membership = self._context.membership
         if membership is None or not self._context.is_member or is_full_mesh(len(membership.roster.current)):
             return
-        awaited = self._context.publisher.list_awaited_peers(membership).difference(self._gossip.get_connections())
+        awaited = (
+            self._context.consensus.catch_up.list_awaited(membership.roster) - self._gossip.get_connections().keys()
+        )
         for peer in self._shuffle(awaited)[:1]:
             self._visit(peer)
 

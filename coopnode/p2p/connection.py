@@ -112,6 +112,8 @@ class PeerConnection:
         self.replica = ReplicaMode.FULL
         """How much of the catalogs the peer replicates, from its latest status message."""
         self.opened_ms = 0
+        self.is_merging = False
+        """Whether admission waits for what the peer holds of our own catalog."""
         self.admitted = asyncio.Event()
         """Set once the peer is confirmed as a member and receives broadcasts."""
         self.busy_until_ms = 0

@@ -18,7 +18,6 @@ from typing import Any
 from coopnode.core import key_acceptance
 from coopnode.core.ingest.pipeline import IngestStatus, get_object_id
 from coopnode.core.local_coop_state import get_recorded_identity_id
-from coopnode.core.publisher import PublisherPhase
 from coopnode.core.supervision import cancel_tasks
 from coopnode.p2p.admission import RejectionLog, close_unless_admitted, require_latest_key, send_identity_log
 from coopnode.p2p.broadcast import GossipBroadcaster
@@ -31,6 +30,7 @@ from coopnode.p2p.reachability.dial_back import DialBackService
 from coopnode.p2p.request_handlers import build_status, handle_blocks_request, handle_request, indicates_rollback
 from coopnode.p2p.request_limiter import PeerRequestLimiter, QueueFullError
 from coopnode.p2p.secure_socket import ConnectionOrigin, SecureSocket
+from coopnode.p2p.sync.branches import merge_reported_branches
 from coopnode.p2p.sync.catchup import catch_up_with_peer
 from coopnode.p2p.sync.retention import find_lagging_heads
 from coopnode.p2p.sync.scheduler import SyncScheduler
@@ -268,7 +268,7 @@ class GossipService:
             connection.clock_base_ms = status.time_ms - self._context.env.monotonic_ms() if status.time_ms else None
             if status.slot > self._context.require_roster().slot:
                 await self._fetch_blocks(connection)
-            if connection.admitted.is_set():
+            if connection.admitted.is_set() or connection.is_merging:
                 return  # not the initial status, only the announcement of a block
             if not self._is_member(connection):
                 self._refuse(connection, status.slot)
@@ -279,6 +279,14 @@ class GossipService:
                 return
             if connection.url is None and not self._has_capacity():
                 connection.close(None, "connection limit reached; try another member")
+                return
+            # Before the peer can learn of our newer head, which would make it drop what a rollback has lost here.
+            connection.is_merging = True
+            try:
+                await merge_reported_branches(self._host, connection, status.your_heads)
+            finally:
+                connection.is_merging = False
+            if not connection.is_open:
                 return
             if connection.is_visit:
                 connection.send(messages.PruneMessage())
@@ -353,9 +361,7 @@ class GossipService:
     async def find_missing_heads(self) -> list[head.SignedHead]:
         """Return the latest known version of every catalog for which that is ahead of the local copy."""
         lagging_heads = await self._host.read(find_lagging_heads, self._context.scope)
-        if self._context.publisher.phase is PublisherPhase.BEHIND:
-            lagging_heads.extend(self._context.publisher.recovery_targets.values())
-        return lagging_heads
+        return [*lagging_heads, *self._context.publisher.state.branches.values()]
 
     def _start_request(self, connection: PeerConnection, request: messages.PeerRequest) -> None:
         """Serve a request in its own task. Disconnects a peer that exceeds the in-flight limit."""
@@ -378,7 +384,9 @@ class GossipService:
                 self._pending_requests[connection] -= 1
 
     async def _send_response(self, connection: PeerConnection, request: messages.PeerRequest) -> None:
-        if not isinstance(request, messages.BlocksRequest):
+        # Two nodes that were rolled back together must not wait for each other's merge.
+        is_own_catalog = isinstance(request, messages.TrieRequest) and request.member_id == connection.peer
+        if not isinstance(request, messages.BlocksRequest) and not (is_own_catalog and self._is_member(connection)):
             # Wait until the peer is admitted and receives broadcasts; otherwise it would miss items that arrive between
             # this response and the first broadcast. A peer that fails admission is disconnected.
             await connection.admitted.wait()

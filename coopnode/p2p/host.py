@@ -61,7 +61,7 @@ class PeerHost(NodeHost, Protocol):
         """Import finalized blocks. Raises ProtocolError for an invalid block."""
 
     async def record_peer_synced(self, member_id: bytes) -> None:
-        """Record that a peer has told us which version of our own catalog it has."""
+        """Record that a peer has sent all its gossip."""
 
     async def halt_publishing(self, reason: str, instance: bytes | None, key: bytes) -> None:
         """Stop publishing because another running node uses this member's keys."""

@@ -41,6 +41,7 @@ from coopnode.storage.tables.messages import MessageTable
 from coopnode.storage.tables.notifications import NotificationTable
 from coopnode.storage.tables.offers import OfferTable
 from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.own_heads import OwnHeadTable
 from coopnode.storage.tables.own_trades import TreasurySaleTable
 from coopnode.storage.tables.peers import PeerTable
 from coopnode.storage.tables.pending_edits import PendingEditTable
@@ -113,6 +114,7 @@ class Transaction:
         self.predecessors = PredecessorTable(connection)
         self.peers = PeerTable(connection)
         self.places = PlaceTable(connection)
+        self.own_heads = OwnHeadTable(connection)
         self.pending_edits = PendingEditTable(connection)
         self.inventory = InventoryTable(connection)
         self.imports = ImportTable(connection)

@@ -31,7 +31,7 @@ class PostCommit(Struct):
     own_items: list[GossipItem] = msgspec.field(default_factory=list)
     """Our own gossip items. They go to all peers, including the one whose message triggered them."""
     heads: list[SignedHead] = msgspec.field(default_factory=list)
-    """New signed catalog versions whose records may need syncing, including our own during recovery."""
+    """New signed catalog versions whose records may need syncing, including those of another branch of our own."""
     published: list[PublishedHead] = msgspec.field(default_factory=list)
     roster_changed: bool = False
     has_outgoing_messages: bool = False

@@ -21,7 +21,7 @@ from tests.support.operations import load_operations
 
 _ANNOTATIONS = {"description", "summary", "title", "example", "examples", "tags", "discriminator", "deprecated"}
 _LOWER_LIMITS, _UPPER_LIMITS = {"minimum", "minLength", "minItems"}, {"maximum", "maxLength", "maxItems"}
-REMOVED_OPERATIONS: tuple[str, ...] = ()
+REMOVED_OPERATIONS: tuple[str, ...] = ("publish",)
 """Operations whose result was the `--json` output of a replaced command and of no other."""
 
 

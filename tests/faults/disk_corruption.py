@@ -147,7 +147,7 @@ def settle_network(market: OrderEnvironment) -> None:
         for name in (VICTIM, PEER):  # As happens on each new connection.
             context = net[name].context
             for head in [
-                *context.publisher.recovery_targets.values(),
+                *context.publisher.state.branches.values(),
                 *context.database.read(find_lagging_heads, context.scope),
             ]:
                 net.pull(name, head)

@@ -23,6 +23,7 @@ from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.environment import Environment
 from coopnode.core import keystore
+from coopnode.core.catalog_merge import BranchDownload
 from coopnode.core.charter_presets import CHARTER_PRESETS, CharterPreset
 from coopnode.core.context import NodeContext, open_context
 from coopnode.core.ingest.pipeline import IngestResult
@@ -453,6 +454,8 @@ class InMemoryCoop:
     def pull(self, name: str, head: SignedHead) -> bool:
         """Pull the state of `head` from any online node that has it. Return whether one did."""
         context = self.members[name].context
+        if head.stream.member_id == context.member_id:
+            return any(self._merge_branch(name, other, head) for other in self.get_online_names() if other != name)
         for other in self.get_online_names():
             if other == name:
                 continue
@@ -464,9 +467,23 @@ class InMemoryCoop:
             ):
                 continue
             context.write(_sync_trie, catalog_head.decode_head(stream_state.head), partial(self.request, other))
-            self.run_post_commit(name, context.commit(_resume_publishing, context, head.stream)[1])
+            self.run_post_commit(name, context.commit(context.process_pending)[1])
             return True
         return False
+
+    def _merge_branch(self, name: str, peer: str, head: SignedHead) -> bool:
+        """Merge another branch of a node's own catalog, and return whether the peer had its records."""
+        context = self.members[name].context
+        download = context.database.read(BranchDownload, head)
+        while not download.walk.is_done:
+            for request in download.walk.next_requests():
+                response = self.request(peer, request)
+                assert isinstance(response, TrieResponse)
+                if not (response.items or response.state):
+                    return False
+                context.database.read(download.receive, request, response)
+        self.run_post_commit(name, context.commit(context.merge_branch, head, download.records)[1])
+        return True
 
     def _sync_pair(self, first: str, second: str) -> None:
         pairs = ((first, second), (second, first))
@@ -476,6 +493,10 @@ class InMemoryCoop:
         for name, peer in pairs:
             context = self.members[name].context
             own_heads = self.members[peer].context.database.read(_get_heads, context.member_id)
+            unknown, post_commit = context.commit(context.notice_branches, own_heads)
+            self.run_post_commit(name, post_commit)
+            for head in unknown:
+                self._merge_branch(name, peer, head)
             self.submit_items(name, peer, ItemKind.HEAD, *own_heads)
         for name, peer in pairs:
             context = self.members[name].context
@@ -484,15 +505,15 @@ class InMemoryCoop:
                 self.members[peer].context.write(
                     self.members[peer].context.publisher.report_data_loss, context.member_id, since.store_nonce
                 )
-            post_commit = self.request(peer, since)
-            assert isinstance(post_commit, messages.ChangesResponse)
+            changes = self.request(peer, since)
+            assert isinstance(changes, messages.ChangesResponse)
             for kind in (ItemKind.IDENTITY, ItemKind.STATEMENT, ItemKind.HEAD):
-                self.submit_items(name, peer, kind, *getattr(post_commit, kind.value))
-            context.write(_save_cursor, self.members[peer].member_id, post_commit.store_nonce, post_commit.cursor)
+                self.submit_items(name, peer, kind, *getattr(changes, kind.value))
+            context.write(_save_cursor, self.members[peer].member_id, changes.store_nonce, changes.cursor)
         for name, peer in pairs:
             context = self.members[name].context
-            context.write(context.publisher.record_peer_synced, self.members[peer].member_id, context.membership)
-            self.run_checks(name)
+            self.run_post_commit(name, context.commit(context.record_peer_synced, self.members[peer].member_id)[1])
+            self.deliver_all()
 
 
 def set_initial_policy(monkeypatch: pytest.MonkeyPatch, policy: Mapping[str, PolicyValue]) -> None:
@@ -537,12 +558,6 @@ def _sync_trie(tx: Transaction, head: SignedHead, send_request: Callable[[DataRe
     stream_state, _ = tx.catalogs.commit_staged(stream_state)
     assert stream_state.root == head.state_root
     tx.catalogs.set_head(stream_state, head.signed.to_bytes())
-
-
-def _resume_publishing(tx: Transaction, context: NodeContext, stream: StreamId) -> None:
-    if stream.member_id == context.member_id:
-        context.publisher.on_own_stream_synced(tx, context.membership)
-    context.process_pending(tx)
 
 
 def decode_statement(item: GossipItem) -> SignedStatement:

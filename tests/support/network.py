@@ -183,7 +183,10 @@ class LiveCluster:
         for name in names[1:]:
             await self.join(name, invitation["invitation"], **overrides.get(name, {}))
         await wait_until(
-            lambda: all(live_node.phase is PublisherPhase.READY for live_node in self.nodes.values()),
+            lambda: all(
+                live_node.phase is PublisherPhase.READY and live_node.context.consensus.catch_up.is_complete
+                for live_node in self.nodes.values()
+            ),
             "for all to be ready",
         )
         nodes = [self.nodes[name] for name in names]

@@ -173,17 +173,6 @@ def notify(state: CliContext) -> None:
         raise click.exceptions.Exit(1)
 
 
-@define_command("publish", "coopnode publish --force")
-@click.option("--force", is_flag=True, required=True, help="Confirm the override.")
-def publish(state: CliContext, *, force: bool) -> None:
-    """Publish pending changes without waiting for peers.
-
-    After a restore, other nodes may hold a newer version of your catalog. This node cannot detect that until enough of
-    them respond.
-    """
-    _print_publish_result(state.execute(rpc_schemas.ForcePublish()), "Published without waiting for more peers.")
-
-
 def _print_publish_result(result: PublishResult, message: str) -> None:
     output.exit_if_json(result)
     if result.publication.state == "ready":

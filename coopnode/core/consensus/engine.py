@@ -30,6 +30,7 @@ from coopnode.core.consensus import (
     state_proofs,
     statement_pruning,
 )
+from coopnode.core.consensus.catch_up import TellerCatchUp
 from coopnode.core.consensus.heartbeats import HeartbeatMonitor
 from coopnode.core.consensus.pending_blocks import ConsensusRounds
 from coopnode.core.consensus.tally import NEVER_MS, BallotCounter
@@ -97,6 +98,7 @@ class ConsensusEngine:
         self._mempool_cache: tuple[object, bool] = (None, False)
         self._deadline_cache: tuple[CoopState | None, tuple[int, ...]] = (None, (NEVER_MS, NEVER_MS))
         self._calls_cache: tuple[object, dict[bytes, ReconveneCalls]] = (None, {})
+        self.catch_up = TellerCatchUp(self._member_id)
         self.ballot_counter = BallotCounter(self.publish_statement)
         self.heartbeats = HeartbeatMonitor(self._member_id, self.publish_statement)
         self.trustee_service = TrusteeService(self.publish_statement, env.random_bytes)
@@ -281,9 +283,14 @@ class ConsensusEngine:
                     continue
                 output.finalized_count += is_applied
                 return is_applied
-        if not self._publisher.can_sign(tx, membership) or not self._publisher.is_intact:
+        is_stopped = self._publisher.phase in (PublisherPhase.MERGING, PublisherPhase.HALTED)
+        if not self._publisher.can_sign(tx, membership) or is_stopped:
             return False
-        if self._publisher.phase is PublisherPhase.READY:
+        self.catch_up.update(tx, ctx.roster)
+        is_caught_up = self.catch_up.can_vote_among(tx, ctx.roster.tellers)
+        if not is_caught_up and self._awaits_lost_statements(tx):
+            return False
+        if is_caught_up:
             output.statements.extend(resubmit_after_key_change.resubmit_statements(tx, self.publish_statement))
         output.statements.extend(self.trustee_service.publish_messages(ctx, self._member_id))
         if self._repeat_call(ctx, old_rounds.parent.block_id, output) or self._show_presence(ctx, calls, group, output):
@@ -295,7 +302,7 @@ class ConsensusEngine:
         if rounds.parent.time_ms > ctx.now_ms + MAX_BLOCK_AGE_MS:
             return False  # Our clock is wrong, or the chain must be rewound.
         tx, tellers = ctx.tx, rounds.base_state.tellers
-        if self._member_id not in tellers or not self._publisher.can_vote_among(tx, tellers):
+        if self._member_id not in tellers or not self.catch_up.can_vote_among(tx, tellers):
             return False
         if self._must_abstain(tx, rounds):
             witnesses = self._announce_return(ctx, rounds, output)
@@ -323,7 +330,7 @@ class ConsensusEngine:
         output: ConsensusOutput,
     ) -> bool:
         """Sign a heartbeat, an offer to be a teller or a confirmation if one is due, and return whether one was."""
-        is_caught_up = self._publisher.can_vote_among(ctx.tx, ctx.roster.tellers)
+        is_caught_up = self.catch_up.can_vote_among(ctx.tx, ctx.roster.tellers)
         items = self.heartbeats.publish_version(ctx) + self.heartbeats.publish_readiness(ctx) if is_caught_up else []
         if calls is None or self._member_id not in calls.calls:
             items += self.heartbeats.publish_heartbeat(ctx, b"") if is_caught_up else []
@@ -555,11 +562,22 @@ class ConsensusEngine:
 
     def _must_abstain(self, tx: Transaction, rounds: ConsensusRounds) -> bool:
         """Return whether this teller must not vote, because a restore may have lost votes that it already sent."""
-        if len(rounds.base_state.tellers) <= MAX_UNANIMOUS_TELLERS:
-            if not self._publisher.has_synced_with_tellers(tx, rounds.base_state.tellers):
-                return True
-            tx.meta.set(RECOVERY_NONCE_KEY, None)  # The other tellers have returned all of our votes.
-        return tx.meta.get(RECOVERY_NONCE_KEY) is not None and not self._has_called_since_restore(tx, rounds.calls)
+        if tx.meta.get(RECOVERY_NONCE_KEY) is None:
+            return False
+        if len(rounds.base_state.tellers) > MAX_UNANIMOUS_TELLERS:
+            return not self._has_called_since_restore(tx, rounds.calls)
+        if not self.catch_up.await_tellers(tx, rounds.base_state.tellers):
+            return True
+        tx.meta.set(RECOVERY_NONCE_KEY, None)  # The other tellers have returned all of our votes.
+        return False
+
+    def _awaits_lost_statements(self, tx: Transaction) -> bool:
+        """Return whether this node was restored, and its member has not given up on the tellers by calling since."""
+        if tx.meta.get(RECOVERY_NONCE_KEY) is None:
+            return False
+        slot = statements.compute_slot(statements.RECONVENE, self._member_id, b"")
+        call = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, slot)
+        return call is None or not self._has_called_since_restore(tx, [statements.decode_statement(call)])
 
     def _has_called_since_restore(self, tx: Transaction, calls: Iterable[SignedStatement]) -> bool:
         """Return whether this node signed one of the `calls` to replace the tellers after its last restore."""
@@ -582,7 +600,7 @@ class ConsensusEngine:
             fields = {"slot": ctx.roster.slot, "nonce": nonce}
             output.statements.append(self.publish_statement(ctx.tx, statements.RETURN, fields))
         witnesses = select_witnesses(tellers, [self._member_id, *nonces])
-        return witnesses if witnesses is not None and self._publisher.await_tellers(ctx.tx, tellers) else None
+        return witnesses if witnesses is not None and self.catch_up.await_tellers(ctx.tx, tellers) else None
 
     def _finalize(self, tx: Transaction, data: bytes) -> bool:
         """Verify a certificate and apply it, unless its date is doubtful. Return whether it was applied."""

@@ -93,8 +93,15 @@ class IngestPipeline:
     """Validates and stores gossip items. One per node; writer thread only."""
 
     def __init__(
-        self, member_id: bytes, now_ms: Callable[[], int], head_functions: HeadFunctions | None = None
+        self,
+        member_id: bytes,
+        now_ms: Callable[[], int],
+        head_functions: HeadFunctions | None = None,
+        *,
+        has_publisher: bool = False,
     ) -> None:
+        self._has_publisher = has_publisher
+        """Whether a `CatalogPublisher` stores this member's heads. Those from peers are then only verified."""
         self._member_id = member_id
         self._head_functions = HeadFunctions() if head_functions is None else head_functions
         self._now_ms = now_ms
@@ -235,6 +242,17 @@ class IngestPipeline:
             data = statement.signed.to_bytes()
             self._store_item(tx, ItemKind.IDENTITY, statement.statement_id, statement.statement_id, member_id, data)
 
+    def verify_head(self, head: SignedHead) -> None:
+        """Raise ProtocolError unless a current member has signed a head, and its time has come."""
+        membership = self._require_membership()
+        identity = membership.get_identity(head.stream.member_id)
+        if identity is None:
+            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the author of the head is not known yet")
+        self._head_functions.verify_head(head, membership.coop_id, identity)
+        if not membership.roster.is_member(head.stream.member_id):
+            raise ProtocolError(RejectionReason.NOT_MEMBER, "the author of the head is not a member of the co-op")
+        catalog_head.check_not_future(head, self._now_ms())
+
     # Per-kind validation
 
     def _process_item(self, tx: Transaction, kind: ItemKind, data: bytes) -> IngestResult:
@@ -250,14 +268,9 @@ class IngestPipeline:
         head = self._head_functions.decode_head(data)
         if tx.gossip_items.contains(head.head_id):
             return IngestResult(IngestStatus.KNOWN, head=head)
-        membership = self._require_membership()
-        identity = membership.get_identity(head.stream.member_id)
-        if identity is None:
-            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the author of the head is not known yet")
-        self._head_functions.verify_head(head, membership.coop_id, identity)
-        if not membership.roster.is_member(head.stream.member_id):
-            raise ProtocolError(RejectionReason.NOT_MEMBER, "the author of the head is not a member of the co-op")
-        catalog_head.check_not_future(head, self._now_ms())
+        self.verify_head(head)
+        if self._has_publisher and head.stream.member_id == self._member_id:
+            return IngestResult(IngestStatus.KNOWN, head=head)
         slot = get_head_slot(head)
         current_data = tx.gossip_items.get_by_slot(ItemKind.HEAD, slot)
         current = None if current_data is None else self._head_functions.decode_head(current_data)

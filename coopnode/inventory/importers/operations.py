@@ -155,8 +155,6 @@ def undo_import(tx: Transaction, context: NodeContext, request: schemas.UndoImpo
         raise NodeError("The previous values were lost when the database was damaged. Import an earlier file instead.")
     if request.imported_at_ms not in (None, state.last.imported_at_ms):
         raise NodeError("Another file has been imported since. Nothing was undone.")
-    if not context.publisher.is_intact:
-        raise NodeError("This node's stock may be outdated. Try again when it has caught up with the other members.")
     state.last.is_undone = state.is_undoing = True
     state.remaining, state.known_file = state.undo_batches, None
     journal.save_journal(tx, state)

@@ -48,7 +48,6 @@ from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.invoices.models import DocumentKind
 from coopnode.sales.invoices.rpc_schemas import BillingDetails, ExportOrderDocument, IssueInvoice, OrderDocumentFile
 from coopnode.sales.orders import operations as order_operations
-from coopnode.sales.orders import seller_automation
 from coopnode.sales.orders.rpc_schemas import CorrectCustomer, CreateOrder, ListOrders, SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import RefundCardPayment
 from coopnode.sales.schemas import PostalAddress
@@ -157,8 +156,6 @@ def _set_stock(call: ApiCall, body: schemas.StockInput) -> StockLevel:
 
 
 def _change_stock(call: ApiCall, body: schemas.StockBatchInput) -> schemas.StockBatchResult:
-    if any(change.delta is not None for change in body.changes):  # the quantity to add it to must be current
-        seller_automation.require_synced(call.context)
     changes = [
         StockChange(change.sku, _to_milli(change.quantity), change.available, _to_milli(change.delta))
         for change in body.changes

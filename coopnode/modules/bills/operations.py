@@ -22,7 +22,7 @@ from coopnode.protocol.treasury.bills import FEE
 from coopnode.sales.invoices.models import DocumentFormat
 from coopnode.sales.invoices.rpc_schemas import InvoiceSettings
 from coopnode.sales.invoices.settings import validate_settings
-from coopnode.sales.orders.seller_automation import require_current_stock
+from coopnode.sales.orders.seller_automation import require_recovered
 from coopnode.storage import Transaction
 from coopnode.treasury import reports
 from coopnode.treasury.operations import parse_statement_period, publish_journal_records, require_treasurer
@@ -62,7 +62,7 @@ def list_bills(tx: Transaction, context: NodeContext, request: schemas.ListBills
 
 def issue_bill(tx: Transaction, context: NodeContext, request: schemas.IssueBill) -> schemas.IssuedBills:
     """Issue the documents that bring the invoiced sum to the charge, or to zero."""
-    require_current_stock(mailbox := MessageBox(tx, context))
+    require_recovered(mailbox := MessageBox(tx, context))
     reference, documents = request.reference.strip().upper(), service.list_documents(tx, context)
     month = parse_statement_period(f"{reference[:4]}-{reference[4:6]}", context.env.now_ms()).last
     balances, creditors = _load_balances(tx, context, month, documents), service.list_creditors(tx, context)

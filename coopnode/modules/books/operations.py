@@ -96,7 +96,7 @@ def close_books(tx: Transaction, context: NodeContext, request: schemas.CloseBoo
     mailbox, last = MessageBox(tx, context), _parse_period(context, request.period)[1]
     if last >= (today := to_date(context.env.now_ms(), context.config.zone)):
         raise InvalidInputError("A period can be closed only after its last day.")
-    seller_automation.require_current_stock(mailbox)
+    seller_automation.require_recovered(mailbox)
     if (books := service.load_books(mailbox, last)).undocumented:
         raise InvalidInputError("{reason}", reason=_list_warnings(tx, context, books)[0])
     if faults := _list_restore_faults(mailbox):

@@ -9,6 +9,7 @@ from aiohttp import ETag, web
 
 from coopnode.catalog.visibility import CatalogVisibility, load_visibility
 from coopnode.common.errors import NodeError
+from coopnode.core.publisher import PublisherPhase
 from coopnode.inventory.exporters.models import ExportSeller
 from coopnode.inventory.exporters.operations import InventorySnapshot
 from coopnode.inventory.importers.models import ImportedListing
@@ -29,7 +30,8 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
     def build_catalog(tx: Transaction) -> str:
         context, currency = node.context, node.context.config.currency
         head, visibility = context.publisher.get_own_head(tx), load_visibility(tx, context)
-        if head is None or not context.publisher.is_intact:  # OFN resets the stock of every absent product
+        # OFN resets the stock of every absent product.
+        if head is None or context.publisher.phase in (PublisherPhase.MERGING, PublisherPhase.HALTED):
             raise NodeError("The catalog may be incomplete right now. Try again later.", status=503, code="busy")
         seller = ExportSeller(context.config.name, context.member_id.hex(), get_site_url(node), 0)
         version = head.head_id, visibility.tag, visibility.shows_member(context.member_id), seller, currency

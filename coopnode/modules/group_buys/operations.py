@@ -142,8 +142,6 @@ def join_group_buy(tx: Transaction, context: NodeContext, request: schemas.JoinG
     """Commit to a share of a group buy, or change it."""
     context.require_member()
     mailbox, entry = MessageBox(tx, context), _find_group_buy(tx, context, request.group_buy)
-    if entry.organizer == context.member_id:
-        seller_automation.require_synced(context)
     for product in price_lists.add_products(mailbox, entry, request.shown_prices).products:
         price = str(product.max_piece_price_minor)
         if request.pieces.get(product.sku) and request.shown_prices.get(product.sku, price) != price:
@@ -189,7 +187,7 @@ def send_purchase_order(
 ) -> schemas.GroupBuyView:
     """Email the purchase order. A person does this, since nobody has checked the members' quantities yet."""
     mailbox, entry = MessageBox(tx, context), _require_purchase(tx, context, request.group_buy)
-    seller_automation.require_current_stock(mailbox)
+    seller_automation.require_recovered(mailbox)
     if not entry.group_buy.is_unsent:
         raise InvalidInputError("This purchase order has already been sent.")
     if not request.by_hand:
@@ -208,7 +206,7 @@ def send_purchase_order(
 def receive_delivery(tx: Transaction, context: NodeContext, request: schemas.ReceiveDelivery) -> schemas.GroupBuyView:
     """Record what an outside supplier has delivered and charged, and quote or amend the shares."""
     mailbox, entry = MessageBox(tx, context), _require_purchase(tx, context, request.group_buy)
-    seller_automation.require_current_stock(mailbox)
+    seller_automation.require_recovered(mailbox)
     group_buy = suppliers.apply_delivery(entry.group_buy, request)
     service.check_handed_out(mailbox, entry, group_buy)
     queries.publish_group_buy(mailbox, entry.key, group_buy)
@@ -233,7 +231,6 @@ def _require_purchase(tx: Transaction, context: NodeContext, text: str) -> Group
     is_closed = entry.group_buy.status in (GroupBuyStatus.BUYING, GroupBuyStatus.BOUGHT)
     if not (entry.organizer == context.member_id and entry.group_buy.supplier and is_closed):
         raise InvalidInputError("This needs a closed group buy of your own with an outside supplier.")
-    seller_automation.require_synced(context)
     return entry
 
 
@@ -242,7 +239,7 @@ def _require_organized(tx: Transaction, context: NodeContext, text: str, *status
     entry = _find_group_buy(tx, context, text)
     if entry.organizer != context.member_id:
         raise InvalidInputError("Only the organizer can close a group buy.")
-    seller_automation.require_current_stock(MessageBox(tx, context))  # after a restore, shares may still be missing
+    seller_automation.require_recovered(MessageBox(tx, context))  # after a restore, shares may still be missing
     if entry.group_buy.status not in statuses:
         raise InvalidInputError("This group buy is already closed.")
     return entry

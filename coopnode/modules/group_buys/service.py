@@ -173,8 +173,6 @@ def _replace_request(
 
 def advance_group_buys(mailbox: MessageBox) -> None:
     """Advance this member's group buys and delete expired ones."""
-    if not mailbox.context.publisher.is_up_to_date:
-        return
     cutoff_ms = mailbox.context.env.now_ms() - RETENTION_MS
     for key, group_buy in queries.list_own_group_buys(mailbox.tx, mailbox.context).items():
         if group_buy.status in (GroupBuyStatus.BOUGHT, GroupBuyStatus.CANCELED) and group_buy.closes_ms < cutoff_ms:

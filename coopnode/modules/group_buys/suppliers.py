@@ -31,7 +31,6 @@ from coopnode.protocol.encoding import unpack
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.orders.bodies import omit_fields, select_fields
 from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyProduct, GroupBuyStatus
-from coopnode.sales.orders import seller_automation
 from coopnode.sales.orders.offers import check_quantity
 from coopnode.sales.orders.quotes import build_lines
 from coopnode.storage import Transaction
@@ -46,7 +45,6 @@ def list_suppliers(tx: Transaction, context: NodeContext, _request: ListOutsideS
 def import_price_list(tx: Transaction, context: NodeContext, request: ImportSupplierList) -> ImportedSupplierList:
     """Publish what has changed in a price list."""
     context.require_member()
-    seller_automation.require_synced(context)
     own_records.check_disk_quota(context)
     mailbox, prefix = MessageBox(tx, context), price_lists.make_key(request.supplier)
     listings = {sku: _parse_listing(sku, value, request.tax) for sku, value in request.listings.items()}
@@ -67,7 +65,6 @@ def import_price_list(tx: Transaction, context: NodeContext, request: ImportSupp
 
 def remove_price_list(tx: Transaction, context: NodeContext, request: RemoveSupplierList) -> OutsideSupplierList:
     """Delete a supplier and their listings. Closed group buys have their own copy of the terms."""
-    seller_automation.require_synced(context)
     if (supplier := price_lists.get_supplier(MessageBox(tx, context), request.supplier)) is None:
         raise NotFoundError("You have no price list of '{name}'.", name=truncate_input(request.supplier))
     for row in queries.list_own_group_buys(tx, context).values():

@@ -47,7 +47,7 @@ def receive_order(
 
     *place* has the quote request's `place` field, if the destination's coordinates are known.
     """
-    if not (context.publisher.is_intact and MessageBox(tx, context).can_auto_reply):
+    if not MessageBox(tx, context).can_auto_reply:
         raise PunchOutError(560, "This site is recovering its orders. Send this one again in a few minutes.")
     access_token = _derive_access_token(context, company, order.order_id)
     cart_id = checkout.hash_access_token(access_token)

@@ -114,7 +114,6 @@ def quote_rfq(tx: Transaction, context: NodeContext, request: schemas.QuoteRfq) 
     """Answer an RFQ with an offer, and withdraw any earlier one."""
     mailbox, terms = MessageBox(tx, context), SellerTerms(tx, context, context.member_id)
     row, order = find_received(mailbox, request.order)
-    seller_automation.require_synced(context)
     if order.status not in service.OPEN_STATUSES:
         raise InvalidInputError("This request has been ordered or closed, and can no longer be quoted.")
     currencies = ((terms.get_listing(line.sku) or {}).get("currency", "") for line in request.lines)

@@ -90,8 +90,7 @@ def advance_standing_order(tx: Transaction, context: NodeContext, standing_id: b
         NodeError: It cannot be ordered. The caller must roll back and call `pause_standing_order`.
     """
     row, now_ms = tx.table(StandingOrderTable).get(standing_id), context.env.now_ms()
-    # Only a peer can tell this node that it runs on an old backup.
-    is_ready = context.is_member and context.publisher.is_up_to_date and MessageBox(tx, context).can_auto_reply
+    is_ready = context.is_member and MessageBox(tx, context).can_auto_reply
     if row is None or row.wake_at_ms is None or not is_ready:
         return
     standing = models.decode_standing_order(row)

@@ -106,7 +106,7 @@ def _has_signed_with_current_key(founder: MemberIdentity, genesis: CoopGenesis, 
 def _check_can_move(context: NodeContext) -> None:
     """Raise NodeError if the member's catalog or identity cannot be carried over."""
     context.require_member()
-    if context.publisher.phase is PublisherPhase.BEHIND:
+    if context.publisher.phase is PublisherPhase.MERGING:
         raise NodeError("This node is still recovering its catalog from other members. Try again when it has finished.")
     try:
         identity = blocks.resolve_identities(context.keys.identity_log)[context.member_id]

@@ -53,7 +53,7 @@ def issue_due_invoices(mailbox: MessageBox) -> None:
     tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
     now = datetime.fromtimestamp(now_ms / 1_000, context.config.zone)
     month_ms = int(datetime(now.year, now.month, 1, tzinfo=now.tzinfo).timestamp()) * 1_000
-    if not mailbox.can_auto_reply or not context.publisher.is_up_to_date:
+    if not mailbox.can_auto_reply:
         return
     table = tx.table(TradeAccountTable)
     for customer_id in dict.fromkeys(row.customer_id for row in table.list_uninvoiced_orders(month_ms)):

@@ -23,7 +23,6 @@ from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
 from coopnode.protocol.orders.trade_accounts import PRIVATE_FIELDS, AccountStatus, TradeMessageType
 from coopnode.sales.orders import customers as order_customers
-from coopnode.sales.orders.seller_automation import require_synced
 from coopnode.sales.orders.sending import checking_input
 from coopnode.storage import Transaction
 
@@ -57,7 +56,6 @@ def get_customer(tx: Transaction, context: NodeContext, request: schemas.GetCust
 
 def set_terms(tx: Transaction, context: NodeContext, request: schemas.SetCustomerTerms) -> schemas.CustomerView:
     """Approve, change, suspend or decline a trade account."""
-    require_synced(context)
     try:
         account = find_customer(tx, context, request.customer)
     except NotFoundError as error:
@@ -109,7 +107,6 @@ def _apply_changes(tx: Transaction, account: TradeAccountRow, request: schemas.S
 
 def decide_move(tx: Transaction, context: NodeContext, request: schemas.DecideCustomerMove) -> schemas.CustomerView:
     """Let a company's terms follow it to the named site, or refuse that. Raises NotFoundError or InvalidInputError."""
-    require_synced(context)
     account, mailbox = find_customer(tx, context, request.customer), MessageBox(tx, context)
     site = member_names.resolve_current_member(tx, context, request.site)
     if site != account.candidate:
@@ -120,7 +117,6 @@ def decide_move(tx: Transaction, context: NodeContext, request: schemas.DecideCu
 
 def add_credit(tx: Transaction, context: NodeContext, request: schemas.AddPrepaidCredit) -> schemas.CustomerView:
     """Record a top-up or a repayment. A top-up first pays the customer's unpaid orders, oldest first."""
-    require_synced(context)
     account, mailbox = find_customer(tx, context, request.customer), MessageBox(tx, context)
     if account.status not in (AccountStatus.APPROVED, AccountStatus.SUSPENDED):
         raise InvalidInputError("Approve or decline the application first.")
@@ -145,7 +141,6 @@ def issue_invoice(
     tx: Transaction, context: NodeContext, request: schemas.IssueMonthlyInvoice
 ) -> schemas.InvoiceRunResult:
     """Issue a customer's collective invoice. Raises InvalidInputError if nothing can be invoiced."""
-    require_synced(context)
     mailbox = MessageBox(tx, context)
     run = monthly_invoices.issue_invoices(mailbox, find_customer(tx, context, request.customer).customer_id)
     if run.problems and not run.numbers:

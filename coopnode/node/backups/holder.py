@@ -6,7 +6,6 @@ import threading
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.core.context import NodeContext
-from coopnode.core.publisher import PublisherPhase
 from coopnode.node.backups.stores import (
     GENERATION_MS,
     MAX_GENERATIONS,
@@ -76,7 +75,7 @@ def append(context: NodeContext, owner_id: bytes, name: str, offset: int, data: 
 
 def prune(tx: Transaction, context: NodeContext) -> None:
     """Retire the generations that their owners have abandoned, and delete those whose retention has ended."""
-    if context.is_clock_ahead() or context.publisher.phase is not PublisherPhase.READY:
+    if context.is_clock_ahead() or not context.publisher.is_confirmed:
         return  # the date or the roster may be wrong
     now_ms, state = context.env.now_ms(), context.require_membership().roster
     for owner_id in _list_owners(context.data_dir):

@@ -23,7 +23,7 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
-from coopnode.core import backup_secret, catalog_rollback, keystore, own_records, suspect_threads
+from coopnode.core import backup_secret, catalog_merge, keystore, own_records, suspect_threads
 from coopnode.core.context import NodeContext
 from coopnode.core.keystore import MemberKeys
 from coopnode.core.local_coop_state import CoopMembership
@@ -130,7 +130,7 @@ async def restore_from_sheet(
     with closing(open_database(staging.database)) as database:
         database.write(_finish, keys.identity.member_id, reader.get_accounted_sizes())
         if before_ms is not None:
-            database.write(_distrust_later_changes, keys.identity.member_id, env.now_ms())
+            database.write(_distrust_later_changes, env.now_ms())
         database.write(backup_secret.renew_secret, env)
         database.write(_prepare_new_keys, addresses)
     keystore.save_keys(staging.keys, keys, passphrase, env.random_bytes)
@@ -147,7 +147,7 @@ async def catch_up(staging: DataDirectory, keys: MemberKeys, env: Environment, b
     _finish_catching_up(staging, keys, sizes)
     if before_ms is not None:
         with closing(open_database(staging.database)) as database:
-            database.write(_distrust_later_changes, keys.identity.member_id, env.now_ms())
+            database.write(_distrust_later_changes, env.now_ms())
     return result
 
 
@@ -314,8 +314,8 @@ def _finish(tx: Transaction, member_id: bytes, sizes: Mapping[str, int]) -> None
     own_records.rebuild_inventory_index(tx, member_id)
 
 
-def _distrust_later_changes(tx: Transaction, member_id: bytes, now_ms: int) -> None:
-    catalog_rollback.begin_rollback(tx, member_id)
+def _distrust_later_changes(tx: Transaction, now_ms: int) -> None:
+    catalog_merge.distrust_offers(tx, now_ms)
     suspect_threads.start_watch(tx, now_ms)
 
 

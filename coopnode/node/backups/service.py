@@ -65,7 +65,7 @@ class ContinuousBackup:
     async def run_round(self) -> None:
         """Write and send what has changed. Raises StorageError or OSError."""
         context = self._context
-        if abs(context.env.now_ms() - self._pruned_ms) >= HOUR_MS and context.publisher.phase is PublisherPhase.READY:
+        if abs(context.env.now_ms() - self._pruned_ms) >= HOUR_MS and context.publisher.is_confirmed:
             self._pruned_ms = context.env.now_ms()
             await self._node.read(holder.prune, context)
         if context.config.database_url or context.publisher.phase is PublisherPhase.HALTED:

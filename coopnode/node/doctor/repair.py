@@ -20,7 +20,7 @@ from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
-from coopnode.core import high_water_mark, own_records
+from coopnode.core import catalog_history, high_water_mark, own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.high_water_mark import HighWaterMark
 from coopnode.core.keystore import MemberKeys
@@ -174,6 +174,7 @@ def _reset_corrupt_catalogs(tx: Transaction, own_id: bytes) -> None:
     for own_head in own_heads:
         if tx.catalogs.get_stream(own_head.stream) is None:
             salvage.delete_stream(tx, own_head.stream)
+            catalog_history.forget_stream(tx, own_head.stream.number)
     for stream_state in list(iter_corrupt_streams(tx, _never_timed_out, own_id)):
         if stream_state.stream.member_id != own_id:
             tx.catalogs.delete_stream_data(stream_state)
@@ -183,6 +184,7 @@ def _reset_corrupt_catalogs(tx: Transaction, own_id: bytes) -> None:
         ]
         tx.pending_edits.add(valid_rows)
         salvage.delete_stream(tx, stream_state.stream)
+        catalog_history.forget_stream(tx, stream_state.stream.number)
     own_records.rebuild_inventory_index(tx, own_id)
 
 

@@ -144,13 +144,6 @@ def describe_calls(reconvene: models.ReconveneProgress) -> models.LivenessFindin
     return models.LivenessFinding("reconvene_called", "note", text, advice)
 
 
-def describe_restored_node() -> models.LivenessFinding:
-    """Describe a node that may have lost data, and does not vote until it has heard from enough members."""
-    text = Message("This node signs no decisions, because it may have lost data that only the missing members hold.")
-    advice = Message("To reconvene without them and give up that data, run `coopnode publish --force`.")
-    return models.LivenessFinding("not_signing", "note", text, advice)
-
-
 def describe_restored_tellers(tellers: Iterable[NamedMember]) -> models.LivenessFinding:
     """Describe the tellers whose return no block records yet."""
     text = Message("Restored from a backup, and not signing decisions yet: {names}.", names=_join_names(tellers))

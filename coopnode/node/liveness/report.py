@@ -97,8 +97,6 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
         remedy = _choose_remedy(tellers, reconvene, can_reconvene=can_reconvene, is_connected=bool(connected))
         stall = models.DecisionStall(since_ms, remedy, len(remaining), can_reconvene)
     summary = list(findings.describe_liveness(tellers, reconvene, stall))
-    if stall is not None and stall.can_reconvene and not context.publisher.is_intact:
-        summary.append(findings.describe_restored_node())
     if restored := {
         statement.member_id for statement in ctx.iter_statements(statements.RETURN.encode(), statements.RETURN)
     }:

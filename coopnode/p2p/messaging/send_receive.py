@@ -126,6 +126,17 @@ class MessageBox:
         elapsed_ms = self.context.env.now_ms() - self.tx.meta.get_int(RESTORED_AT_KEY)
         return self.can_send and not 0 <= elapsed_ms < RECOVERY_GRACE_MS
 
+    def can_auto_reply_in(self, thread_id: bytes) -> bool:
+        """Like `can_auto_reply`, but also true just after a restore for a thread of which nothing can be lost."""
+        if self.can_auto_reply or not self.can_send:
+            return self.can_send
+        thread = self.load_thread(thread_id)
+        first = thread.first_message
+        if first is None:
+            return False
+        is_local = {get_party_member_id(party) for party in first.parties} == {self.context.member_id}
+        return is_local or first.sent_at_ms >= self.tx.meta.get_int(RESTORED_AT_KEY)
+
     # Sending
 
     def load_thread(

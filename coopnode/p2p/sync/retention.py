@@ -37,8 +37,6 @@ def is_in_sync(tx: Transaction, scope: ReplicaScope, head: SignedHead) -> bool:
     stream_state = tx.catalogs.get_stream(head.stream)
     if stream_state is None or stream_state.head is None:
         return False
-    if head.stream.member_id == scope.own_id and catalog_head.decode_head(stream_state.head).version > head.version:
-        return True  # recovered from peers and republished since; syncing to the older head would undo that
     if stream_state.head != head.signed.to_bytes():
         return False
     skipped = get_skipped_collections(stream_state.all_summaries, get_wanted_collections(tx, scope, head))

@@ -26,7 +26,7 @@ from coopnode.core.jobs import JobKind
 from coopnode.core.supervision import cancel_tasks, wait_for_event
 from coopnode.p2p.connection import NoResponseError, PeerConnection
 from coopnode.p2p.host import PeerHost, StreamSyncResult
-from coopnode.p2p.sync import deltas
+from coopnode.p2p.sync import branches, deltas
 from coopnode.p2p.sync.deltas import DeltaSegments, DeltasTooLargeError
 from coopnode.p2p.sync.progress import StreamSyncProgress
 from coopnode.p2p.sync.retention import get_wanted_collections, is_in_sync
@@ -187,6 +187,8 @@ class SyncScheduler:
 
         Returns whether it is synced, the retry delay that busy peers asked for, and whether any records arrived.
         """
+        if target.stream.member_id == self._host.context.member_id:
+            return await self._merge_branch(target, connections), 0, False
         self._queued += 1
         try:
             await self._semaphore.acquire()
@@ -208,6 +210,13 @@ class SyncScheduler:
             return await self._sync_by_trie(target, connections)
         finally:
             self._semaphore.release()
+
+    async def _merge_branch(self, target: SignedHead, connections: list[PeerConnection]) -> bool:
+        """Merge another branch of our own catalog from the first peer that has it, and return whether one did."""
+        for connection in connections:
+            if await branches.merge_from_peer(self._host, connection, target):
+                return True
+        return False
 
     async def _back_off(self, job: StreamSyncJob, rounds: int, retry_ms: int) -> None:
         """Wait before retrying a catalog sync. Peers may be busy, or still downloading that version themselves."""

@@ -50,7 +50,7 @@ def amend_order(tx: Transaction, context: NodeContext, request: AmendOrder) -> O
     thread_id = order_operations.find_order(tx, request.order, OrderSide.SELLER).thread_id
     order = recording.load_sale(mailbox, thread_id)
     order_operations.check_version(order, request.expected_version)
-    seller_automation.require_current_stock(mailbox)
+    seller_automation.require_recovered(mailbox, thread_id)
     recording.send_seller_event(mailbox, order, _draft_event(mailbox, thread_id, order, request.changes))
     if is_entered_by_seller(order) and (pending := recording.load_sale(mailbox, thread_id).pending_amendment):
         # The customer has agreed as they ordered: by phone or in person.

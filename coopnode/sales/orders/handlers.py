@@ -88,10 +88,8 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     legal_texts.archive_quoted_texts(mailbox, order)
     treasury_reporting.record_order_sales(mailbox, thread_id, order)
     _set_timer(mailbox, thread_id, order)
-    # Defer selling until a peer has confirmed that this node's stock is not stale.
     is_seller = seller == context.member_id
-    is_stale = is_seller and not context.publisher.is_up_to_date
-    if thread.has_gaps or thread_id in mailbox.recovered_threads or not mailbox.can_auto_reply or is_stale:
+    if thread.has_gaps or thread_id in mailbox.recovered_threads or not mailbox.can_auto_reply_in(thread_id):
         tx.orders.defer(thread_id, now_ms, recovered_seq=mailbox.recovered_threads.get(thread_id))
         return
     recovered = tx.orders.pop_deferred(thread_id)

@@ -3,8 +3,8 @@
 An invoice number has a two-digit year, so that it is no order number even if a payer leaves out its prefix.
 
 Numbers are allocated inside the caller's transaction. After a restore from backup the counter may be stale, so a new
-series starts whose numbers identify the restore, like the 3 in "2027-3-00001". Messages recovered from peers advance
-the old series' counter.
+series starts whose numbers hold the day of the year and the time of the restore: "2027-41093000-00001". Messages
+recovered from peers advance the old series' counter.
 """
 
 from __future__ import annotations

@@ -47,16 +47,6 @@ from coopnode.storage.tables.orders import SORT_ORDERS, OrderFilter, OrderRow
 
 _NEW, REQUESTED, QUOTED, ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELED = OrderStatus
 MAX_ORDER_ROWS = 1_000
-REQUIRES_SYNC = frozenset(
-    {
-        OrderEventKind.ACCEPT,
-        OrderEventKind.INVOICE,
-        OrderEventKind.CANCEL,
-        OrderEventKind.CREDIT_NOTE,
-        OrderEventKind.RECEIVE_RETURN,
-    }
-)
-"""Events that allocate a number or change stock, and so are unsafe on a possibly stale node."""
 MAX_MEMBER_MATCHES = 200
 """Limit on the members whose names match a search."""
 MANUAL_EVENTS = frozenset(OrderEventKind) - {
@@ -325,8 +315,6 @@ def send_order_event(
         _check_reminder(mailbox, order)
     if kind is OrderEventKind.REQUEST_PAYMENT_LINK and payment_status.get_link_request(order) is not None:
         return  # double submission
-    if side is OrderSide.SELLER and kind in REQUIRES_SYNC:
-        seller_automation.require_synced(mailbox.context)
     if kind is OrderEventKind.SHIPMENT and order.pending_amendment is not None and "shipment" not in fields:
         raise InvalidInputError("The customer has not answered your proposed change. Wait, or withdraw it first.")
     if "amendment" in fields:

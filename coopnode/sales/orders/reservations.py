@@ -10,12 +10,13 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 from decimal import Decimal
 
+from coopnode.common.schemas import Json
 from coopnode.core import own_records
+from coopnode.core.catalog_history import StockMovement
 from coopnode.core.context import NodeContext
 from coopnode.inventory.hooks import find_stock_source
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.catalog import records
-from coopnode.protocol.catalog.records import STOCK
 from coopnode.protocol.decimals import Quantity, decode_decimal, encode_decimal
 from coopnode.protocol.orders.amendments import preview_amendment
 from coopnode.protocol.orders.bodies import QuoteLine
@@ -156,22 +157,24 @@ def sync_order_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
     terms = SellerTerms(tx, context, context.member_id)
     sold, expires_at_ms = _get_sold_quantities(order), _get_reservation_expiry(mailbox, terms, thread_id, order)
     deducted = _load_deducted(tx, thread_id)
-    rows = []
+    levels: dict[bytes, Json] = {}
+    movements = []
     for sku in sorted({*sold, *deducted}):
         change = sold.get(sku, 0) - deducted.get(sku, 0)
         if not change:
             continue
         stock, now_ms = terms.get_stock(sku), context.env.now_ms()
         if "quantity_milli" in stock:
-            updated = {"quantity_milli": max(0, stock["quantity_milli"] - change), "updated_at_ms": now_ms}
-            rows.append((STOCK, records.make_stock_key(sku), updated))
+            key = records.make_stock_key(sku)
+            levels[key] = {"quantity_milli": max(0, stock["quantity_milli"] - change), "updated_at_ms": now_ms}
+            movements.append(StockMovement(key, -change, thread_id))
         # Queued for the source system. The event count in the key makes a replay idempotent.
         sale_key = f"order {thread_id.hex()} {len(order.history)} {sku}"
         whole_units = deducted.get(sku, 0) // 1_000 - sold.get(sku, 0) // 1_000  # shop systems count no fractions
         if whole_units and (report_sale := find_stock_source.run_until_result(tx, sku)):
             report_sale(sale_key, sku, DEFAULT_LOCATION, whole_units, now_ms)
-    if rows:
-        own_records.publish_records(tx, context, rows)
+    if levels:
+        own_records.publish_stock_movements(tx, context, levels, movements)
     reservations = _build_rows(_get_quoted_quantities(order) if expires_at_ms else sold, expires_at_ms)
     if reservations or deducted or order.status not in (OrderStatus.NEW, OrderStatus.REQUESTED):
         is_unsecured = expires_at_ms not in (0, MAX_TIME_MS) or guest_limits.is_unsecured(tx, thread_id, order)

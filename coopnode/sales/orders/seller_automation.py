@@ -10,8 +10,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.core.context import NodeContext
-from coopnode.p2p.messaging.send_receive import MessageBox
+from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import parameters
@@ -219,7 +218,7 @@ def check_can_accept(
 
     *quantities* gives the quantity to accept for each order line; {} accepts everything.
     """
-    require_current_stock(mailbox)
+    require_recovered(mailbox, thread_id)
     if not delivery_days.has_place(mailbox, thread_id, order):
         raise InvalidInputError("This order's day is fully booked or closed. Change your delivery days, or reject it.")
     requested = quantities or {number: line.ordered for number, line in enumerate(order.lines)}
@@ -237,21 +236,15 @@ def check_can_accept(
             )
 
 
-def require_current_stock(mailbox: MessageBox) -> None:
-    """Like `require_synced`, but also raise just after a restore, when a sale is not deducted from stock at once."""
-    require_synced(mailbox.context)
-    if mailbox.can_send and not mailbox.can_auto_reply:
+def require_recovered(mailbox: MessageBox, thread_id: bytes | None = None) -> None:
+    """Raise NodeError in the seconds after a restore in which peers may still return messages of earlier orders.
+
+    With *thread_id*, only that order counts.
+    """
+    if not (mailbox.can_auto_reply if thread_id is None else mailbox.can_auto_reply_in(thread_id)):
+        require_can_send(mailbox.context)
         raise NodeError(
             "This node is still recovering its orders, and could sell the same stock twice. Try again in a minute."
-        )
-
-
-def require_synced(context: NodeContext) -> None:
-    """Raise NodeError if this node's data may be out of date, which could cause overselling or reused order numbers."""
-    if not context.publisher.is_up_to_date:
-        raise NodeError(
-            "This node must sync with other members first, to avoid selling the same stock twice. If it is "
-            "running, try again shortly; otherwise start it with `coopnode run`."
         )
 
 

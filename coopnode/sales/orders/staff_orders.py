@@ -36,7 +36,6 @@ from coopnode.sales.orders import (
     loading,
     notifications,
     operations,
-    seller_automation,
     sending,
 )
 from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
@@ -60,7 +59,6 @@ def create_order(tx: Transaction, context: NodeContext, request: CreateOrder) ->
     """Place and accept an order. Raises NodeError, and then orders nothing, unless it can be supplied as entered."""
     mailbox, key = MessageBox(tx, context), request.idempotency_key or context.env.random_bytes(16).hex()
     access_token = keystore.derive_secret(context.keys, f"staff order {key}")[:32]
-    seller_automation.require_current_stock(mailbox)
     customer = msgspec.to_builtins(request.customer)
     fields = {"entered_by_seller": True, "language": context.config.language}
     for name in customer.keys() & {"shipping_address", "billing_address"}:

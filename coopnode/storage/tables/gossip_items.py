@@ -133,9 +133,10 @@ class GossipItemTable(Table):
         self._db.execute("UPDATE sqlite_sequence SET seq = seq + ? WHERE name = 'gossip_items'", (count,))
         self._db.execute("UPDATE peer_cursors SET own_seq = own_seq + ?", (count,))
 
-    def get_last_received_ms(self) -> int:
-        """Return the arrival time of the newest stored gossip item, or 0."""
-        return self._get(int, "SELECT received_ms FROM gossip_items ORDER BY seq DESC LIMIT 1") or 0
+    def get_last_received_ms(self, excluded_id: bytes = b"") -> int:
+        """Return the arrival time of the newest stored gossip item, optionally leaving out one member's, or 0."""
+        sql = "SELECT received_ms FROM gossip_items WHERE member_id != ? ORDER BY seq DESC LIMIT 1"
+        return self._get(int, sql, (excluded_id,)) or 0
 
     def count(self) -> int:
         """Return the number of stored gossip items."""

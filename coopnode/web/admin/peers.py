@@ -9,7 +9,7 @@ from aiohttp import web
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
-from coopnode.node.rpc_schemas import ForcePublish, TakeOverPublishing
+from coopnode.node.rpc_schemas import TakeOverPublishing
 from coopnode.sales.orders.rpc_schemas import ListOutbox
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
@@ -34,5 +34,4 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/peers.html", build)
 
     yield admin.page_route(PATH, show_peers, ListOutbox)
-    yield operation_route(admin, f"{PATH}/publish", ForcePublish, PATH)
     yield operation_route(admin, f"{PATH}/take-over", TakeOverPublishing, PATH)

@@ -310,18 +310,18 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/core/publisher.py",
         (
-            "        if previous is not None and previous.version.rev > now_us + MAX_CLOCK_SKEW_MS * 1000:",
-            "        if False:",
-            "unit/core/test_publisher.py::test_correcting_a_fast_clock_starts_new_epoch",
+            "        if any(version.rev // 1_000 > now_ms + MAX_CLOCK_SKEW_MS and",
+            "        if any(False and",
+            "unit/core/test_publisher.py::test_product_added_with_a_fast_clock_is_published_again",
         ),
         (
-            "        elif self.phase is PublisherPhase.WAITING:\n            self.phase = PublisherPhase.BEHIND",
-            "        elif False:\n            self.phase = PublisherPhase.BEHIND",
+            "            catalog_merge.merge_branch(tx, head, branch, ",
+            "            catalog_merge.merge_branch(tx, head, {}, ",
             "unit/core/test_publisher.py::test_restored_database_recovers_state_from_peers",
         ),
         (
-            "        if self.phase is PublisherPhase.READY:\n            self.halt(",
-            "        if False:\n            self.halt(",
+            "        if is_news and self._is_from_running_copy(tx, head):",
+            "        if False:",
             "unit/core/test_publisher.py::test_duplicate_nodes_halt_until_one_takes_over",
         ),
     ),

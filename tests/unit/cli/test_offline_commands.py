@@ -189,10 +189,10 @@ def test_profile_status_takeover_publish(member: NodeCli) -> None:
     assert (profile["name"], profile["languages"]) == ("Mill", ["de", "en"])
     for place in ("somewhere", "1", "1,2,3", "1e999,1", "100,0"):
         member.run_failing("profile", "set", "--location", place)
-    for command in ("takeover", "publish --force", "status", "coop show"):
+    for command in ("takeover", "status", "coop show"):
         assert member.invoke(*command.split()).exit_code == 0
         assert member.run_json(*command.split())
-    assert member.invoke("publish").exit_code == 2
+    assert "at once" in member.invoke("publish", "--force").output
     assert "No node is running" in member.run_failing("peers")
     assert "No node is running" in member.run_failing("stop")
 

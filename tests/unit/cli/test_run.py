@@ -88,7 +88,6 @@ def test_other_commands_use_the_running_node(member: NodeCli) -> None:
         assert member.invoke("stock", "import", member.write_file(VALID_CSV)).exit_code == 0
         assert member.run_json("key", "rotate")["epoch"] == EPOCHS_PER_KEY
         assert member.invoke("takeover").exit_code == 0
-        assert member.invoke("publish", "--force").exit_code == 0
         assert "already" in member.run_failing("coop", "create", "Hill")
     assert (
         member.run_json("status")["published_version"]["epoch"] > EPOCHS_PER_KEY

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.core import database_rollback_reports
-from coopnode.core.publisher import RECOVER_SINCE_KEY
+from coopnode.core.publisher import RECOVER_SINCE_KEY, HaltReason
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop
 
@@ -70,18 +70,14 @@ def test_confirmed_reporter_is_trusted_again(net: InMemoryCoop) -> None:
     assert restart_with_reports(net, "emil") != first
 
 
-def test_pending_report_survives_restart(net: InMemoryCoop) -> None:
-    before = get_recall_state(net)
-    net.stop("anna")
-    context = net.start("anna").context
+def test_report_to_a_halted_node_survives_restart(net: InMemoryCoop) -> None:
+    context = net["anna"].context
+    context.write(context.publisher.halt, HaltReason.DUPLICATE_NODE)
     context.write(context.publisher.report_data_loss, net["emil"].member_id, b"lifelife")
-    assert get_recall_state(net) == before, "nothing is decided until enough peers have responded"
+    assert not get_recall_state(net)[0]
     net.stop("anna")
     context = net.start("anna").context
-    assert not context.publisher.is_up_to_date
-    net.connect("anna")
-    assert get_recall_state(net) != before
-    assert context.publisher.is_up_to_date
+    assert context.publisher.state.rollback_reporters == {net["emil"].member_id}
 
 
 def test_duplicate_report_is_stored_once(net: InMemoryCoop) -> None:

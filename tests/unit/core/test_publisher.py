@@ -9,18 +9,17 @@ from functools import partial
 import pytest
 
 from coopnode.common.errors import NodeError
-from coopnode.core import high_water_mark
+from coopnode.core import fork_report, high_water_mark
 from coopnode.core.context import NodeContext
-from coopnode.core.publisher import HaltReason, PublisherPhase
+from coopnode.core.publisher import MAX_MERGE_WAIT_MS, HaltReason, PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.governance.rpc_schemas import CreateProposal
-from coopnode.node.rpc_schemas import ForcePublish, TakeOverPublishing
-from coopnode.protocol.catalog import head
+from coopnode.node.rpc_schemas import TakeOverPublishing
 from coopnode.protocol.catalog.head import ZERO_HASH, StreamVersion
 from coopnode.protocol.limits import EPOCHS_PER_KEY, MAX_CLOCK_SKEW_MS, MAX_DELTA_OPS
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import StorageError, Transaction
-from tests.support.members import FakeClock, InMemoryCoop, get_head_versions, sign_head
+from tests.support.members import MINUTE_US, FakeClock, InMemoryCoop, get_head_versions, sign_head
 from tests.support.rpc import rpc
 
 
@@ -57,45 +56,36 @@ def test_sole_member_publishes_without_waiting_for_peers(net: InMemoryCoop) -> N
     net.publish_listings("anna", {"flour": "first"})
     assert get_phase(net) is PublisherPhase.READY
     restart(net, "anna")
-    assert get_phase(net) is PublisherPhase.WAITING
-    net.run_checks("anna")
     net.publish_listings("anna", {"flour": "second"})
     head = net["anna"].own_head
     assert head is not None
     assert (head.version.epoch, head.record_count, net["anna"].get_titles()) == (0, 2, {"flour": "second"})
 
 
-def test_publishing_waits_for_peers_after_start(trio: InMemoryCoop) -> None:
-    before = trio["anna"].version
+def test_restarted_node_publishes_while_a_member_is_away(trio: InMemoryCoop) -> None:
+    trio.stop("cora")
+    trio.offline.add("anna")
     restart(trio, "anna")
     trio.publish_listings("anna", {"flour": "second"})
-    assert (trio["anna"].phase, trio["anna"].version) == (PublisherPhase.WAITING, before)
+    assert (trio["anna"].phase, trio["anna"].get_titles()) == (PublisherPhase.READY, {"flour": "second"})
+    trio.offline.clear()
     trio.connect("anna", "bert")
-    assert (trio["anna"].phase, trio["anna"].context.publisher.synced_peer_count) == (PublisherPhase.WAITING, 1)
-    assert trio["bert"].get_titles(trio["anna"]) == {"flour": "first"}
-    trio.connect("anna", "cora")
-    assert trio["anna"].phase is PublisherPhase.READY
     assert trio["bert"].get_titles(trio["anna"]) == {"flour": "second"}
     assert trio["anna"].version.epoch == 0, "nothing was lost, so the epoch is unchanged"
+    assert trio["anna"].context.database.read(fork_report.load_report) == fork_report.ForkReport()
 
 
-def test_operator_can_override_waiting_for_peers(trio: InMemoryCoop) -> None:
-    restart(trio, "anna")
-    trio.publish_listings("anna", {"flour": "second"})
-    trio.run_operation("anna", rpc(ForcePublish))
-    assert trio["anna"].phase is PublisherPhase.READY
-    assert trio["cora"].get_titles(trio["anna"]) == {"flour": "second"}
+def has_caught_up(net: InMemoryCoop) -> bool:
+    return net["anna"].context.consensus.catch_up.is_complete
 
 
-def test_three_peer_responses_suffice_in_large_coop(net: InMemoryCoop) -> None:
+def test_three_peers_suffice_to_catch_up_in_large_coop(net: InMemoryCoop) -> None:
     net.create_coop("anna", "bert", "cora", "dora", "emil", "fine")
-    anna = net["anna"].context
-    assert anna.database.read(anna.publisher.count_required_peers, anna.membership) == 3
     restart(net, "anna")
     net.connect("anna", "bert", "cora")
-    assert get_phase(net) is PublisherPhase.WAITING
+    assert not has_caught_up(net)
     net.connect("anna", "dora")
-    assert get_phase(net) is PublisherPhase.READY
+    assert has_caught_up(net)
 
 
 def _publish_contact(tx: Transaction, context: NodeContext, *, urls: list[str]) -> None:
@@ -110,9 +100,9 @@ def test_outbound_only_node_ignores_unreachable_peers(trio: InMemoryCoop, has_en
     trio.sync_blocks()
     restart(trio, "anna")
     trio.connect("anna", "bert")
-    assert get_phase(trio) is (PublisherPhase.WAITING if has_endpoint else PublisherPhase.READY)
+    assert has_caught_up(trio) is not has_endpoint
     trio.connect("anna", "cora")
-    assert get_phase(trio) is PublisherPhase.READY
+    assert has_caught_up(trio)
 
 
 def test_no_op_edit_publishes_no_head(trio: InMemoryCoop) -> None:
@@ -159,6 +149,16 @@ def test_correcting_a_fast_clock_starts_new_epoch(trio: InMemoryCoop) -> None:
     assert trio["anna"].version == (1, trio.clock.now_us)
     assert trio["bert"].get_titles(trio["anna"]) == {"flour": "dated right"}
     assert_versions_unique(trio, "anna")
+
+
+def test_product_added_with_a_fast_clock_is_published_again(trio: InMemoryCoop) -> None:
+    restart(trio, "anna", FakeClock(trio.clock.now_us + 120 * MINUTE_US))
+    trio.publish_listings("anna", {"rye": "dated ahead"})
+    assert "rye" not in trio["bert"].get_titles(trio["anna"])
+    restart(trio, "anna")
+    trio.connect("anna")
+    assert trio["bert"].get_titles(trio["anna"]) == {"flour": "first", "rye": "dated ahead"}
+    assert trio["anna"].version == (1, trio.clock.now_us)
 
 
 # High-water mark
@@ -263,23 +263,18 @@ def test_mismatched_mark_is_treated_as_restore(trio: InMemoryCoop, how: str) -> 
     assert_versions_unique(trio, "anna")
 
 
-def test_failed_transaction_does_not_mark_restored_node_ready(trio: InMemoryCoop) -> None:
-    """The new epoch starts inside the transaction, so a rollback must also revert the phase."""
-    trio.stop("anna")
-    trio.get_data_dir("anna").high_water.unlink()
-    anna = trio.start("anna").context
+def test_failed_transaction_undoes_a_recovery(trio: InMemoryCoop) -> None:
+    anna = trio["anna"].context
+    lost = sign_head(trio["anna"], StreamVersion(0, trio.clock.now_us + 1)).signed.to_bytes()
 
-    def record_responses_and_fail(tx: Transaction) -> None:
-        for name in ("bert", "cora"):
-            anna.publisher.record_peer_synced(tx, trio[name].member_id, anna.membership)
-        assert anna.publisher.phase is PublisherPhase.READY
+    def notice_and_fail(tx: Transaction) -> None:
+        anna.notice_branches(tx, [lost])
+        assert anna.publisher.phase is PublisherPhase.MERGING
         raise StorageError("The disk is full")
 
     with pytest.raises(StorageError):
-        anna.write(record_responses_and_fail)
-    assert anna.publisher.phase is PublisherPhase.WAITING
-    trio.connect("anna")
-    assert trio["anna"].version.epoch == 1
+        anna.write(notice_and_fail)
+    assert (anna.publisher.phase, anna.publisher.state.branches) == (PublisherPhase.READY, {})
 
 
 # Restored data directories
@@ -293,41 +288,15 @@ def test_restored_database_recovers_state_from_peers(trio: InMemoryCoop) -> None
     published = trio["anna"].version
     trio.stop("anna")
     trio.restore("anna", "backup", only=["node.db"])
+    trio.offline.add("anna")
     anna = trio.start("anna")
     trio.publish_listings("anna", {"salt": "edited after the restore"})
-    assert anna.get_titles() == {"flour": "first"}
+    assert anna.get_titles() == {"flour": "first", "salt": "edited after the restore"}
+    trio.offline.clear()
     trio.connect("anna", "bert")
-    assert anna.get_titles() == {"flour": "second", "rye": "new"}
-    trio.connect("anna", "cora")
     assert anna.get_titles() == {"flour": "second", "rye": "new", "salt": "edited after the restore"}
     assert anna.version > StreamVersion(published.epoch + 1, 0)
     assert trio["cora"].get_titles(anna) == anna.get_titles()
-    assert_versions_unique(trio, "anna")
-
-
-def test_restored_directory_is_behind_if_peers_have_newer_head(trio: InMemoryCoop) -> None:
-    trio.back_up("anna", "backup")
-    trio.start("anna")
-    trio.connect("anna")
-    trio.publish_listings("anna", {"flour": "second"})
-    trio.stop("anna")
-    trio.restore("anna", "backup")
-    anna = trio.start("anna")
-    data = trio["bert"].context.database.read(
-        lambda tx: tx.gossip_items.get_by_slot(ItemKind.HEAD, anna.member_id + b"\0")
-    )
-    assert data is not None
-    anna.ingest(ItemKind.HEAD, data)  # the head arrives before its records
-    assert anna.phase is PublisherPhase.BEHIND
-    assert anna.context.publisher.recovery_targets
-    trio.publish_listings("anna", {"salt": "meanwhile"})
-    assert anna.get_titles() == {"flour": "first"}, "nothing is published on top of a stale state"
-    restart(trio, "anna")
-    assert trio["anna"].phase is PublisherPhase.BEHIND, "the phase survives a restart"
-    trio.connect("anna")
-    assert trio.pull("anna", head.decode_head(data))
-    assert trio["anna"].get_titles() == {"flour": "second", "salt": "meanwhile"}
-    assert trio["anna"].version.epoch == 1
     assert_versions_unique(trio, "anna")
 
 
@@ -340,18 +309,21 @@ def test_restored_directory_keeps_epoch_if_nothing_was_lost(trio: InMemoryCoop) 
     assert trio["anna"].version.epoch == 0
 
 
-def test_operator_can_abandon_unavailable_state(trio: InMemoryCoop) -> None:
-    anna = trio["anna"]
+def test_head_without_records_holds_up_publishing_briefly_and_once(trio: InMemoryCoop) -> None:
     restart(trio, "anna")
     anna = trio["anna"]
     lost = sign_head(
         anna, StreamVersion(0, trio.clock.now_us + 1), state_root=b"r" * 32, record_count=1, record_bytes=9
     )
     anna.ingest(ItemKind.HEAD, lost.signed.to_bytes())
-    assert anna.phase is PublisherPhase.BEHIND
-    trio.run_operation("anna", rpc(ForcePublish))
-    assert (anna.phase, anna.version.epoch) == (PublisherPhase.READY, 1)
-    assert trio["bert"].get_titles(anna) == {"flour": "first"}
+    trio.publish_listings("anna", {"rye": "new"})
+    assert (get_phase(trio), anna.get_titles()) == (PublisherPhase.MERGING, {"flour": "first"})
+    trio.clock.tick(MAX_MERGE_WAIT_MS / 60_000)
+    trio.run_checks("anna")
+    assert trio["bert"].get_titles(anna) == {"flour": "first", "rye": "new"}
+    assert anna.version > lost.version
+    anna.ingest(ItemKind.HEAD, lost.signed.to_bytes())
+    assert get_phase(trio) is PublisherPhase.READY
 
 
 # Duplicate nodes
@@ -381,15 +353,13 @@ def test_duplicate_nodes_halt_until_one_takes_over(trio: InMemoryCoop) -> None:
     restart(trio, "copy")
     assert trio["copy"].phase is PublisherPhase.HALTED, "the halt survives a restart"
     trio.offline.add("anna")
+    trio.clock.tick()
     trio.run_operation("copy", rpc(TakeOverPublishing))
     trio.connect("copy")
-    head = trio["copy"].own_head
-    assert head is not None
-    trio.pull("copy", head)
-    assert (trio["copy"].phase, trio["copy"].version.epoch) == (PublisherPhase.READY, 1)
+    assert trio["copy"].phase is PublisherPhase.READY
     assert trio["cora"].get_titles(trio["copy"]) == {"flour": "of anna", "rye": "of the copy"}
     trio.offline.clear()
-    trio.connect("anna")
+    trio.publish_listings("copy", {"salt": "after the takeover"})
     assert trio["anna"].phase is PublisherPhase.HALTED
     assert_versions_unique(trio, "anna")
 
@@ -398,14 +368,11 @@ def test_takeover_is_immediate_if_latest_state_is_stored(trio: InMemoryCoop) -> 
     start_duplicates(trio)
     trio.clock.tick()
     trio.publish_listings("anna", {"flour": "of anna"})
-    trio.offline.add("anna")
     copy = trio["copy"]
-    assert copy.own_head is not None
-    trio.pull("copy", copy.own_head)
-    assert (copy.phase, copy.get_titles()) == (PublisherPhase.HALTED, {"flour": "of anna"})
-    # No peer is needed, because the state is not fetched again.
-    copy.context.write(copy.context.publisher.take_over, copy.context.membership)
-    assert copy.context.publisher.phase is PublisherPhase.READY
+    assert copy.context.publisher.phase is PublisherPhase.HALTED
+    trio.offline.add("copy")
+    trio.run_operation("copy", rpc(TakeOverPublishing))
+    assert (copy.phase, copy.get_titles()) == (PublisherPhase.READY, {"flour": "of anna"})
 
 
 def test_edits_stay_pending_while_halted(trio: InMemoryCoop) -> None:
@@ -426,9 +393,9 @@ def test_replayed_own_head_is_not_a_duplicate_node(trio: InMemoryCoop) -> None:
     old = anna.own_head
     assert old is not None
     trio.publish_listings("anna", {"flour": "second"})
-    for data in (old.signed.to_bytes(), sign_head(anna, StreamVersion(0, 5)).signed.to_bytes()):
-        trio.submit_items("anna", "bert", ItemKind.HEAD, data)
-    assert anna.phase is PublisherPhase.READY
+    version = anna.version
+    trio.submit_items("anna", "bert", ItemKind.HEAD, old.signed.to_bytes())
+    assert (anna.phase, anna.version) == (PublisherPhase.READY, version)
 
 
 # Keys
@@ -458,6 +425,7 @@ def test_crash_after_writing_key_file_does_not_lock_member_out(trio: InMemoryCoo
     mark = high_water_mark.load_mark(trio.get_data_dir("anna").high_water)
     shutil.copy2(trio.path / "before.db", database)
     assert mark is not None
+    trio.clock.tick()
     trio.start("anna")
     trio.connect("anna")
     trio.publish_listings("anna", {"flour": "with the new key"})

@@ -89,10 +89,16 @@ class RestoreMachine(RuleBasedStateMachine):
     @rule()
     def restart(self) -> None:
         self.net.stop("anna")
+        self.start()
+
+    def start(self) -> None:
+        """Start anna, who reaches nobody until she reconnects."""
+        self.net.offline.add("anna")
         self.net.start("anna")
 
     @rule()
     def reconnect(self) -> None:
+        self.net.offline.clear()
         self.net.connect("anna")
 
     @rule(seconds=st.integers(-100, 200))
@@ -104,7 +110,7 @@ class RestoreMachine(RuleBasedStateMachine):
     def back_up(self) -> None:
         self.net.back_up("anna", f"backup {self.backups}")
         self.backups += 1
-        self.net.start("anna")
+        self.start()
 
     @precondition(lambda self: self.backups)
     @rule(number=st.integers(0, 2), whole=st.booleans(), mark_too=st.booleans())
@@ -112,7 +118,7 @@ class RestoreMachine(RuleBasedStateMachine):
         files = None if whole else ["node.db", "high-water.json"] if mark_too else ["node.db"]
         self.net.stop("anna")
         self.net.restore("anna", f"backup {number % self.backups}", only=files)
-        self.net.start("anna")
+        self.start()
         self.expected_public.clear()
         self.expected_private.clear()
 
@@ -120,7 +126,7 @@ class RestoreMachine(RuleBasedStateMachine):
     def delete_mark(self) -> None:
         self.net.stop("anna")
         self.net.get_data_dir("anna").high_water.unlink(missing_ok=True)
-        self.net.start("anna")
+        self.start()
 
     @invariant()
     def no_version_is_used_twice(self) -> None:
@@ -138,14 +144,13 @@ class RestoreMachine(RuleBasedStateMachine):
         if not self.net.members:
             return
         anna, bert = self.net["anna"], self.net["bert"]
-        if anna.phase is PublisherPhase.READY:
+        assert anna.phase is PublisherPhase.READY
+        assert {sku: anna.get_titles().get(sku) for sku in self.expected_public} == self.expected_public
+        private = get_private_records(anna, anna)
+        assert {name: private.get(name) for name in self.expected_private} == self.expected_private
+        if anna.context.publisher.is_confirmed:
             assert bert.get_titles(anna) == anna.get_titles()
-            assert {sku: anna.get_titles().get(sku) for sku in self.expected_public} == self.expected_public
-            private = get_private_records(anna, anna)
             assert get_private_records(bert, anna) == private
-            assert {name: private.get(name) for name in self.expected_private} == self.expected_private
-        else:
-            assert anna.phase in (PublisherPhase.WAITING, PublisherPhase.BEHIND)
 
 
 class RecoveringRestoreMachine(RestoreMachine):
@@ -153,7 +158,7 @@ class RecoveringRestoreMachine(RestoreMachine):
 
     def teardown(self) -> None:
         if "anna" in self.net.members:
-            self.net.connect("anna")
+            self.reconnect()
             assert self.net["anna"].phase is PublisherPhase.READY
             self.edit("a")
             self.ready_node_agrees_with_peer()

@@ -125,6 +125,6 @@ async def test_collection_is_skipped_until_node_is_ready(
     monkeypatch.setattr(asyncio, "sleep", fake_sleep)
     with pytest.raises(CollectionStartedError):
         await image_gc.run_image_gc(cast(NodeHost, FakeCollectorHost()))
-    monkeypatch.setattr(FakeCollectorHost.context.publisher, "phase", PublisherPhase.WAITING)
+    monkeypatch.setattr(FakeCollectorHost.context.publisher.state, "phase", PublisherPhase.MERGING)
     with pytest.raises(TimeoutError):
         await image_gc.run_image_gc(cast(NodeHost, FakeCollectorHost()))

@@ -71,7 +71,7 @@ def test_restored_old_backup_catches_up_from_peers(pair: InMemoryCoop, passphras
     assert result.previous_path is not None
     assert high_water_mark.load_mark(result.previous_path / "high-water.json") is not None
     anna = pair.start("anna")
-    assert (anna.get_titles(), anna.phase) == ({"1": "Bread"}, PublisherPhase.WAITING)
+    assert (anna.get_titles(), anna.phase) == ({"1": "Bread"}, PublisherPhase.READY)
     pair.connect("anna")
     pair.publish_listings("anna", {"3": "Cake"})
     assert pair["bert"].get_titles(anna) == anna.get_titles() == {"1": "Bread", "2": "Rolls", "3": "Cake"}

@@ -12,8 +12,8 @@ import pytest_asyncio
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
+from coopnode.core.consensus.catch_up import TellerCatchUp
 from coopnode.core.context import NodeContext, open_context
-from coopnode.core.publisher import PublisherPhase
 from coopnode.p2p import anti_entropy
 from coopnode.p2p.anti_entropy import AntiEntropy
 from coopnode.p2p.connection import PeerConnection
@@ -121,11 +121,11 @@ async def test_waiting_node_visits_teller_candidates_that_are_no_neighbors(
     anti_entropy = AntiEntropy(bert.context, Mock(get_connections=dict), visit)
     with monkeypatch.context() as patch:
         patch.setattr("coopnode.p2p.anti_entropy.is_full_mesh", lambda _: False)
-        patch.setattr(bert.context.publisher, "_synced_peers", set())
-        patch.setattr(bert.context.publisher, "update_phase", Mock())
-        for phase in (PublisherPhase.READY, PublisherPhase.WAITING):
-            patch.setattr(bert.context.publisher, "phase", phase)
-            await anti_entropy.visit_awaited_peer()
+        catch_up = TellerCatchUp(bert.context.member_id)
+        patch.setattr(bert.context.consensus, "catch_up", catch_up)
+        await anti_entropy.visit_awaited_peer()
+        catch_up.record_peer(anna.context.member_id)
+        await anti_entropy.visit_awaited_peer()
     visit.assert_called_once_with(anna.context.member_id)
 
 

@@ -477,9 +477,9 @@ async def test_node_is_ready_only_after_catching_up(
     async with connect_peer(context, anna, delay_response) as peer:
         await wait_until(lambda: waiting, "for the request")
         await anna.node.run_action(lambda tx: anna.context.process_pending(tx))
-        assert anna.phase is PublisherPhase.WAITING
+        assert not anna.context.consensus.catch_up.is_complete
         await peer.send(no_changes_response(waiting[0]))
-        await wait_until(lambda: anna.phase is PublisherPhase.READY, "until ready")
+        await wait_until(lambda: anna.context.consensus.catch_up.is_complete, "until it has caught up")
 
 
 async def test_restored_node_resumes_publishing_in_next_epoch(cluster: LiveCluster, tmp_path: Path) -> None:

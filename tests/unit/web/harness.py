@@ -151,7 +151,7 @@ class LocalCoop:
                 break
             self.sync()
         assert shop.context.is_member
-        shop.context.write(_override, shop.context)
+        shop.context.write(shop.context.process_pending)
 
     def advance_time(self, seconds: int) -> None:
         """Advance the clock second by second, running consensus and syncing after each step."""
@@ -170,11 +170,7 @@ class LocalCoop:
                         self._copy_blocks(source, target)
                         items = source.context.database.read(lambda tx: tx.gossip_items.list_after(0, 100_000))
                         target.context.write(target.context.ingest_items, [(item.kind, item.data) for item in items])
-                        target.context.write(
-                            target.context.publisher.record_peer_synced,
-                            source.context.member_id,
-                            target.context.membership,
-                        )
+                        target.context.write(target.context.record_peer_synced, source.context.member_id)
         for source in self.shops:
             for target in self.shops:
                 if source is not target:
@@ -191,11 +187,6 @@ class LocalCoop:
     def close(self) -> None:
         for shop in self.shops:
             shop.close()
-
-
-def _override(tx: Transaction, context: NodeContext) -> None:
-    context.publisher.force_ready(tx, context.membership)
-    context.process_pending(tx)
 
 
 def copy_streams(author: NodeContext, reader: NodeContext) -> None:

@@ -302,7 +302,7 @@ def test_restarted_teller_signs_nothing_until_ready(net: InMemoryCoop) -> None:
     before = len(net.sent)
     items = net["anna"].context.database.read(lambda tx: tx.gossip_items.list_by_kind(ItemKind.STATEMENT))
     net["bert"].ingest(ItemKind.STATEMENT, *(item.data for item in items))
-    assert net["bert"].phase is PublisherPhase.WAITING
+    assert net["bert"].phase is PublisherPhase.READY
     assert len(net.sent) == before, "it could propose or vote, but must stay silent"
     net.offline.discard("bert")
     connect_all(net)

@@ -218,13 +218,11 @@ def test_false_rollback_report_cannot_silence_tellers(net: InMemoryCoop, when: s
     assert_chain_consistent(net)
 
 
-def test_false_report_silences_tellers_if_it_resets_store_nonce(
+def test_false_report_silences_tellers_if_it_counts_as_proof(
     net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Control: the high-water mark would no longer match after a restart, as if the database were restored."""
-    monkeypatch.setattr(
-        CatalogPublisher, "report_data_loss", lambda self, tx, by, generation: self._start_store_generation(tx)
-    )
+    """Control for the test above."""
+    monkeypatch.setattr(CatalogPublisher, "report_data_loss", lambda self, tx, *_: self._resume_after_restore(tx))
     net.create_coop(*NAMES[:4])
-    report_false_rollback(net, NAMES[:4], WHEN[-1])
+    report_false_rollback(net, NAMES[:4], WHEN[1])
     assert get_sent_statements(net, RETURN)

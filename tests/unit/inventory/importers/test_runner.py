@@ -12,7 +12,7 @@ from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.i18n import Message
 from coopnode.common.rpc import RpcRequest
 from coopnode.core.own_records import rebuild_inventory_index
-from coopnode.core.publisher import PublisherPhase
+from coopnode.core.publisher import HaltReason
 from coopnode.inventory import periodic_tasks
 from coopnode.inventory.importers import journal, plan, runner
 from coopnode.inventory.importers.models import PRICE_FIELDS, ImportedListing, WithdrawnRow
@@ -343,7 +343,7 @@ def test_large_plan_is_stored_in_steps_that_change_nothing(
 
 
 def test_pending_edits_are_the_journal_and_not_a_copy_of_it(shop: ImportingShop) -> None:
-    shop.context.publisher.phase = PublisherPhase.WAITING
+    shop.context.write(shop.context.publisher.halt, HaltReason.DUPLICATE_NODE)
     shop.import_text(make_range(1_200))
     rows = shop.context.write(lambda tx: tx.connection.execute("SELECT blob_id, count FROM pending_blocks").fetchall())
     assert sorted(row[0] for row in rows) == shop.context.write(journal.load_journal).undo_batches
@@ -351,7 +351,8 @@ def test_pending_edits_are_the_journal_and_not_a_copy_of_it(shop: ImportingShop)
 
 
 def test_replaced_blocks_are_deleted_while_publishing_waits(shop: ImportingShop) -> None:
-    shop.context.publisher.phase, counts = PublisherPhase.WAITING, set()
+    shop.context.write(shop.context.publisher.halt, HaltReason.DUPLICATE_NODE)
+    counts = set()
     for _ in range(3):
         shop.context.write(lambda tx: tx.pending_edits.add_block("stock", EditBlock([b"A1\0"], [None])))
         periodic_tasks.catch_up(shop.context)

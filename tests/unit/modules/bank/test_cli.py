@@ -33,10 +33,7 @@ def test_buyer_pays_by_file_and_seller_imports_the_statement(market: OrderEnviro
     assert "--ignore-balances" in anna.run_failing("bank", "import", str(file))
     assert "9.00 EUR: Partly paid" in anna.invoke("bank", "import", str(file), "--ignore-balances").stdout
     (short,) = anna.run_json("bank", "list", "--status", "matched")["transactions"]
-    assert "must sync" in anna.run_failing("bank", "settle", short["id"])
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("coopnode.core.publisher.CatalogPublisher.is_up_to_date", True)
-        assert "granted as a discount" in anna.invoke("bank", "settle", short["id"]).output
+    assert "granted as a discount" in anna.invoke("bank", "settle", short["id"]).output
     file.write_text("When;What;Total\n14.01.2027;Salt;1,00\n")
     assert "Column 3: Total: 1,00" in anna.invoke("bank", "import", str(file)).output
     assert (

@@ -9,8 +9,7 @@ from typing import Any
 import pytest
 from stdnum.eu.vat import MEMBER_STATES
 
-from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.core.publisher import PublisherPhase
+from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.invoices import tax_ids
@@ -151,14 +150,13 @@ def test_restored_database_does_not_reuse_numbers(order_env: OrderEnvironment) -
     )
 
 
-@pytest.mark.parametrize("action", ["invoice", "credit_note"])
-def test_unsynced_node_assigns_no_numbers(order_env: OrderEnvironment, action: str) -> None:
+def test_restarted_node_issues_invoices_without_a_peer(order_env: OrderEnvironment) -> None:
     order = order_env.buy()
-    order_env.send_event("anna", order, "invoice", lines=[[0, 1]])
-    order_env.send_event("bert", order, "cancel")
-    order_env.net["anna"].context.publisher.phase = PublisherPhase.BEHIND
-    with pytest.raises(NodeError, match="must sync with other members first"):
-        order_env.send_event("anna", order, action)
+    order_env.net.offline.add("anna")
+    order_env.net.stop("anna")
+    order_env.net.start("anna")
+    order_env.send_event("anna", order, "invoice")
+    assert [invoice["number"] for invoice in order_env.view_order("anna", order)["invoices"]] == ["27-00001"]
 
 
 def test_invalid_profile_does_not_consume_a_number(order_env: OrderEnvironment) -> None:

@@ -49,8 +49,8 @@ async def test_healthy_node_is_live_and_ready(node: RunningNode) -> None:
 
 
 async def test_readiness_lists_failure_reasons(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(node.node.context.publisher, "phase", PublisherPhase.HALTED)
-    node.node.context.publisher.halt_reason = HaltReason.DUPLICATE_NODE
+    monkeypatch.setattr(node.node.context.publisher.state, "phase", PublisherPhase.HALTED)
+    node.node.context.publisher.state.halt_reason = HaltReason.DUPLICATE_NODE
     monkeypatch.setattr(node.node.context.database, "write_error", "The disk is full: free some space for /home/anna.")
     monkeypatch.setattr(node.node.indexer, "_is_broken", True)
     response = await node.get("/readyz")

@@ -1,0 +1,75 @@
+"""Whom this node has caught up with since it started, which decides whether it may sign as a teller.
+
+A node that was off may have missed calls to reconvene, and one whose disk was rolled back may have forgotten its own
+votes. Catching up brings back both. See protocol/spec/consensus.md, sections 9.6 and 10.2.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.simplex import quorum_size
+from coopnode.protocol.governance.state import CoopState
+from coopnode.storage import Transaction
+
+ENOUGH_PEERS = 3
+
+
+class TellerCatchUp:
+    """Tracks the peers that have sent this node all their gossip. Writer thread only, except `list_awaited`."""
+
+    def __init__(self, member_id: bytes) -> None:
+        self._member_id = member_id
+        self._synced_peers: frozenset[bytes] = frozenset()
+        self._awaited_tellers: frozenset[bytes] = frozenset()
+        self.is_complete = False
+        """Whether three teller candidates have synced, or all that this node can reach. It then stays set."""
+
+    def record_peer(self, member_id: bytes) -> None:
+        """Record that a peer has sent everything that it holds."""
+        self._synced_peers |= {member_id}
+
+    def reset(self) -> None:
+        """Start over, because another holder of our keys may have voted since."""
+        self._synced_peers = frozenset()
+        self.is_complete = False
+
+    def update(self, tx: Transaction, roster: CoopState) -> None:
+        """Set `is_complete` if that is due."""
+        if not self.is_complete:
+            others = self._get_reachable(tx, roster.members.teller_candidates)
+            self.is_complete = len(self._synced_peers & others) >= min(ENOUGH_PEERS, len(others))
+
+    def can_vote_among(self, tx: Transaction, tellers: Collection[bytes]) -> bool:
+        """Return whether this node has caught up enough to sign as one of *tellers*.
+
+        A quorum suffices, because a restart must not stall a co-op that still has one.
+        """
+        if self.is_complete:
+            return True
+        others = self._get_reachable(tx, tellers)
+        return len(self._synced_peers & others) >= min(ENOUGH_PEERS, len(others), quorum_size(len(tellers)) - 1)
+
+    def await_tellers(self, tx: Transaction, tellers: Collection[bytes]) -> bool:
+        """Ask for a sync with every reachable teller, and return whether each has had one."""
+        self._awaited_tellers = frozenset(self._get_reachable(tx, tellers) - self._synced_peers)
+        return not self._awaited_tellers
+
+    def list_awaited(self, roster: CoopState) -> frozenset[bytes]:
+        """Return the members with whom a sync would bring this node closer to voting."""
+        awaited = self._awaited_tellers if self.is_complete else roster.members.teller_candidates
+        return awaited.difference(self._synced_peers, [self._member_id])
+
+    def _get_reachable(self, tx: Transaction, members: Collection[bytes]) -> set[bytes]:
+        """Return those of *members* that this node can connect with, excluding itself.
+
+        Two nodes that both lack a public address connect only if they happen to choose a circuit.
+        """
+        others = set(members) - {self._member_id}
+        if len(others) > 1:
+            contacts = tx.gossip_items.list_statements(statements.CONTACT.encode())
+            without_address = {contact.member_id for contact in contacts if not contact.fields["endpoints"]}
+            if self._member_id in without_address:
+                others -= without_address
+        return others

@@ -1,0 +1,72 @@
+"""What the operator must know after this shop's history has forked, kept until they have dealt with it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+
+import msgspec
+from msgspec import Struct
+
+from coopnode.storage import Transaction
+
+_REPORT_KEY = "fork_report"
+
+
+class OversoldProduct(Struct, frozen=True):
+    """A product of which two branches together sold more than there was."""
+
+    missing_milli: int
+    """Thousandths of a unit."""
+    orders: list[str]
+    """The hex IDs of the orders that this node took without knowing of the other branch's sales."""
+
+
+class ForkReport(Struct, omit_defaults=True):
+    """The consequences of a rollback or a second copy. Orders are named by their hex IDs."""
+
+    other_copy_ms: int = 0
+    """When another copy was last known to be active, unless a restore explains that or its orders were added."""
+    newer_backups: list[str] = []
+    """The generations of the continuous backup that hold another copy's changes. None is written meanwhile."""
+    oversold: dict[str, OversoldProduct] = {}
+    """By SKU."""
+    duplicate_numbers: dict[str, list[str]] = {}
+    """The orders that share an order or invoice number, by that number."""
+    changed_twice: list[str] = []
+    """The orders on which both copies acted."""
+
+    @property
+    def has_other_copy(self) -> bool:
+        """Whether another copy may have orders that this one lacks."""
+        return bool(self.other_copy_ms or self.newer_backups)
+
+    @property
+    def has_conflicts(self) -> bool:
+        """Whether some orders need a look."""
+        return bool(self.oversold or self.duplicate_numbers or self.changed_twice)
+
+
+def load_report(tx: Transaction) -> ForkReport:
+    """Return the report, which is empty on a normal day."""
+    encoded = tx.meta.get(_REPORT_KEY)
+    return ForkReport() if encoded is None else msgspec.json.decode(encoded, type=ForkReport)
+
+
+@contextmanager
+def edit_report(tx: Transaction) -> Iterator[ForkReport]:
+    """Yield the report, and store it afterward."""
+    report = load_report(tx)
+    yield report
+    tx.meta.set(_REPORT_KEY, None if report == ForkReport() else msgspec.json.encode(report))
+
+
+def clear_report(tx: Transaction) -> None:
+    """Dismiss the report. The continuous backup then goes on, and supersedes the other copy's."""
+    tx.meta.set(_REPORT_KEY, None)
+
+
+def record_oversold(tx: Transaction, sku: str, missing_milli: int, orders: Iterable[str]) -> None:
+    """Report that a product was oversold."""
+    with edit_report(tx) as report:
+        report.oversold[sku] = OversoldProduct(missing_milli, list(dict.fromkeys(orders)))
