@@ -11,7 +11,6 @@ import pytest
 
 from coopnode.p2p.cut_off import CUT_OFF_SINCE_KEY
 from coopnode.sales.amendments.rpc_schemas import AmendOrder
-from coopnode.sales.orders import seller_automation
 from tests.support.photos import get_phone_photo
 from tests.support.rpc import rpc
 from tests.unit.cli.runner import NodeCli
@@ -35,20 +34,6 @@ def open_offline_cli(market: OrderEnvironment | GroupBuyEnvironment, name: str) 
     return member
 
 
-@pytest.fixture
-def assume_synced(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let a stopped node accept and number orders as if it had synced with its peers."""
-    monkeypatch.setattr(seller_automation, "require_synced", lambda context: None)
-
-
-def test_accepting_orders_requires_a_running_node(market: OrderEnvironment) -> None:
-    """The data directory could be a stale copy."""
-    order = market.buy()
-    anna = open_offline_cli(market, "anna")
-    assert "start it with `coopnode run`" in anna.run_failing("order", "accept", order)
-
-
-@pytest.mark.usefixtures("assume_synced")
 def test_seller_fulfills_an_order(market: OrderEnvironment) -> None:
     order = market.buy()
     anna = open_offline_cli(market, "anna")
@@ -124,7 +109,6 @@ def test_buyer_requests_places_and_disputes_an_order(market: OrderEnvironment) -
     assert bert.run_json("order", "show", "2027-00001")["dispute"] == ""
 
 
-@pytest.mark.usefixtures("assume_synced")
 def test_invoice_is_issued_and_saved(market: OrderEnvironment) -> None:
     order = market.buy()
     market.send_event("anna", order, "accept")
@@ -145,7 +129,6 @@ def test_invoice_is_issued_and_saved(market: OrderEnvironment) -> None:
     assert invoice["total"]["minor"] == 750
 
 
-@pytest.mark.usefixtures("assume_synced")
 def test_incomplete_invoice_suggests_the_missing_options(market: OrderEnvironment) -> None:
     market.send_event("anna", market.buy(customer={}), "accept")
     anna = open_offline_cli(market, "anna")
@@ -178,7 +161,6 @@ def test_orders_are_exported_as_csv(market: OrderEnvironment) -> None:
     }
 
 
-@pytest.mark.usefixtures("assume_synced")
 @pytest.mark.parametrize(
     ("args", "message"),
     [
@@ -196,7 +178,6 @@ def test_invalid_order_commands_are_reported(market: OrderEnvironment, args: tup
     assert message in anna.run_failing("order", *(order[:8] if word == "ORDER" else word for word in args))
 
 
-@pytest.mark.usefixtures("assume_synced")
 def test_seller_amends_an_order_and_buyer_answers(market: OrderEnvironment) -> None:
     order, other = market.buy(("flour", 4)), market.buy(("flour", 4))
     for name in (order, other):
@@ -237,7 +218,6 @@ def test_daily_work_in_the_terminal(tmp_path: Path) -> None:
     assert len(shop.run_json("order", "ship", order["number"], "--unpaid")["shipments"]) == 1
 
 
-@pytest.mark.usefixtures("assume_synced")
 def test_month_end_books_a_sale_without_an_address(market: OrderEnvironment, tmp_path: Path) -> None:
     market.send_event("anna", order := market.buy(customer={}), "accept")
     market.send_event("anna", order, "shipment")

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from coopnode.sales.orders import seller_automation
 from tests.unit.cli.test_order import open_offline_cli
 from tests.unit.modules.group_buys import group_buy_environment
 from tests.unit.modules.group_buys.group_buy_environment import GroupBuyEnvironment
@@ -35,8 +34,7 @@ def test_member_joins_and_leaves(environment: GroupBuyEnvironment) -> None:
     assert "Only the organizer" in cora.run_failing("group-buy", "close", "olive")
 
 
-def test_organizer_opens_inspects_and_closes(environment: GroupBuyEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(seller_automation, "require_synced", lambda context: None)
+def test_organizer_opens_inspects_and_closes(environment: GroupBuyEnvironment) -> None:
     environment.create_group_buy()
     environment.join("olive", cora=24)
     bert = open_offline_cli(environment, "bert")

@@ -422,9 +422,7 @@ def test_share_names_the_piece_and_leaves_the_organizers_stock_alone(env: GroupB
     assert stock["quantity_milli"] == 50_000
 
 
-def test_round_in_the_terminal(env: GroupBuyEnvironment, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    for name in ("require_synced", "require_recovered"):
-        monkeypatch.setattr(f"coopnode.sales.orders.seller_automation.{name}", lambda _: None)
+def test_round_in_the_terminal(env: GroupBuyEnvironment, tmp_path: Path) -> None:
     bert, file = open_offline_cli(env, "bert"), tmp_path / "list.csv"
     assert "import the price list first" in bert.run_failing("group-buy", "add", "Far", "x")
     file.write_text("sku,title,price\ntea,Tea,2.00\n")
