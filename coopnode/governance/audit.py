@@ -139,7 +139,7 @@ def _record_tallies(
             poll = before.roster.polls.get(action["poll"])
             if (action["poll"], action["count_index"]) in ballot_source.available:
                 report.recounted += 1
-            elif poll is not None and poll.is_interim_count:
+            elif poll is not None and poll.is_interim_count and action["lists"]:
                 report.interim_counts += 1
             else:
                 report.unverified.append((block.slot, action["poll"], action["ballots"]))

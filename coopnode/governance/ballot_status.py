@@ -13,7 +13,7 @@ from coopnode.core.context import NodeContext
 from coopnode.governance import labels
 from coopnode.governance.rpc_schemas import BallotStage, BallotStatus, UnconfirmedBallot
 from coopnode.governance.views import GovernanceView
-from coopnode.protocol.governance import statements
+from coopnode.protocol.governance import early_closing, statements
 from coopnode.protocol.governance.actions.poll_lifecycle import decode_voter_bitmap
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots.progress import SecretStep
@@ -54,16 +54,18 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
     if poll is not None and poll.secret is not None and poll.secret.step is SecretStep.DECRYPT:
         return _describe_decrypting(tx, poll, member_id)
     state = governance.get_state(poll_id)
-    is_open, ballot = state == "open", own_ballots.get_pending_ballots(tx, member_id).get(poll_id)
-    if state in ("proposed", "notice"):
+    can_close_early = poll is not None and early_closing.can_close_early(poll, context.require_roster())
+    is_open = state == "open" or (state == "notice" and can_close_early)
+    if state in ("proposed", "notice") and not is_open:
         return _build_status("not_cast", _("Voting has not started."))
+    ballot = own_ballots.get_pending_ballots(tx, member_id).get(poll_id)
     if ballot is None:
         text = _("You have not voted yet.") if is_open else _("You did not vote.")
-        if is_open and poll is not None and poll.secret is not None and own_ballots.load_ballot(tx, poll_id):
+        if is_open and own_ballots.load_ballot(tx, poll_id):
             text = _("Your earlier ballot is void, because your key or the vote has changed. Please vote again.")
-        return _build_status("not_cast", text, can_vote=is_open)
+        return _build_status("not_cast", text, can_vote=is_open, can_close_early=can_close_early)
     stage, text = _describe_delivery(ballot, context.require_roster(), is_open=is_open)
-    return _build_status(stage, text, ballot.statement, can_vote=is_open)
+    return _build_status(stage, text, ballot.statement, can_vote=is_open, can_close_early=can_close_early)
 
 
 def list_unconfirmed_ballots(tx: Transaction, context: NodeContext) -> list[UnconfirmedBallot]:
@@ -161,6 +163,7 @@ def _build_status(
     ballot: SignedStatement | None = None,
     *,
     can_vote: bool = False,
+    can_close_early: bool = False,
     block: int | None = None,
 ) -> BallotStatus:
     return BallotStatus(
@@ -170,4 +173,6 @@ def _build_status(
         choice=None if ballot is None or "election" in ballot.fields else ballot.fields["choice"],
         block=block,
         text=text,
+        can_close_early=can_close_early,
+        is_final=ballot is not None and ballot.fields.get("final", False),
     )

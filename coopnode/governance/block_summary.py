@@ -180,6 +180,8 @@ def _summarize_count(
         turnout=labels.format_turnout(count.voters, len(poll.voters), poll.quorum),
         consequence=_describe_consequence(poll, after),
     )
+    if action.get("lists") == []:
+        text = make_phrase("{result} Every voter agreed, so voting ended early.", result=text)
     voted = tuple(poll_lifecycle.decode_voter_bitmap(action["voted"], poll))
     return BlockChange("counted", text, poll, voted, tally, is_decisive=current is None or current.due_ms is None)
 

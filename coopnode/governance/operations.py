@@ -74,7 +74,7 @@ def cast_ballot(tx: Transaction, context: NodeContext, request: rpc_schemas.Cast
         choice = parsing.parse_election_choice(choice, fields["method"], fields["options"])
     elif isinstance(choice, str):
         choice = parsing.parse_choice(choice, fields["method"], fields["options"], get_parameter_name(fields["effect"]))
-    service.cast_ballot(tx, context, poll, choice, request.reason)
+    service.cast_ballot(tx, context, poll, choice, request.reason, is_final=request.is_final)
     proposal = serialize_proposal(tx, context, statement)
     return rpc_schemas.CastBallotResult(**asdict(proposal), choice_text=labels.format_choice(choice, fields))
 

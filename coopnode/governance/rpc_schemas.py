@@ -212,6 +212,10 @@ class BallotStatus(Struct):
     block: int | None
     """The block that counted the ballot."""
     text: str
+    can_close_early: bool = False
+    """Whether the poll closes as soon as every voter has made the same choice or has declared their ballot final."""
+    is_final: bool = False
+    """Whether the member has declared this ballot final."""
 
 
 class UnconfirmedBallot(Struct):
@@ -301,6 +305,8 @@ class CastBallot(RpcRequest[CastBallotResult], tag="vote.cast"):
     choice: BallotChoice
     """A string is parsed as user input."""
     reason: str = ""
+    is_final: bool = False
+    """Whether the member agrees to closing the poll early."""
 
 
 class ConfirmBallot(RpcRequest[BallotStatus], tag="vote.confirm"):

@@ -16,7 +16,7 @@ from coopnode.governance import labels, proposal_checks
 from coopnode.protocol.crypto.belenios.ballots import BallotOwner
 from coopnode.protocol.crypto.belenios.group import SEED_BYTES
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import ballot_timeliness, statements
+from coopnode.protocol.governance import ballot_timeliness, early_closing, statements
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.effect_types import Effect, Resolution, get_parameter_name
 from coopnode.protocol.governance.polls import PollState
@@ -101,13 +101,13 @@ def require_voting_rights(context: NodeContext) -> None:
 
 
 def cast_ballot(
-    tx: Transaction, context: NodeContext, poll: PollState, choice: Any, reason: str = ""
+    tx: Transaction, context: NodeContext, poll: PollState, choice: Any, reason: str = "", *, is_final: bool = False
 ) -> SignedStatement:
-    """Cast or change this member's ballot."""
+    """Cast or change this member's ballot. With *is_final*, the member agrees to closing the poll early."""
     now_ms = context.env.now_ms()
     if poll.secret is not None and poll.secret.is_generating_key:
         raise NodeError("Voting has not started: the key for the secret ballots is not ready yet.")
-    if now_ms < poll.opens_at_ms:
+    if now_ms < poll.opens_at_ms and not early_closing.can_close_early(poll, context.require_roster()):
         raise NodeError("Voting has not started. You can read and comment in the meantime.")
     if now_ms >= poll.closes_at_ms or poll.has_closed:
         raise NodeError("This poll is closed and being counted. Run `coopnode vote show` for the result.")
@@ -116,6 +116,8 @@ def cast_ballot(
             raise NodeError("You are recused from this vote because you are its subject or payee. You can comment.")
         require_voting_rights(context)
         raise NodeError("You are not eligible for this poll: it opened before you gained voting rights.")
+    if is_final and poll.rules_version < 2:
+        raise InvalidInputError("This poll opened under rules version 1 and cannot close early. Cast a normal ballot.")
     if isinstance(choice, int) and not poll.low <= choice <= poll.high:
         name = get_parameter_name(poll.effect)
         low, high = labels.format_policy_value(name, poll.low), labels.format_policy_value(name, poll.high)
@@ -136,6 +138,8 @@ def cast_ballot(
         fields["version"] = poll.revisions.version
     if reason:
         fields["reason"] = reason
+    if is_final:
+        fields["final"] = True
     item = context.sign_statement(tx, statements.BALLOT, fields, revision)
     return statements.decode_statement(item.data)
 

@@ -141,11 +141,14 @@ def show_vote(state: CliContext, proposal: str | None) -> None:
 @click.argument("proposal")
 @click.argument("choice", nargs=-1, required=True)
 @click.option("--reason", default="", help="Your reason, visible to those who see your ballot.")
-def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reason: str) -> None:
+@click.option("--final", "is_final", is_flag=True, help="Agree to end the vote as soon as every ballot is final.")
+def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reason: str, *, is_final: bool) -> None:
     """Cast or change your ballot on PROPOSAL.
 
     CHOICE is yes, no or abstain; a number such as 1.5%; or option names or numbers, either ranked with '>' or each with
     its points. In an election, no is a vote against all candidates, and can also end a ranking.
+
+    If every voter makes the same choice in an open ballot, the vote ends at once, even during the discussion period.
 
     Unless the vote is secret, all members see your ballot; the public sees only totals, unless the charter chooses full
     publicity. The command waits a few seconds for the tellers to confirm yours.
@@ -154,7 +157,7 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
         secrecy = state.execute(rpc_schemas.GetProposal(proposal)).secrecy
         if secrecy.text and not secrecy.is_secret:
             click.confirm(f"{secrecy.text}\nCast an open ballot?", abort=True, err=True)
-    result = state.execute_and_broadcast(rpc_schemas.CastBallot(proposal, " ".join(choice), reason))
+    result = state.execute_and_broadcast(rpc_schemas.CastBallot(proposal, " ".join(choice), reason, is_final))
     result = replace(result, own_ballot=state.execute(rpc_schemas.ConfirmBallot(result.id)))
     output.exit_if_json(result)
     output.print_line(f"Your ballot on '{result.title}': {result.choice_text}.")
@@ -168,10 +171,8 @@ def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], reaso
             "only the totals."
         )
     output.print_line(result.own_ballot.text)
-    assert result.tally is not None, "an open poll has a tally"
-    output.print_line(
-        f"The poll is open until {vote_output.format_deadline(result, result.closes_ms)}. {result.tally.turnout}."
-    )
+    if result.tally is not None:
+        output.print_line(f"{vote_output.describe_stage(result)} {result.tally.turnout}.")
     vote_output.print_warnings(state, result)
 
 

@@ -2,7 +2,8 @@
 
 There is no shared clock, so each teller publishes a ballot list: the IDs of the ballots that it received before the
 poll closed by its own clock. It also republishes the ballots that other tellers lack. A ballot counts if enough tellers
-list it, and the result is recorded in a block. See protocol/spec/voting.md.
+list it, and the result is recorded in a block. A poll whose voters all agree needs no lists, since no ballot can be
+missing. See protocol/spec/voting.md.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from msgspec import Struct
 from coopnode.core.consensus.mempool import for_each_poll
 from coopnode.core.ingest.statement_rules import ValidationContext, get_ballot_list_time_ms
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import ballot_timeliness, statements
+from coopnode.protocol.governance import ballot_timeliness, early_closing, statements
 from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.actions.poll_lifecycle import build_count_action, is_countable
 from coopnode.protocol.governance.actions.validation_inputs import BallotLookup
@@ -36,6 +37,8 @@ NEVER_MS = 2**62
 MAX_EXHIBIT_BYTES = MAX_STATEMENT_BYTES - 512
 MAX_CACHED_COUNTS = 16
 """Computed results cached per poll, because the consensus engine requests them on every step."""
+MAX_BALLOTS_BEFORE_EARLY_COUNT = 5
+"""A voter who has cast more ballots in a poll could be changing them to make every block with the early count fail."""
 PublishStatement = Callable[[Transaction, str, dict[str, Any]], GossipItem]
 
 
@@ -120,7 +123,22 @@ class BallotCounter:
         A poll is skipped until this node has the lists of on-time ballots from a quorum of tellers, and every ballot on
         them. Tellers that changed their list are ignored where possible, so that they cannot stall agreement.
         """
-        return for_each_poll(ctx, list_polls_to_count(ctx), partial(self._count_poll, ctx))
+        yield from for_each_poll(ctx, ctx.roster.polls.values(), partial(self._count_early, ctx))
+        yield from for_each_poll(ctx, list_polls_to_count(ctx), partial(self._count_poll, ctx))
+
+    def _count_early(self, ctx: ValidationContext, poll: PollState) -> Iterator[Action]:
+        """Yield the count that closes a poll early, if its voters all agree."""
+        if not early_closing.can_close_early(poll, ctx.roster):
+            return
+        ballot_box = self._load_ballot_box(ctx, poll)
+        if len(ballot_box.ballots) < len(poll.voters):
+            return
+        ballot_counts = Counter(ballot.member_id for ballot in ballot_box.ballots.values())
+        if max(ballot_counts.values()) > MAX_BALLOTS_BEFORE_EARLY_COUNT:
+            return
+        ballots = _select_latest_ballots(ballot_box)
+        if early_closing.has_agreement(poll, ballots):
+            yield build_count_action(poll, [], ballots)
 
     def _count_poll(self, ctx: ValidationContext, poll: PollState) -> Iterator[Action]:
         needed = quorum_size(len(ctx.roster.tellers))
@@ -139,11 +157,16 @@ class BallotCounter:
             yield self._build_count_action(ctx, poll, ballot_box, lists)
 
     def is_valid_count(self, ctx: ValidationContext, action: Action) -> bool:
-        """Return whether a block's poll result follows from the ballot lists of a quorum of tellers, as stored here."""
+        """Return whether a block's poll result follows from the ballot lists of a quorum of tellers, as stored here.
+
+        An early count must instead follow from the latest ballots here, so that no leader can use a replaced one.
+        """
         poll = ctx.roster.polls.get(action["poll"])
         if poll is None or poll.count_index != action["count_index"]:
             return False
         ballot_box = self._load_ballot_box(ctx, poll)
+        if not action["lists"]:
+            return build_count_action(poll, [], _select_latest_ballots(ballot_box)) == action
         lists = self._get_named_lists(ballot_box, action)
         if lists is None or len(lists) < quorum_size(len(ctx.roster.tellers)):
             return False
@@ -158,12 +181,10 @@ class BallotCounter:
                 return None
             ballot_box = self._load_ballot_box(ctx, poll)
             lists = self._get_named_lists(ballot_box, action)
-            if lists is None:  # A node that missed the lists often still has the right ballots.
-                ballots = _select_counted_ballots(
-                    ballot_box, [ballot_timeliness.make_ballot_list(ballot_box.timely_ids)], 1
-                )
-            else:
+            if lists:
                 ballots = _select_counted_ballots(ballot_box, lists.values(), len(ctx.roster.tellers))
+            else:  # An early count has no lists, and a node that missed them often still has the right ballots.
+                ballots = _select_latest_ballots(ballot_box)
             return (
                 ballots
                 if ballot_timeliness.hash_ballots(map(ballot_timeliness.make_ballot_ref, ballots)) == action["ballots"]
@@ -278,6 +299,11 @@ def list_polls_to_count(ctx: ValidationContext) -> list[PollState]:
     """Return the polls whose ballots the tellers should have listed by now."""
     polls = (poll for poll in ctx.roster.polls.values() if poll.due_ms is not None)
     return [poll for poll in polls if get_ballot_list_time_ms(poll, ctx.roster) <= ctx.now_ms]
+
+
+def _select_latest_ballots(ballot_box: BallotBox) -> list[SignedStatement]:
+    """Return each voter's latest ballot among those that this node received in time, ordered by voter."""
+    return _select_counted_ballots(ballot_box, [ballot_timeliness.make_ballot_list(ballot_box.timely_ids)], 1)
 
 
 def _select_counted_ballots(

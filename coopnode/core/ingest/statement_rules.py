@@ -30,7 +30,6 @@ OFF_CHAIN_KINDS = frozenset({statements.CONTACT, statements.COMMENT, statements.
 NON_ACTION_KINDS = frozenset(
     {
         statements.CONTACT,
-        statements.BALLOT,  # the tally uses the tellers' ballot lists
         statements.COMMENT,
         statements.OUTCOME,
         statements.BLOCK,
@@ -41,7 +40,7 @@ NON_ACTION_KINDS = frozenset(
         statements.HEARTBEAT,
     }
 )
-"""Kinds of signed statement that blocks never include, so their arrival needs no new block proposal."""
+"""Kinds of signed statement whose arrival cannot give rise to an action for the next block."""
 
 
 CONSENSUS_KINDS = frozenset({statements.BLOCK, statements.ACCEPT, statements.SKIP, statements.FINAL})

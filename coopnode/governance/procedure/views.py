@@ -66,6 +66,8 @@ def _iter_notes(governance: GovernanceView, poll: PollState, member_id: bytes, i
         yield interest(governance.get_member_name).translate()
     elif poll.question.min_yes > 1:
         yield _("Passing needs at least two yes votes.")
+    if poll.min_own_yes > 1 and poll.proxies:
+        yield _("Two members must vote yes themselves, not by proxy.")
     if not is_running:
         return
     if holder_id := dict(poll.proxies).get(member_id):

@@ -6,8 +6,9 @@ tally of a node's ballots and the official tally of those named by a block. See 
 
 from __future__ import annotations
 
+import dataclasses
 import hashlib
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from enum import StrEnum
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -25,6 +26,7 @@ from coopnode.protocol.governance.revisions import ProposalRevisions
 from coopnode.protocol.governance.secret_ballots.progress import SecretProgress, SecretStep
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.governance.tally import BallotChoice, CountResult, PollQuestion
+from coopnode.protocol.governance.tally.majority import YES
 from coopnode.protocol.governance.tally.ties import CountTie, find_ties
 
 _TWO_VOTE_EFFECTS = frozenset({"suspend", "hold", "expel", "recall", "spend"})
@@ -88,6 +90,8 @@ class PollState(Struct, frozen=True, dict=True):
     """Sorted (giver ID, holder ID) pairs of the proxies that apply."""
     secret: SecretProgress | None = None
     """None if the ballots are open."""
+    rules_version: int = 1
+    """The rules version under which the poll opened. It applies to the poll's ballots and counts until the end."""
 
     @property
     def poll_id(self) -> bytes:
@@ -122,6 +126,18 @@ class PollState(Struct, frozen=True, dict=True):
         """Return the choices to count, given one ballot per voter. A holder's choice is repeated for each proxy."""
         choices = {ballot.member_id: ballot.fields["choice"] for ballot in ballots}
         return [*choices.values(), *(choices[holder] for holder in self.get_represented(choices).values())]
+
+    def count_ballots(self, ballots: Sequence[SignedStatement]) -> CountResult:
+        """Count the open ballots, of which there must be at most one per voter, and the proxies that they carry."""
+        result = tally.count_choices(self.question, self.list_choices(ballots))
+        if sum(ballot.fields["choice"] == YES for ballot in ballots) < self.min_own_yes:
+            return dataclasses.replace(result, passed=False)
+        return result
+
+    @property
+    def min_own_yes(self) -> int:
+        """How many members must vote yes themselves. A holder and their proxies are only one person."""
+        return self.question.min_yes if self.rules_version >= 2 and self.effect["kind"] in _TWO_VOTE_EFFECTS else 0
 
     @cached_property
     def question(self) -> PollQuestion:
@@ -204,6 +220,7 @@ class PollState(Struct, frozen=True, dict=True):
             self.interested_id,
             [list(pair) for pair in self.proxies],
             msgspec.to_builtins(self.secret, builtin_types=(bytes,)),
+            *([self.rules_version] if self.rules_version >= 2 else []),
         ]
 
 
@@ -248,6 +265,8 @@ def check_ballot(ballot: SignedStatement, poll: PollState) -> None:
         raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "this version of the proposal is not known yet")
     if version < poll.revisions.version:
         raise ProtocolError(RejectionReason.WRONG_CHOICE, "the proposal has changed since this ballot was cast")
+    if "final" in ballot.fields and poll.rules_version < 2:
+        raise ProtocolError(RejectionReason.WRONG_CHOICE, "the ballots of this poll cannot be declared final")
     if poll.secret is None:
         if "election" in ballot.fields:
             raise ProtocolError(RejectionReason.WRONG_CHOICE, "the ballots of this poll are not encrypted")
@@ -295,14 +314,13 @@ def tally_ballots(poll: PollState, ballots: Iterable[SignedStatement]) -> PollTa
         elif ballot.order == current[0].order and all(ballot.statement_id != other.statement_id for other in current):
             current.append(ballot)
     counted = [current[0] for current in latest.values() if len(current) == 1]
-    choices = poll.list_choices(counted)
-    count = tally.count_choices(poll.question, choices)
+    count = poll.count_ballots(counted)
     return PollTally(
         count,
         len(poll.voters),
         poll.quorum,
         equivocator_count=len(latest) - len(counted),
-        ties=find_ties(poll.question, count, choices),
+        ties=find_ties(poll.question, count, poll.list_choices(counted)),
     )
 
 

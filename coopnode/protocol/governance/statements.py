@@ -163,6 +163,8 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
             "earlier": validation.packed_array(32, limits.MAX_EARLIER_BALLOTS),
             "version": validation.integer(1, 2**32),
             "election": _HASH,
+            # The voter agrees to closing the poll early; see `early_closing`.
+            "final": validation.boolean,
         },
     ),
     # The ballots that a teller had received by closing time; see `ballot_timeliness`.

@@ -77,7 +77,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         if form.get("against"):
             chosen = choice if isinstance(choice, list) else []
             choice = governance_parsing.reject_other_candidates(chosen, proposal.method, len(proposal.options))
-        await admin.execute(request, rpc_schemas.CastBallot(proposal_id, choice, form.get("reason", "").strip()))
+        reason = form.get("reason", "").strip()
+        await admin.execute(request, rpc_schemas.CastBallot(proposal_id, choice, reason, is_final="final" in form))
         await confirm_ballots(admin.node)
         return see_other(f"/votes/{proposal_id}")  # no flash message: the page says whether the ballot has arrived
 

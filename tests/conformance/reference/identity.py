@@ -301,6 +301,7 @@ OPTIONAL_FIELDS: dict[str, dict[str, Validator]] = {
         "earlier": packed_array(32, 8),
         "version": integer(1, 2**32),
         "election": KEY,
+        "final": boolean,
     },
     "amendment": {"salt": binary(16)},
     "proposal": {

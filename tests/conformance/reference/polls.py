@@ -86,7 +86,9 @@ def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
         *([0, None, None, [], [], [], responses], interested, []),
         None,
     ]
-    poll = dict(zip(POLL_FIELDS, values, strict=True))
+    if state.get_number("rules_version") >= 2:
+        values.append(state.get_number("rules_version"))
+    poll = dict(zip(POLL_FIELDS, values, strict=False))
     check_question(get_question(poll))
     secret_polls.decide_secrecy(state, poll)
     for second in (parse_statement(item, "second") for item in seconds):
@@ -168,6 +170,7 @@ def check_ballot(state: ReferenceState, ballot: dict[str, Any]) -> dict[str, Any
     require(ballot["member"] in get_voters(poll), "not_entitled")
     require(ballot.get("version", 0) <= poll["revisions"][0], "unknown_proposal")
     require(ballot.get("version", 0) == poll["revisions"][0], "wrong_choice")
+    require("final" not in ballot or "rules" in poll, "wrong_choice")
     require(is_valid_choice(get_question(poll), ballot["choice"]), "wrong_choice")
     require(ballot["epoch"] >= state.members[ballot["member"]]["epoch"], "epoch_not_fenced")
     return poll
@@ -184,20 +187,26 @@ def count_poll(state: ReferenceState, action: dict[str, Any]) -> None:
     if "sum" in action:
         del fields["result"]
         fields["sum"] = packed_array(64, 33)
+    if state.get_number("rules_version") >= 2:
+        fields["lists"] = array_of(0, 13, tuple_of(MEMBER, KEY))
     check_fields(action, fields)
     poll = state.polls.get(action["poll"])
     require(poll is not None and poll["enact"] is None and poll["count_index"] == action["count_index"], "bad_action")
     assert poll is not None
     now, early, secret = state.time_ms, is_early_count(poll), secret_polls.get_secret(poll)
     require(secret.get("step", "vote") == "vote", "bad_action")
-    require(now >= poll["closes"] - (poll["late"] if early else 0), "bad_action")
+    require(not action["lists"] or now >= poll["closes"] - (poll["late"] if early else 0), "bad_action")
     voters = get_voters(poll)
     bits = "".join(f"{byte:08b}" for byte in action["voted"])
     require(len(action["voted"]) == (len(voters) + 7) // 8 and "1" not in bits[len(voters) :], "wrong_shape")
     voted = list_voted(poll, action["voted"])
+    own_count = len(voted)
     voted += [giver for giver, holder in poll["proxies"] if holder in voted and giver not in voted]
     require(("sum" in action) == bool(secret), "wrong_count")
+    if not action["lists"]:
+        close_early(state, poll, own_count)
     if not secret:
+        require(not action["result"][2] or own_count >= count_own_yes_needed(poll), "wrong_count")
         check_result(poll, action["result"], len(voted))
         conclude_count(state, action["poll"], voted, action["result"][2], action["result"][3])
     elif len(voted) < get_quorum(poll):
@@ -207,6 +216,23 @@ def count_poll(state: ReferenceState, action: dict[str, Any]) -> None:
         require(len(action["sum"]) == 64 * (1 + len(secret_polls.list_answers(poll))), "wrong_count")
         copied = {name: action[name] for name in ("ballots", "voted", "sum")}
         secret_polls.update_secret(poll, step="decrypt", deadline=now + state.get_number("decryption_ms"), **copied)
+
+
+def close_early(state: ReferenceState, poll: dict[str, Any], own_count: int) -> None:
+    """Apply voting.md section 12.1, as far as that is possible without the ballots."""
+    effect = get_proposal(poll)["effect"]
+    voters = get_voters(poll)
+    answered = [candidate for candidate, _ in poll["revisions"][6]]
+    require("rules" in poll, "bad_action")
+    require(effect["kind"] not in ("suspend", "hold", "expel", "recall", "rekey", "appeal", "grant_vote"), "bad_action")
+    require(len(voters) > 1 or voters == list(filter(state.is_member, state.members)), "bad_action")
+    require(all(candidate in answered for candidate in effect.get("candidates", [])), "bad_action")
+    require(own_count == len(voters), "wrong_count")
+    poll.update(opens=min(poll["opens"], state.time_ms), closes=state.time_ms, late=0, lead=None)
+
+
+def count_own_yes_needed(poll: dict[str, Any]) -> int:
+    return 2 if "rules" in poll and get_question(poll)["min_yes"] == 2 else 0
 
 
 def list_voted(poll: dict[str, Any], bitmap: bytes) -> list[bytes]:
@@ -314,6 +340,8 @@ def op_tally(inputs: VectorInput) -> VectorOutput:
     own = {item["member"]: item["choice"] for item in single}
     by_proxy = [own[holder] for giver, holder in poll["proxies"] if holder in own and giver not in own]
     result = tally_choices(get_question(poll), [*own.values(), *by_proxy])
+    if list(own.values()).count("yes") < count_own_yes_needed(poll):
+        result["passed"] = False
     reached = result["voters"] >= get_quorum(poll)
     return {
         "count": result,

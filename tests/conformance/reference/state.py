@@ -176,6 +176,7 @@ POLL_FIELDS = (
         "lead",
     ),
     *("extended", "reopened", "enact", "chosen", "revisions", "interested", "proxies", "secret"),
+    "rules",  # absent under version 1
 )
 StateRow = dict[str, Any]
 
@@ -247,7 +248,9 @@ class ReferenceState:
         out |= {b"departure/" + item: value for item, value in self.departures.items()}
         out |= {b"version/" + item: value for item, value in self.versions.items()}
         out |= {b"hold/" + item: value for item, value in self.holds.items()}
-        out |= {b"poll/" + item: [poll[name] for name in POLL_FIELDS] for item, poll in self.polls.items()}
+        out |= {
+            b"poll/" + item: [poll[name] for name in POLL_FIELDS if name in poll] for item, poll in self.polls.items()
+        }
         out |= {b"outcome/" + item: value for item, value in self.outcomes.items()}
         return {key: encode_canonical(value) for key, value in out.items()}
 
@@ -291,7 +294,7 @@ class ReferenceState:
                     }
                     tables.get(kind, self.departures)[rest] = value
                 case b"poll":
-                    self.polls[rest] = dict(zip(POLL_FIELDS, value, strict=True))
+                    self.polls[rest] = dict(zip(POLL_FIELDS, value, strict=False))
                 case b"outcome":
                     self.outcomes[rest] = value
 

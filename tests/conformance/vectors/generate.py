@@ -24,6 +24,7 @@ from tests.conformance.vectors import (
     chain,
     channel,
     counting,
+    early_closing,
     enactment,
     examples,
     goal_rooms,
@@ -86,6 +87,7 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
     "ballot_lists": ("voting.md 11", "ballot lists", ballot_lists.build_ballot_list_vectors),
     "effects": ("voting.md 13", "effects of passed proposals", enactment.build_enactment_vectors),
     "holds": ("voting.md 13.3", "placing, confirming and lifting holds", holds.build_hold_vectors),
+    "early_closing": ("voting.md 1.5, 12.1", "polls under version 2", early_closing.build_early_closing_vectors),
     "tally_methods": ("voting.md 4 to 10", "tally methods", counting.build_counting_vectors),
     "secret_polls": (
         "secret-ballots.md 2",

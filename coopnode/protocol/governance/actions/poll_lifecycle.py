@@ -19,6 +19,7 @@ from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import (
     ballot_timeliness,
+    early_closing,
     effects,
     holds,
     parameters,
@@ -58,15 +59,10 @@ _COUNT: dict[str, validation.FieldValidator] = {
     "kind": validation.one_of("count"),
     "poll": validation.binary(32),
     "count_index": validation.integer(0, MAX_COUNT_INDEX),
-    # The ballot lists used for the count. Each teller checks them before accepting the block.
-    "lists": validation.array(
-        validation.tuple_of(("teller", validation.binary(MEMBER_ID_BYTES)), ("list_hash", validation.binary(32))),
-        1,
-        MAX_TELLERS,
-    ),
     "ballots": validation.binary(32),
     "voted": validation.blob(0, MAX_SIGNED_BYTES),
 }
+_BALLOT_LIST = validation.tuple_of(("teller", validation.binary(MEMBER_ID_BYTES)), ("list_hash", validation.binary(32)))
 _SECRET_RESULT: dict[str, validation.FieldValidator] = {"sum": validation.packed_array(64, MAX_OPTIONS + 1)}
 _OPEN_RESULT: dict[str, validation.FieldValidator] = {
     "result": validation.tuple_of(
@@ -152,6 +148,7 @@ def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
         high=high,
         revisions=revisions.ProposalRevisions(responses=((proposal.member_id, True),) if is_candidate else ()),
         interested_id=interested_id,
+        rules_version=state.rules_version,
     )
     tally.check_question(poll.question)
     return secrecy.apply_secrecy(poll, state)
@@ -172,25 +169,33 @@ def _check_can_propose(proposer: bytes, state: CoopState) -> None:
 def apply_count(action: dict[str, Any], state: CoopState, block_context: BlockContext) -> CoopState:
     """Record the tellers' count of a poll's ballots, and extend, reopen or decide the poll accordingly.
 
+    A count names the tellers' ballot lists, which each teller checks before accepting the block. One that names none
+    closes the poll early.
+
     Raises ProtocolError if the count is not due (bad_action), does not match the ballots (wrong_count), or includes an
     invalid ballot.
     """
-    validation.check_fields(action, _COUNT | (_SECRET_RESULT if "sum" in action else _OPEN_RESULT))
+    lists = validation.array(_BALLOT_LIST, 0 if state.rules_version >= 2 else 1, MAX_TELLERS)
+    validation.check_fields(action, _COUNT | {"lists": lists} | (_SECRET_RESULT if "sum" in action else _OPEN_RESULT))
     poll = state.polls.get(action["poll"])
     if poll is None or poll.due_ms is None or poll.count_index != action["count_index"]:
         raise ProtocolError(RejectionReason.BAD_ACTION, "no such count is due")
-    if state.time_ms < poll.due_ms:
+    if action["lists"] and state.time_ms < poll.due_ms:
         raise ProtocolError(RejectionReason.BAD_ACTION, "the poll is not due to be counted yet")
     voters = decode_voter_bitmap(action["voted"], poll)
     if ("sum" in action) != (poll.secret is not None):
         raise ProtocolError(RejectionReason.WRONG_COUNT, "a secret poll's count has a sum, and any other a result")
     ballots = block_context.get_ballots(action)
+    if not action["lists"]:
+        poll = early_closing.close_early(poll, len(voters), ballots, state)
     if poll.secret is not None:
         return _apply_secret_count(action, ballots, voters, poll, state)
     result = decode_count_result(action["result"])
     participants = frozenset([*voters, *poll.get_represented(voters)])
     if result.voters != len(participants):
         raise ProtocolError(RejectionReason.WRONG_COUNT, "the number of voters does not match the voter bitmap")
+    if result.passed and len(voters) < poll.min_own_yes:
+        raise ProtocolError(RejectionReason.WRONG_COUNT, "too few members have voted themselves")
     polls.check_count_plausible(result, poll)
     if ballots is not None:
         _recount(ballots, action, voters, poll, state)
@@ -263,7 +268,7 @@ def _count_ballots(poll: PollState, ballots: Sequence[SignedStatement]) -> dict[
     """Return the field of a count action that holds the result or, for a secret poll, the encrypted sum."""
     if poll.secret is not None:
         return {"sum": elections.sum_ballots(poll, ballots)}
-    return {"result": encode_count_result(tally.count_choices(poll.question, poll.list_choices(ballots)))}
+    return {"result": encode_count_result(poll.count_ballots(ballots))}
 
 
 def encode_count_result(result: CountResult) -> list[Any]:

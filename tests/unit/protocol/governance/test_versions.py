@@ -16,7 +16,7 @@ from coopnode.protocol.governance.state_restoration import restore_state
 from coopnode.protocol.limits import MAX_POLICY_PARAMETERS
 from tests.unit.protocol.builders import CoopHarness, make_coop, make_member, raises_rejection
 
-LATER_FIELDS: dict[str, set[str]] = {}
+LATER_FIELDS = {"ballot": {"final"}}
 """By kind of statement, the optional fields that version 1 rejects although they can be decoded."""
 
 

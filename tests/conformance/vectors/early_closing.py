@@ -1,0 +1,93 @@
+"""Vectors for polls under rules version 2: early closing, and proxies in a poll that needs two yes votes."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from msgspec import structs
+
+from coopnode.protocol.governance.polls import InterimResult, PollState
+from coopnode.protocol.governance.state import ProxyEntry
+from tests.conformance.vectors.actions import AT_MS, BASE_STATE, COOP, add_block_vector
+from tests.conformance.vectors.builders import Vector, make_member_id, make_vector
+from tests.conformance.vectors.proposals import make_election_effect, make_member_effect, make_poll, make_proposal
+from tests.conformance.vectors.voting import make_ballot, make_count_action
+
+STATE = BASE_STATE.with_policy(rules_version=2)
+PROPOSAL = make_proposal({"kind": "resolve"}, "anna", secret=False)
+POLL = make_poll(PROPOSAL, STATE)
+
+
+def open_poll(effect: dict[str, Any], **fields: Any) -> PollState:
+    return make_poll(make_proposal(effect, "anna", secret=False, **fields), STATE)
+
+
+def build_early_count_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+
+    def add_case(name: str, text: str, poll: PollState, votes: str, expect: str = "ok", **changes: Any) -> None:
+        action = make_count_action(poll, votes, lists=[], **changes)
+        add_block_vector(vectors, f"early count: {name}", text, [action], expect, fixture=STATE.with_polls(poll))
+
+    opening = {"kind": "open", "proposal": PROPOSAL, "seconds": []}
+    add_block_vector(vectors, "poll under version 2", "its entry records the version", [opening], fixture=STATE)
+    add_case("all agree", "it passes during its notice period", POLL, "yyyy")
+    add_case("all ballots final", "they need not be the same", POLL, "ynnn")
+    losing = structs.replace(POLL, count_index=1, last_count=InterimResult(True, False, (), 1))
+    add_case("result changed", "there is no extension", losing, "yyyy")
+    add_case("timelock", "it still applies", open_poll({"kind": "set_parameter", "name": "x", "value": 1}), "yyyy")
+    add_case("one ballot missing", "every voter must agree", POLL, "yyy-", "wrong_count")
+    represented = structs.replace(POLL, proxies=((POLL.voters[3], POLL.voters[0]),))
+    result = [4, 0, True, [], [["votes", [], [], [4, 0]]]]
+    add_case("one by proxy", "a proxy is no agreement", represented, "yyy-", "wrong_count", result=result)
+    add_case("sole voter", "there are other members", structs.replace(POLL, voters=POLL.voters[:1]), "y", "bad_action")
+    add_case("expulsion", "the hearing stays", open_poll(make_member_effect("expel", "bert")), "yyy", "bad_action")
+    election = open_poll(make_election_effect("bert"), method="approval", options=["Bert"])
+    add_case("election", "a candidate has not answered", election, "yyyy", "bad_action")
+    add_case("older poll", "it opened under version 1", make_poll(PROPOSAL), "yyyy", "bad_action")
+    return vectors
+
+
+def build_final_ballot_vectors() -> list[Vector]:
+    ballot = COOP.sign_statement("ballot", "anna", {"proposal": POLL.poll_id, "choice": "yes", "final": True})
+    return [
+        make_vector(name, text, "ballot", expect, **STATE.with_polls(poll).to_inputs(), ballot=ballot.hex())
+        for name, text, poll, expect in (
+            ("final ballot", "under version 2", POLL, "ok"),
+            ("final ballot in an older poll", "it opened under version 1", make_poll(PROPOSAL), "wrong_choice"),
+        )
+    ]
+
+
+def build_own_yes_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+    spending = open_poll({"kind": "spend", "amount_minor": 100, "currency": "EUR", "to": "Printer"})
+    poll = structs.replace(spending, count_index=1, proxies=((make_member_id("bert"), make_member_id("anna")),))
+    proxy = ProxyEntry(make_member_id("anna"), STATE.state.time_ms, poll.closes_at_ms, epoch=0, revision=1)
+    fixture = STATE.with_changes(proxies={make_member_id("bert"): proxy}).with_polls(poll)
+    for name, text, voters in (
+        ("holder alone", "one person is not two yes votes", ["anna"]),
+        ("holder and another", "two people, and the proxy counts too", ["anna", "cleo"]),
+    ):
+        ballots = [make_ballot(voter, "yes", poll=poll).hex() for voter in voters]
+        vectors.append(
+            make_vector(
+                f"spending: {name}", text, "tally", **fixture.to_inputs(), poll=poll.poll_id.hex(), ballots=ballots
+            )
+        )
+    votes = "".join("y" if voter == make_member_id("anna") else "-" for voter in poll.voters)
+    action = make_count_action(poll, votes, result=[2, 0, True, [], [["votes", [], [], [2, 0]]]])
+    add_block_vector(
+        vectors,
+        "spending: passed by a holder alone",
+        "noticed without the ballots",
+        [action],
+        "wrong_count",
+        fixture=fixture,
+        at_ms=max(AT_MS, poll.closes_at_ms),
+    )
+    return vectors
+
+
+def build_early_closing_vectors() -> list[Vector]:
+    return build_early_count_vectors() + build_final_ballot_vectors() + build_own_yes_vectors()
