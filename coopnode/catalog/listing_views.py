@@ -43,6 +43,8 @@ class ListingView(ListingDetails, total=False):
     age_s: int
     images: list[str]
     is_stale: bool
+    absence: str
+    """A `SellerAbsence` value, if the seller is away."""
     # For a signed-in customer; see `sales.discounts.pricing`.
     discount_name: str
     exact_price_minor: ExactNumber

@@ -312,7 +312,12 @@ class CatalogReader:
             "stock": [] if stock is None else prepare_stock(stock, signed_at_ms),
             "as_of_ms": signed_at_ms,
             "state_root": head.state_root.hex(),
+            **self._get_absence_field(member_id),
         }
+
+    def _get_absence_field(self, member_id: bytes) -> ListingView:
+        absence = self.visibility.absences.get(member_id)
+        return {} if absence is None else {"absence": absence.value}
 
     def _add_ages(self, listing: ListingView) -> ListingView:
         aged, now_ms = listing.copy(), self._now_ms
@@ -340,7 +345,7 @@ class CatalogReader:
         """
         summary = self._get_member_summary(member_id)
         age_s = None if summary.as_of_ms is None else max(0, self._now_ms - summary.as_of_ms) // 1000
-        member = summary.data | {"age_s": age_s}
+        member = {**summary.data, "age_s": age_s, **self._get_absence_field(member_id)}
         member["listings"] = self._valid_counts.get(member_id, member["listings"])
         member["badges"] = self.list_badges(member_id)
         if include_hidden:

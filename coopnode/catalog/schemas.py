@@ -106,6 +106,13 @@ class StockSchema(ApiResponse, frozen=True, kw_only=True):
     age_s: AgeSeconds
 
 
+SellerAbsenceName = Annotated[
+    str,
+    describe_field(
+        "away: the seller's node has been silent for days, and an order waits for its return. closed: it has been "
+        "silent for weeks, and this site takes no orders for the seller."
+    ),
+]
 CutOffSinceMs = Annotated[
     int | None,
     describe_field(
@@ -172,6 +179,7 @@ class ListingSchema(ApiResponse, frozen=True, kw_only=True):
     is_stale: Annotated[
         bool, describe_field("On a partial replica: the seller has since published a newer version.")
     ] = False
+    absence: SellerAbsenceName = ""
     cut_off_since_ms: CutOffSinceMs = None
 
 
@@ -254,6 +262,7 @@ class MemberSchema(ApiResponse, frozen=True, kw_only=True):
     state_root: HexHash | None
     profile: ProfileSchema
     badges: tuple[BadgeSchema, ...] = ()
+    absence: SellerAbsenceName = ""
 
 
 class TestimonialMetricSchema(ApiResponse, frozen=True, kw_only=True):

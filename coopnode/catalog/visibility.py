@@ -4,18 +4,21 @@ Three things take a catalog or a listing off a site: its seller's suspension or 
 operator's own decision to hide it. Everything that reads catalogs for buyers (`CatalogReader`, `SearchService`,
 `RecordProver`, `SellerTerms`) asks `CatalogVisibility`. Storage, indexing and replication do not, so other sites are
 unaffected and a decision takes effect, or is undone, without reindexing.
+
+A seller who has long been away is only left out of searches and orders. Their pages stay, to say so.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import cached_property
 from hashlib import sha256
 from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
+from coopnode.catalog.absences import SellerAbsence, load_absences
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog import moderation, records
@@ -35,12 +38,21 @@ _REVISION_KEY = "hidden_revision"
 class CatalogVisibility:
     """What one site shows at one moment. Immutable."""
 
-    def __init__(self, roster: CoopState | None, targets: Iterable[moderation.ModerationTarget] = ()) -> None:
+    def __init__(
+        self,
+        roster: CoopState | None,
+        targets: Iterable[moderation.ModerationTarget] = (),
+        absences: Mapping[bytes, SellerAbsence] | None = None,
+    ) -> None:
         self._roster = roster
         self.targets = frozenset(targets)
         """What is hidden or on hold."""
-        self.tag = sha256(encode([[*target[:2], list(target[2])] for target in sorted(self.targets)])).hexdigest()[:12]
-        """Identifies `targets` in cache keys and ETags."""
+        self.absences = absences or {}
+        """The sellers who are away, by member ID."""
+        target_rows = [[*target[:2], list(target[2])] for target in sorted(self.targets)]
+        absence_rows = [[member_id, absence.value] for member_id, absence in sorted(self.absences.items())]
+        self.tag = sha256(encode([*target_rows, *absence_rows])).hexdigest()[:12]
+        """Identifies `targets` and `absences` in cache keys and ETags."""
         self._skus: defaultdict[bytes, set[str]] = defaultdict(set)
         self._fingerprints: defaultdict[bytes, set[bytes]] = defaultdict(set)
         for member_id, sku, fingerprints in self.targets:
@@ -55,9 +67,9 @@ class CatalogVisibility:
 
     @cached_property
     def hidden_sellers(self) -> frozenset[str]:
-        """Hex IDs of the current and former members that are not shown."""
+        """Hex IDs of the current and former members that searches leave out."""
         member_ids = () if self._roster is None else self._roster.members
-        return frozenset(member_id.hex() for member_id in member_ids if not self.shows_member(member_id))
+        return frozenset(member_id.hex() for member_id in member_ids if not self.takes_orders(member_id))
 
     @cached_property
     def hidden_listings(self) -> frozenset[moderation.ModerationTarget]:
@@ -67,6 +79,10 @@ class CatalogVisibility:
     def shows_member(self, member_id: bytes) -> bool:
         """Return False if a member is hidden, on hold or suspended, or has left."""
         return member_id not in self._hidden_members
+
+    def takes_orders(self, member_id: bytes) -> bool:
+        """Return False if a member is not shown, or has been away for too long."""
+        return self.shows_member(member_id) and self.absences.get(member_id) is not SellerAbsence.CLOSED
 
     def shows_listing(self, member_id: bytes, sku: str, listing: ListingDetails | None) -> bool:
         """Return whether a listing is shown. Without its decoded record, only its seller and SKU are checked."""
@@ -100,6 +116,7 @@ class _CachedVisibility(NamedTuple):
     revision: tuple[int, bytes | None]
     roster: CoopState
     holds: tuple[moderation.ModerationTarget, ...]
+    absences: Mapping[bytes, SellerAbsence]
     visibility: CatalogVisibility
 
 
@@ -113,13 +130,19 @@ def load_visibility(tx: Transaction, context: NodeContext, change_seq: int | Non
     roster = context.membership.roster
     holds = tuple(hold.target for hold in get_holds_in_force(context).values())
     revision = tx.catalogs.get_last_change_seq() if change_seq is None else change_seq, tx.meta.get(_REVISION_KEY)
+    absences = load_absences(tx, context)
     cached = _CACHE.get(context)
-    if cached is None or cached.roster is not roster or (cached.revision, cached.holds) != (revision, holds):
+    if (
+        cached is None
+        or cached.roster is not roster
+        or cached.absences is not absences
+        or (cached.revision, cached.holds) != (revision, holds)
+    ):
         hidden = (record.target for record in list_own_hiding_records(tx, context) if not record.ended_ms)
-        visibility = CatalogVisibility(roster, (*holds, *hidden))
+        visibility = CatalogVisibility(roster, (*holds, *hidden), absences)
         if cached is not None and cached.roster is roster and cached.visibility.tag == visibility.tag:
             visibility = cached.visibility  # Most changes to catalogs leave it as it is; keep what it has computed.
-        cached = _CACHE[context] = _CachedVisibility(revision, roster, holds, visibility)
+        cached = _CACHE[context] = _CachedVisibility(revision, roster, holds, absences, visibility)
     return cached.visibility
 
 

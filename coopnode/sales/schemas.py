@@ -11,7 +11,7 @@ from typing import Annotated, Any, Literal
 
 from msgspec import Meta, field
 
-from coopnode.catalog.schemas import PriceSchema, UnitPriceSchema
+from coopnode.catalog.schemas import PriceSchema, SellerAbsenceName, UnitPriceSchema
 from coopnode.common.schemas import (
     ApiRequest,
     ApiResponse,
@@ -105,7 +105,7 @@ class CartLineSchema(ApiResponse, frozen=True, kw_only=True):
         str,
         describe_field(
             "Why the line differs from the request: unknown_sku, no_price, sold_out, limited_stock, minimum_quantity, "
-            "quantity_step, other_currency. Empty if it does not."
+            "quantity_step, other_currency, seller_away. Empty if it does not."
         ),
     ]
     unit_price: UnitPriceSchema | None
@@ -143,6 +143,7 @@ class SellerCartSchema(ApiResponse, frozen=True, kw_only=True):
 
     member: MemberId
     member_name: str
+    absence: SellerAbsenceName = ""
     currency: str
     needs_quote: Annotated[
         bool, describe_field("This node does not replicate the seller's listings, so prices require a quote.")

@@ -18,7 +18,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import presence, statements, versions
 from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.simplex import quorum_size
-from coopnode.protocol.governance.state import ASSOCIATE, CoopState
+from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import HEARTBEAT, READY, VERSION, SignedStatement
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_SILENT_MEMBERS
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
@@ -79,7 +79,7 @@ class HeartbeatMonitor:
         """Sign a heartbeat if one is due, or if the `group` with which this node would reconvene has changed."""
         entry, interval_ms = ctx.roster.members[self._own_id], presence.get_heartbeat_interval_ms(ctx.roster)
         # Commands on a stopped node keep the member's vote, but must not keep their seat.
-        if entry.status == ASSOCIATE or (not self.is_node_running and entry.ready_ms is not None):
+        if not self.is_node_running and entry.ready_ms is not None:
             return []
         own = self._heartbeats.get(self._own_id)
         was_clock_ahead = own is not None and own.time_ms > ctx.now_ms + interval_ms + MAX_CLOCK_SKEW_MS

@@ -188,6 +188,7 @@ def build_seller_cart(estimate: SellerEstimate, catalog: CatalogReader) -> Selle
     return SellerCartSchema(
         member=estimate.seller.hex(),
         member_name=catalog.get_member_name(estimate.seller),
+        absence=catalog.visibility.absences.get(estimate.seller, ""),
         currency=currency,
         needs_quote=any(
             _is_unknown(catalog, estimate.seller, row.item.sku) for row in estimate.lines if row.listing is None
@@ -260,9 +261,11 @@ def _estimate_seller(
     if account is not None and account.home != context.member_id:
         account = None  # the company has moved to another site
     exemption_reason = tax_exemptions.get_exemption_reason(account, destination)
+    is_closed = can_sell and not seller_terms.visibility.takes_orders(seller)
     for currency in currencies or [""]:
         currency_items = [item for item in items if _get_currency(listings[item.sku], currencies) == currency]
-        requested = [[item.sku, item.quantity] for item in currency_items if listings[item.sku] is not None]
+        orderable = [item for item in currency_items if listings[item.sku] is not None and not is_closed]
+        requested = [[item.sku, item.quantity] for item in orderable]
         quoted = quotes.compute_quote(
             seller_terms,
             {"items": requested, **destination},
@@ -283,6 +286,8 @@ def _estimate_seller(
         quoted = replace(by_method[number] if by_method else quoted, shipping_methods=methods)
         lines, unavailable = {(line["sku"], is_deposit(line)): line for line in quoted.lines}, dict(quoted.unavailable)
         unavailable |= {item.sku: quotes.UNKNOWN_SKU for item in currency_items if listings[item.sku] is None}
+        if is_closed:
+            unavailable = {item.sku: quotes.SELLER_AWAY for item in currency_items}
         rows = []
         for item in currency_items:
             goods, deposit = lines.get((item.sku, False)), lines.get((item.sku, True))

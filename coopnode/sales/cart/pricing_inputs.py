@@ -14,7 +14,7 @@ import msgspec
 from coopnode.catalog import shipping_terms
 from coopnode.catalog.shipping_terms import ShippingTerms
 from coopnode.catalog.visibility import CatalogVisibility, load_visibility
-from coopnode.common.errors import NotFoundError
+from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.p2p import remote_catalogs
@@ -235,9 +235,19 @@ class SellerTerms:
 
 
 def require_orderable(tx: Transaction, context: NodeContext, seller_id: bytes, skus: Iterable[str]) -> None:
-    """Raise NotFoundError if a seller may not sell here, or one of the listings is hidden or on hold."""
+    """Raise NotFoundError if a seller may not sell here, or one of the listings is hidden or on hold.
+
+    Raises NodeError (409, seller_away) if the seller has been away for too long.
+    """
     visibility = load_visibility(tx, context)
     if not context.require_membership().roster.is_member(seller_id) or not visibility.shows_member(seller_id):
         raise NotFoundError("This shop does not exist or is not currently selling.")
+    if not visibility.takes_orders(seller_id):
+        raise NodeError(
+            "{name} is away and takes no orders at the moment.",
+            name=context.get_trading_names(tx).get_name(seller_id),
+            status=409,
+            code="seller_away",
+        )
     if not all(visibility.shows_stored(tx, seller_id, sku) for sku in skus):
         raise NotFoundError("This product is no longer available.")

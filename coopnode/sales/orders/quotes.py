@@ -44,6 +44,8 @@ AvailabilityLookup = Callable[[str], Quantity | None]
 """Maps a SKU to its available quantity, or None if stock is not tracked."""
 
 UNKNOWN_SKU = "unknown_sku"
+SELLER_AWAY = "seller_away"
+"""Only in the estimate of a cart, since a seller who quotes is not away."""
 NO_PRICE = "no_price"
 SOLD_OUT = "sold_out"
 LIMITED_STOCK = "limited_stock"

@@ -107,11 +107,6 @@ def format_age(age_s: int) -> str:
     return _("{number} days ago", number=count(age_s // DAY))
 
 
-def is_stale(age_s: int | None) -> bool:
-    """Return whether a seller's catalog is old enough to warn buyers. None, for no catalog, is not."""
-    return age_s is not None and age_s > DAY
-
-
 def format_price(price: PriceSchema | UnitPriceSchema | PriceView) -> str:
     """Format an amount of money, or a unit price with its base quantity."""
     if isinstance(price, UnitPriceSchema | ListingPriceSchema):

@@ -41,6 +41,7 @@ def format_unavailable_reason(reason: str, available: Quantity) -> str:
     quantity = format_number(available)
     labels = {
         quotes.UNKNOWN_SKU: _("No longer available"),
+        quotes.SELLER_AWAY: _("Cannot be ordered at the moment"),
         quotes.NO_PRICE: _("Price on request: contact the seller"),
         quotes.SOLD_OUT: _("Sold out"),
         quotes.LIMITED_STOCK: _("Only {number} left", number=quantity),

@@ -114,9 +114,8 @@ def _render_card(item: ProductCard, image: str, rank: int, single_seller: bool) 
         parts.append(f'<p class="offers">{_escape(options)}</p>')
     if is_sold_out(item) and not item.get("has_available_choice"):
         parts.append(f'<p class="status flag">{_escape(_("sold out"))}</p>')
-    if filters.is_stale(item["age_s"]):
-        age = _("Updated {ago}", ago=filters.format_age(item["age_s"]))
-        parts.append(f'<p><span class="status warning">{_escape(age)}</span></p>')
+    if "absence" in item:
+        parts.append(f'<p><span class="status warning">{_escape(_("Shop is away"))}</span></p>')
     if item["score_components"]:
         parts.append(_render_score(item))
     return "\n".join(parts)

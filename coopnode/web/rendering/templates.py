@@ -164,7 +164,6 @@ def _create_jinja_environment() -> jinja2.Environment:
     jinja_env.tests["quota"] = lambda name: name.startswith("quota_")
     jinja_env.tests["has_image"] = filters.get_image_path
     jinja_env.tests["installed"] = lambda name: name in get_modules()
-    jinja_env.tests["stale"] = filters.is_stale
     jinja_env.tests["web"] = lambda text: text.startswith(("https://", "http://"))
     jinja_env.globals.update(
         version=coopnode.__version__,

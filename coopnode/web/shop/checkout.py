@@ -47,7 +47,6 @@ from coopnode.web.middleware import csrf
 from coopnode.web.middleware.rate_limit import get_client_key
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.rendering import templates
-from coopnode.web.rendering.filters import is_stale
 from coopnode.web.rendering.headers import mark_no_store
 from coopnode.web.request_bodies import read_posted_form
 from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order
@@ -307,12 +306,11 @@ def create_routes(services: WebServices) -> Iterator[web.RouteDef]:
 
 def _load_partner(tx: Transaction, context: NodeContext, catalog: CatalogReader, member_id: bytes) -> ContractPartner:
     member = catalog.get_member(member_id)
-    is_offline = member_id != context.member_id and is_stale(member["age_s"])
     return ContractPartner(
         member["name"],
         ", ".join(member["profile"].get("address", "").splitlines()),
         legal_texts.select_texts(legal_texts.load_texts(tx, context, member_id), get_locale()),
-        member["as_of_ms"] if is_offline else None,
+        member.get("absence", ""),
     )
 
 

@@ -42,8 +42,8 @@ class ContractPartner(msgspec.Struct, frozen=True):
     address: str
     texts: Sequence[LegalText]
     """Their legal texts in the buyer's language."""
-    last_seen_ms: int | None
-    """Set only if this site has had no news from them for a long time."""
+    absence: str
+    """A `SellerAbsence` value if they are away, and otherwise empty."""
 
     @property
     def legal_version(self) -> str:

@@ -282,15 +282,11 @@ async def test_member_pages_show_counts_and_ages(coop: LocalCoop) -> None:
     async with running_node(anna) as node:
         page = parse_page(await node.get("/members"))
         assert "2 sellers" in page.text
-        assert "Anna 0 offers Updated 3 days ago" in page.text
-        assert "Bert 1,200 offers Updated 3 days ago" in page.text
-        assert "Product information from 2 shops is more than a day old." in page.text
+        assert "Bert 1,200 offers" in page.text
         detail = parse_page(await node.get(f"/members/{bert.context.member_id.hex()}"))
         assert bert.context.member_id.hex() not in detail.text
         assert "Verified Bert has been a member of the co-op since" in detail.text
-        listing = parse_page(await node.get(f"/listing/{bert.context.member_id.hex()}/s1"))
-        assert "status warning" in listing.attribute_values("span", "class")
-        assert "This shop has not updated its offers recently" in listing.text
+        assert "Updated 3 days ago" in detail.text
 
 
 async def test_pages_without_a_coop_show_setup_instructions(coop: LocalCoop) -> None:
