@@ -16,7 +16,7 @@ from coopnode.common.features import Command, Manifest, iter_manifests, list_man
 EVERYDAY_COMMANDS = {
     "Daily work": ("stock", "order", "vote", "search", "treasury", "login"),
     "Setting up": ("init", "coop", "profile", "shipping", "payment", "feature", "demo"),
-    "Running the node": ("run", "stop", "status", "config", "backup", "doctor"),
+    "Running the node": ("run", "stop", "status", "config", "backup", "doctor", "recover"),
 }
 """What `coopnode --help` lists."""
 

@@ -54,9 +54,6 @@ MANIFEST = Manifest(
         "outbox": Command(
             "commands.order:show_outbox", "Network", "Show undelivered messages, which are being retried."
         ),
-        "takeover": Command(
-            "commands.status:takeover", "Network", "Resume publishing here after two nodes used your keys."
-        ),
         "config": Command("commands.config:config_group", "Administration", "Show and change this node's settings."),
         "feature": Command(
             "commands.feature:feature", "Administration", "List optional features, and switch them on or off."
@@ -68,6 +65,9 @@ MANIFEST = Manifest(
         "job": Command("commands.job:job", "Administration", "Retry or discard background jobs that have failed."),
         "doctor": Command(
             "commands.doctor:doctor", "Administration", "Check this node for problems and suggest fixes."
+        ),
+        "recover": Command(
+            "commands.recover:recover", "Administration", "Find out what has happened to this node, and repair it."
         ),
         "backup": Command(
             "commands.backup:backup", "Administration", "Back up this node to a single file, even while it runs."

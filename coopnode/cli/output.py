@@ -243,7 +243,7 @@ def print_publication_status(status: PublicationStatus) -> None:
     elif status.state != "ready":
         print_note(f"Publishing is {status.state}{reason}")
     if status.has_duplicate_node:
-        print_note("Two nodes are using your keys. Stop one of them, then run `coopnode takeover` on the other.")
+        print_note("Two nodes are using your keys. Stop one of them, then run `coopnode recover` on the other.")
 
 
 def print_members(members: Iterable[MemberSchema]) -> None:

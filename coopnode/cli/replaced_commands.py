@@ -6,6 +6,10 @@ from collections.abc import Mapping, Sequence
 
 REPLACED_COMMANDS: Mapping[str, str] = {
     "publish": "A node now publishes its changes at once, without waiting for other members.",
+    "coop rewind": "Use `coopnode recover`.",
+    "doctor --repair": "Use `coopnode recover`.",
+    "key recover": "Use `coopnode recover` with --from and --member.",
+    "takeover": "Use `coopnode recover`.",
 }
 """Advice by old command line. A key is a command's words, optionally followed by the option that was removed."""
 

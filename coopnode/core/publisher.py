@@ -91,21 +91,15 @@ class HaltReason(Enum):
         """What has happened and what to do."""
         if self is HaltReason.DUPLICATE_NODE:
             return Message(
-                "Publishing has stopped: {reason}. Stop the other node, then run `coopnode takeover` here.",
+                "Publishing has stopped: {reason}. Stop the other node, then run `coopnode recover` here.",
                 reason=self.label,
             )
         if self is HaltReason.OUTDATED_COPY:
             return Message(
-                "Selling has stopped, because this shop's backup has newer data than this node. If this is an old "
-                "copy, stop it and run `coopnode restore --from ADDRESS` with any member's address. If someone else "
-                "runs a copy, run `coopnode key rotate --recovery`. To give up the newer data, run `coopnode "
-                "takeover`."
+                "Selling has stopped because this shop's backup has newer data than this node, so run `coopnode "
+                "recover`."
             )
-        return Message(
-            "This node's key was replaced, so the co-op no longer accepts it. If you restored the shop on another "
-            "machine, switch this one off. Otherwise someone may have stolen your keys: run "
-            "`coopnode key rotate --recovery` with your recovery sheet now."
-        )
+        return Message("The co-op no longer accepts this node's key, so run `coopnode recover`.")
 
 
 class PublisherPhase(Enum):

@@ -54,10 +54,7 @@ def get_alerts(tx: Transaction, context: NodeContext, *, is_public: bool = False
     alerts = [*storage_alerts, *takeovers]
     identity = membership.get_identity(context.member_id)
     if identity is not None and identity.is_frozen:
-        text = _(
-            "Two conflicting key rotations exist, so your signatures are no longer trusted. Someone else has "
-            "your keys. Run `coopnode key show` for recovery steps."
-        )
+        text = _("Someone else has your keys, so run `coopnode recover`.")
         alerts.append(OperatorAlert(text, code="key_contested"))
     if not is_public:
         alerts += (
@@ -140,8 +137,8 @@ def _iter_clock_alerts(tx: Transaction, context: NodeContext) -> Iterator[Operat
     if block is not None and block.needs_consent:
         text = _(
             "{names} reconvened the co-op without you, dated {time}, and by this computer's clock skipped the waiting "
-            "period. This node has not applied that. If their clock was ahead, they can undo it with `coopnode coop "
-            "rewind`. To follow them, run `coopnode coop accept-reconvening`; to part ways, found a successor co-op.",
+            "period. This node has not applied that. If their clock was ahead, they can undo it with `coopnode "
+            "recover`. To follow them, run `coopnode coop accept-reconvening`; to part ways, found a successor co-op.",
             names=join_names(block.signers),
             time=format_datetime(block.time_ms),
         )

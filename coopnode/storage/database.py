@@ -426,7 +426,7 @@ def translate_error(error: sqlite3.Error | OSError, path: Path) -> StorageError 
         return StorageError(f"{path} is in use by another program. Stop that program and try again.")
     if "malformed" in text or "not a database" in text:
         return StorageError(
-            f"{path} is corrupt. Stop the node and run `coopnode doctor --repair` to recover the readable data; "
+            f"{path} is corrupt. Stop the node and run `coopnode recover` to recover the readable data; "
             "the rest is fetched from other members' nodes."
         )
     if "readonly" in text or "unable to open" in text:

@@ -69,6 +69,7 @@ MANIFEST = Manifest(
         "admin.branding": ["/admin/branding"],
         "admin.keys": ["/admin/keys"],
         "admin.membership": ["/admin/invitations", "/admin/membership"],
+        "admin.recovery": ["/admin/recover"],
         "admin.peers": ["/admin/peers"],
         "admin.settings": ["/admin/settings"],
         "admin.joining": ["/admin/coop"],

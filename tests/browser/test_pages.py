@@ -252,6 +252,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "admin-brands": "/admin/brands",
         "admin-membership": "/admin/membership",
         "admin-keys": "/admin/keys",
+        "admin-recover": "/admin/recover",
         "admin-peers": "/admin/peers",
         "own-taxes": "/admin/taxes",
         "own-places": "/admin/places",

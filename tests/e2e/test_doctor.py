@@ -34,8 +34,8 @@ def test_repair_recovers_chain_and_all_catalogs(tmp_path: Path) -> None:
                 database.execute(f"DELETE FROM {table}")
             database.execute("DELETE FROM meta WHERE name = 'coop_id'")
         database.close()
-        repair_report = anna.cli_json("doctor", "--repair")
-        assert repair_report["is_healthy"], repair_report
+        assert anna.cli_json("recover", "--yes")["repairs"]
+        assert anna.cli_json("doctor")["is_healthy"]
         anna.start()
         assert wait_for_same_roots([anna, bert], 2) == before
     finally:

@@ -23,10 +23,11 @@ def test_lost_member_is_recovered_by_rekey_vote(start_shop: Callable[[str], Shop
 
     new = ShopProcess.create(tmp_path, "new")
     try:
-        recovery = new.cli_json("key", "recover", others[0].rpc("coop.invite")["invitation"], "Anna")
+        invitation = others[0].rpc("coop.invite")["invitation"]
+        recovery = new.cli_json("recover", "--from", invitation, "--member", "Anna", "--lost-sheet")
         assert recovery["member"] == member
         new.start()
-        result = new.try_cli("key", "recover", "coopnode:", "Anna")
+        result = new.try_cli("recover", "--from", invitation, "--member", "Anna", "--lost-sheet")
         assert "Stop it first" in result.stderr
         poll = others[0].cli_json(
             "vote", "propose", "New key for Anna", "--rekey", recovery["claim"]["text"], "--closes", "5s"

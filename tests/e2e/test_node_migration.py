@@ -58,9 +58,9 @@ def test_migrated_node_keeps_its_peers(start_shop: Callable[[str], ShopProcess],
             )
         stderr = old.try_cli("status").stderr
         assert "another node" in stderr
-        assert "run `coopnode takeover` on the other" in stderr
+        assert "run `coopnode recover` on the other" in stderr
         old.stop()
-        new.cli("takeover")
+        new.cli("recover", "--yes")
         new.cli("stock", "set", "S000003", "98")
         wait_until(lambda: _get_quantity(cora, member) == "98", "Anna to resume publishing from the new node")
     finally:

@@ -38,7 +38,7 @@ def test_recovery_key_from_sheet_restores_member(start_shop: Callable[[str], Sho
         anna.write_settings(discovery="false")
         invitation = others[0].rpc("coop.invite")["invitation"]
         result = operator.invoke(
-            "key", "recover", invitation, member, "--recovery", "--sheet", str(next_sheet), stdin=f"{key}\n"
+            "recover", "--from", invitation, "--member", member, "--sheet", str(next_sheet), stdin=f"{key}\n"
         )
         assert "Next: `coopnode run`" in result.stdout, result.output
         anna.start()

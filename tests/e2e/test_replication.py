@@ -183,11 +183,11 @@ def test_duplicate_nodes_halt_until_takeover(start_shop: StartShop, tmp_path: Pa
         wait_until(lambda: duplicate.get_status()["publication"]["state"] == "halted", "the duplicate to halt")
         result = original.try_cli("vote", "propose", "May I?")
         assert result.returncode == 1
-        assert "takeover" in result.stderr
+        assert "coopnode recover" in result.stderr
         original.cli("stock", "set", "S000002", "41")  # Queued until publishing resumes.
     finally:
         duplicate.kill()
-    original.cli("takeover")
+    original.cli("recover", "--yes")
     wait_until(lambda: original.get_status()["publication"]["state"] == "ready", "the original to resume")
     wait_until(
         lambda: shops[0].get(f"/api/v1/listings/{member}/S000002")["stock"][0]["quantity"] == "41",

@@ -13,12 +13,11 @@ from coopnode.cli import output
 from coopnode.cli.command_index import add_module_commands
 from coopnode.cli.context import CliContext, add_command, json_option, pass_state, with_examples
 from coopnode.cli.operations import add_operation
-from coopnode.common.errors import NodeError
 from coopnode.governance import parsing as governance_parsing
 from coopnode.governance.members import rpc_schemas
 from coopnode.governance.procedure.rpc_schemas import ResignOffice
 from coopnode.governance.schemas import MembershipSchema
-from coopnode.node.rpc_schemas import GetStatus, SnapshotDatabase
+from coopnode.node.rpc_schemas import GetStatus
 
 CHARTERS = {
     "worker": "businesses that know each other; every member votes",
@@ -314,26 +313,3 @@ add_operation(
 add_operation(coop, rpc_schemas.AcceptReconvening, "This node will apply those minutes once their date has come.")
 add_operation(coop, ResignOffice, "{result.text}", "", "treasurer", broadcast=True)
 add_operation(coop, rpc_schemas.GetCoop, _print_coop)
-
-
-@add_command(coop, "rewind")
-@click.confirmation_option(prompt="Is this computer's clock right now? Minutes dated after it will be discarded.")
-def rewind(state: CliContext) -> None:
-    """Discard the minutes that were made while this computer's clock was ahead.
-
-    Correct the clock first. A backup file is kept, in case it is still wrong. Orders and products are not affected.
-    """
-    from coopnode.common.environment import Environment
-    from coopnode.node import backup
-
-    with state.open_client() as client, backup.backup_lock(state.data_dir):
-        state.data_dir.backups.mkdir(mode=0o700, exist_ok=True)
-        file = state.data_dir.backups / f"before-rewind-{backup.format_timestamp(Environment().now_ms())}.backup"
-        backup.write_backup(state.data_dir, client.execute(SnapshotDatabase()), file, Environment(), None)
-        try:
-            result = client.execute(rpc_schemas.RewindChain())
-        except NodeError:
-            file.unlink()
-            raise
-    output.exit_if_json(result)
-    output.print_line(f"Those minutes are discarded. Propose again what they decided. Delete {file} once all is well.")

@@ -1,4 +1,4 @@
-"""The `coopnode doctor` command: diagnose and repair a node."""
+"""The `coopnode doctor` command: check a node for problems."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from coopnode.cli import output
-from coopnode.cli.context import PASSPHRASE_ENV_VAR, CliContext, define_command, get_key_passphrase
+from coopnode.cli.context import PASSPHRASE_ENV_VAR, CliContext, define_command
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
 from coopnode.node.control_client import SocketRpcClient
@@ -24,47 +24,24 @@ STATUS_LABELS = {"error": "ERROR", "note": "note", "ok": "ok"}
 """Labels by check status, most severe first."""
 
 
-@define_command("doctor", "coopnode doctor", "coopnode doctor --repair")
-@click.option("--repair", is_flag=True, help="Repair what can be repaired. The node must be stopped.")
+@define_command("doctor", "coopnode doctor", "coopnode doctor --full")
 @click.option("--full", is_flag=True, help="Check the whole database, with no time limit.")
-def doctor(state: CliContext, *, repair: bool, full: bool) -> None:
+def doctor(state: CliContext, *, full: bool) -> None:
     """Check this node for problems and suggest fixes.
 
-    Changes nothing without --repair, and can run while the node is running. Exits with code 1 if a problem is found.
+    Changes nothing, and can run while the node is running. Exits with code 1 if a problem is found.
     """
     data_dir = state.data_dir
     if not data_dir.database.exists():
         data_dir.check_exists()
     timeout_s = None if full else CHECK_TIMEOUT_S
-    repairs: tuple[str, ...] = ()
-    if repair:
-        key_passphrase = _get_passphrase(data_dir)
-        if SocketRpcClient.find(data_dir) is not None:
-            raise NodeError("The node is running. Stop it with `coopnode stop`, and try again.")
-        with data_dir.lock():
-            repairs = _run_repairs(data_dir, key_passphrase)
     report, findings, is_disconnected = _run_checks(data_dir, os.environ.get(PASSPHRASE_ENV_VAR), timeout_s)
     is_healthy = report.is_healthy and not any(finding.status.value == "error" for finding in findings)
-    output.exit_if_json({"is_healthy": is_healthy, "repairs": repairs, "findings": findings}, has_failed=not is_healthy)
-    _print_findings(repairs, findings, is_healthy=is_healthy, is_disconnected=is_disconnected)
+    # `repairs` is always empty, and remains for scripts that were written for release 0.3.
+    output.exit_if_json({"is_healthy": is_healthy, "repairs": [], "findings": findings}, has_failed=not is_healthy)
+    _print_findings(findings, is_healthy=is_healthy, is_disconnected=is_disconnected)
     if not is_healthy:
         raise click.exceptions.Exit(1)
-
-
-def _get_passphrase(data_dir: DataDirectory) -> str | None:
-    try:
-        return get_key_passphrase(data_dir)
-    except NodeError:
-        return None  # the key file is corrupt; the checks report it
-
-
-def _run_repairs(data_dir: DataDirectory, key_passphrase: str | None) -> tuple[str, ...]:
-    from coopnode.common.environment import Environment
-    from coopnode.node.doctor.data_directory_checks import run_checks
-    from coopnode.node.doctor.repair import repair_data_directory
-
-    env = Environment()
-    return repair_data_directory(data_dir, run_checks(data_dir, env, key_passphrase, None), env).messages
 
 
 def _run_checks(
@@ -123,10 +100,7 @@ def _run_checks(
     return report, findings, is_disconnected
 
 
-def _print_findings(
-    repairs: tuple[str, ...], findings: list[CheckResult], *, is_healthy: bool, is_disconnected: bool
-) -> None:
-    output.print_lines(repairs)
+def _print_findings(findings: list[CheckResult], *, is_healthy: bool, is_disconnected: bool) -> None:
     for finding in sorted(findings, key=lambda finding: list(STATUS_LABELS).index(finding.status.value)):
         output.print_line(f"{STATUS_LABELS[finding.status.value]:5}  {finding.message} {finding.advice}".rstrip())
     if not is_healthy:

@@ -20,7 +20,7 @@ from coopnode.cli.commands.init import (
 from coopnode.cli.context import CliContext, add_command, get_key_passphrase, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.cli.rpc_client import RpcClient
-from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.errors import InvalidInputError
 from coopnode.governance.members import rpc_schemas
 
 ACCEPTANCE_TIMEOUT_S = 30.0
@@ -135,54 +135,10 @@ KEY_STATE_MESSAGES = {
     "pending": (
         "The members have not approved this key yet. Keep the node running; it resumes automatically after the vote."
     ),
-    "contested": (
-        "A conflicting key rotation exists, so someone else has your keys. If you have the recovery key, run "
-        "`coopnode key rotate --recovery`. Otherwise the members must vote."
-    ),
-    "replaced": (
-        "This node's key was replaced. If you restored the shop on another machine, switch this one off. Otherwise "
-        "someone may have stolen your keys: run `coopnode key rotate --recovery` now. Without the recovery sheet, run "
-        "`coopnode key recover` in a new data directory."
-    ),
+    "contested": "Someone else has your keys and has replaced them too. Run `coopnode recover`.",
+    "replaced": "This node's key was replaced. Run `coopnode recover`.",
 }
 """Explanation of each key state."""
-
-
-@add_command(key, "recover", "coopnode:... 'Mill Street Bakery' --recovery", "coopnode:... 'Mill Street Bakery'")
-@click.argument("invitation")
-@click.argument("member")
-@click.option("--recovery", is_flag=True, help="Use the recovery key, so that no vote is needed. Prompts for it.")
-@sheet_option
-def recover_identity(state: CliContext, invitation: str, member: str, *, recovery: bool, sheet: Path | None) -> None:
-    """Recover the identity of MEMBER after losing all data.
-
-    Run this in a new data directory (`coopnode init`) with any INVITATION from another member. It creates new keys.
-    With the recovery key they are valid once the node connects; otherwise the members must vote. This brings back only
-    your catalog: `coopnode restore --from` brings back the whole shop.
-    """
-    state.data_dir.check_exists()
-    check_sheet_path(sheet)
-    recovery_key = str(click.prompt("Recovery key", hide_input=True, err=True)) if recovery else None
-    key_passphrase = get_key_passphrase(state.data_dir)
-    with state.open_client(key_passphrase) as client:
-        if client.is_running:
-            raise NodeError("A node is running in this data directory. Stop it first: `coopnode stop`.")
-        result = client.execute(
-            rpc_schemas.RecoverKeys(
-                invitation=invitation, member=member, passphrase=key_passphrase, recovery_key=recovery_key
-            )
-        )
-    if sheet is not None:
-        write_recovery_sheet(sheet, result)
-    output.exit_if_json(result)
-    output.print_line(f"Created new keys for '{result.name}' ({result.member}) of '{result.coop}'.")
-    print_recovery_key(result.recovery_key, sheet)
-    output.print_line("The recovery keys from `init` and on older sheets are no longer valid.")
-    if result.claim is None:
-        output.print_line("Next: `coopnode run`. The node recovers your catalog from its peers.")
-        return
-    _print_rekey_instructions(result.claim)
-    output.print_line("Next: `coopnode run`. Once the vote passes, the node recovers your catalog from its peers.")
 
 
 def _print_key(result: rpc_schemas.KeyStatus) -> None:
@@ -190,10 +146,11 @@ def _print_key(result: rpc_schemas.KeyStatus) -> None:
     output.print_line(f"Key: {result.key}, valid from epoch {result.epoch}")
     output.print_line(KEY_STATE_MESSAGES[result.state])
     if result.claim is not None:
-        _print_rekey_instructions(result.claim)
+        print_rekey_instructions(result.claim)
 
 
-def _print_rekey_instructions(claim: rpc_schemas.KeyClaim) -> None:
+def print_rekey_instructions(claim: rpc_schemas.KeyClaim) -> None:
+    """Print the request for a vote on a new key, and what to do with it."""
     output.print_line()
     output.print_line(
         "Send this line to another member, who proposes it with `coopnode vote propose TITLE --rekey LINE`:"

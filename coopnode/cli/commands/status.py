@@ -1,4 +1,4 @@
-"""The `coopnode status`, `peers`, `notify`, `takeover` and `publish` commands."""
+"""The `coopnode status`, `peers` and `notify` commands."""
 
 from __future__ import annotations
 
@@ -145,18 +145,6 @@ def _format_peer_row(peer: rpc_schemas.ConnectedPeer) -> tuple[object, ...]:
     received, sent = output.format_size(peer.bytes_in), output.format_size(peer.bytes_out)
     stores = REPLICA_LABELS.get(peer.replica, peer.replica)
     return peer.name, peer.member[:12], stores, peer.software, peer.supported_rules, peer.url, since, received, sent
-
-
-@define_command("takeover", "coopnode takeover")
-def takeover(state: CliContext) -> None:
-    """Resume publishing here after two nodes used your keys.
-
-    If a copy of your node runs elsewhere, such as a restored backup, both stop publishing. This command makes this node
-    take over. Stop the other one first, or both will halt again.
-    """
-    _print_publish_result(
-        state.execute(rpc_schemas.TakeOverPublishing()), "This node is publishing for the member again."
-    )
 
 
 @define_command("notify", "coopnode notify")

@@ -110,9 +110,7 @@ class ProposeCommand(click.Command):
 @click.option("--expel", metavar="MEMBER", help="Expel a member. They can respond first and can appeal.")
 @click.option("--appeal", is_flag=True, help="Appeal your own expulsion.")
 @click.option("--reinstate", metavar="MEMBER", help="End a suspension or hold, or readmit a former member.")
-@click.option(
-    "--rekey", metavar="LINE", help="Assign a new key to a member who lost all keys (`coopnode key recover`)."
-)
+@click.option("--rekey", metavar="LINE", help="Assign a new key to a member who lost all keys (`coopnode recover`).")
 @click.option(
     "--rule",
     metavar="CLASS",

@@ -136,7 +136,7 @@ def describe_future_chain(chain_ms: int, now_ms: int) -> Message:
     return Message(
         "The latest minutes are dated {time:datetime}, but this computer's clock shows {now:datetime}, so nothing can "
         "be decided. If the clock is wrong, correct it. If it was ahead when they were made, discard them with "
-        "`coopnode coop rewind`.",
+        "`coopnode recover`.",
         time=chain_ms,
         now=now_ms,
     )

@@ -29,11 +29,10 @@ def rotate_keys(tx: Transaction, context: NodeContext, request: rpc_schemas.Rota
         epoch = _next_key_epoch(max(context.publisher.get_epoch(tx), known.current.epoch))
         new_keys = keystore.rotate_keys(_get_rotation_base(context.keys, known), epoch, context.env.random_bytes)
     else:
-        own = context.keys.identity.current
-        if known.current.era > own.era and known.current.next_hash == own.next_hash:
+        if was_restored_elsewhere(context):
             raise NodeError(
                 "This shop was restored on another machine, which has newer data. Run this command there. To return "
-                "to this machine, first stop the node and run `coopnode restore --from ADDRESS`."
+                "to this machine, first stop the node and run `coopnode recover`."
             )
         new_keys = keystore.recover_keys(context.keys, known, context.env.random_bytes, seed, next_seed)
         for stolen_key in tx.relay.list_keys():  # senders encrypt their messages again
@@ -44,6 +43,13 @@ def rotate_keys(tx: Transaction, context: NodeContext, request: rpc_schemas.Rota
     current = new_keys.identity.current
     recovery_key = None if next_seed is None else keystore.format_recovery_key(next_seed)
     return rpc_schemas.RotatedKey(current.epoch, current.key.hex(), recovery_key)
+
+
+def was_restored_elsewhere(context: NodeContext) -> bool:
+    """Return whether this node's keys were replaced by a restore, which alone keeps the recovery key."""
+    own = context.keys.identity.current
+    known = (_get_replicated_identity(context) or context.keys.identity).current
+    return known.era > own.era and known.next_hash == own.next_hash
 
 
 def set_key_passphrase(

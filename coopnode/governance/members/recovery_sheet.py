@@ -47,8 +47,8 @@ Store it securely, away from the machine.</p>
 </ol>
 <p>Without a browser, run <code>coopnode restore --from ADDRESS</code>.
 It also takes your backup directory or S3 URL.</p>
-<p>If no backup exists, run <code>coopnode init</code> and then
-<code>coopnode key recover INVITATION {member} --recovery --sheet new.html</code>.</p>
+<p>If no backup exists, run
+<code>coopnode recover --from INVITATION --member {member} --sheet new.html</code>.</p>
 <h2>If your keys may have been copied</h2>
 <p>Run <code>coopnode key rotate --recovery</code> on your node, then enter the key above.
 This revokes the copied keys.</p>

@@ -118,10 +118,11 @@ async def restore_from_sheet(
         raise NodeError(
             Message(
                 "No backup for this recovery key was found, and nothing was changed. {problems} Try again when more "
-                "members' nodes are running. To get back only your membership and products, run `coopnode key "
-                "recover`.",
+                "members' nodes are running. To get back only your membership and products, run `coopnode recover` "
+                "with --member.",
                 problems=" ".join(problem.translate() for problem in reader.problems),
-            )
+            ),
+            code="no_backup",
         )
     keys = replace(
         keys, vault_seeds=shop.keys.vault_seeds, backup_key=derive_encryption_public_key(derive_backup_secret(seed))

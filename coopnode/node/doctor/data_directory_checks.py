@@ -58,7 +58,7 @@ TABLE_LABELS = {
     "poll_archive": "the vote archive",
 }
 """Table -> user-facing label. Unlisted tables are reported as "other data"."""
-REPAIR_ADVICE = "Stop the node and run `coopnode doctor --repair`."
+REPAIR_ADVICE = "Stop the node and run `coopnode recover`."
 
 
 class DoctorReport(Struct, frozen=True):
@@ -76,9 +76,14 @@ class DoctorReport(Struct, frozen=True):
     """Problems that a running node reports itself."""
 
     @property
+    def errors(self) -> list[CheckResult]:
+        """The checks that failed."""
+        return [result for result in self.results if result.status is CheckStatus.ERROR]
+
+    @property
     def is_healthy(self) -> bool:
         """Whether no check failed."""
-        return all(result.status is not CheckStatus.ERROR for result in self.results)
+        return not self.errors
 
 
 def run_checks(
@@ -123,11 +128,7 @@ def run_checks(
             )
     elif data_dir.high_water.exists():
         message = f"The database {data_dir.database} is missing, but this node has published before."
-        advice = (
-            "Restore it from a backup. If you have none, ask a member for an invitation and run `coopnode "
-            "coop join INVITATION` to recover your data from the other members."
-        )
-        results.append(error_result("database", message, advice))
+        results.append(error_result("database", message, REPAIR_ADVICE))
     else:
         results.append(note_result("database", "There is no database yet.", "It is created when the node first runs."))
     results += _check_search_index(data_dir)
@@ -176,9 +177,7 @@ def _check_keys(data_dir: DataDirectory, passphrase: str | None) -> tuple[Member
     """Check the key file and return the keys if they can be loaded."""
     if not data_dir.keys.exists():
         message = f"The key file {data_dir.keys} is missing."
-        return None, error_result(
-            "keys", message, "Restore it from a backup. If you have none, use `coopnode key recover`."
-        )
+        return None, error_result("keys", message, REPAIR_ADVICE)
     try:
         keys = keystore.load_keys(data_dir.keys, passphrase)
     except WrongPassphraseError as error:
@@ -188,11 +187,7 @@ def _check_keys(data_dir: DataDirectory, passphrase: str | None) -> tuple[Member
             )
         return None, error_result("keys", str(error), "Provide the correct passphrase.")
     except NodeError as error:
-        advice = (
-            "If you have no backup, run `coopnode key recover` in a new data directory so that the members "
-            "can vote for a new key."
-        )
-        return None, error_result("keys", str(error), advice)
+        return None, error_result("keys", str(error), REPAIR_ADVICE)
     if _is_key_file_exposed(data_dir):
         advice = (
             f"Restrict access with `chmod 700 {data_dir.path}`. If another user may have read it, replace the "

@@ -30,7 +30,7 @@ class CheckResult(Struct, frozen=True):
     advice: str = ""
     """What the operator should do next."""
     is_repairable: bool = False
-    """Whether `coopnode doctor --repair` fixes the problem."""
+    """Whether `coopnode recover` fixes the problem."""
 
 
 def ok_result(component: str, message: str) -> CheckResult:

@@ -13,7 +13,6 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.qr import render_qr_svg
 from coopnode.core.consensus import block_dates
-from coopnode.governance import operator_alerts
 from coopnode.governance.members import founding, rpc_schemas
 from coopnode.governance.parsing import parse_duration
 from coopnode.node.connectivity import report as connectivity
@@ -23,7 +22,6 @@ from coopnode.p2p.address_policy import AddressKind, classify_url
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.parameters import get_criteria
-from coopnode.protocol.limits import MAX_BLOCK_AGE_MS
 from coopnode.web.admin import joining
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.admin.pages import AdminPage, PageValues, operation_route
@@ -78,8 +76,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 if entry.attester_id == node.context.member_id and subject.hex() in roster
             ],
         }
-        latest_ms = node.context.env.now_ms() + MAX_BLOCK_AGE_MS
-        values["can_rewind"] = operator_alerts.get_chain_time_ms(node.context) > latest_ms
         return lambda tx, catalog: {
             **values,
             "postponed": block_dates.get_postponed(tx),
@@ -106,7 +102,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.button("/reactivate", rpc_schemas.ReactivateMembership, AWAITING_BLOCK)
     yield page.button("/support", rpc_schemas.SupportMember, AWAITING_BLOCK)
     yield page.button("/object", rpc_schemas.ObjectToMember, AWAITING_BLOCK)
-    yield page.button("/rewind", rpc_schemas.RewindChain)
     yield page.button("/accept-reconvening", rpc_schemas.AcceptReconvening)
     yield page.action("/leave", rpc_schemas.LeaveCoop, AWAITING_BLOCK, parse_leaving)
     yield from _create_invitation_routes(admin)

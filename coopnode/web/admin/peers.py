@@ -1,4 +1,4 @@
-"""Admin page for peer connections and undelivered messages, and for resuming publication when it is on hold."""
+"""Admin page for peer connections and undelivered messages."""
 
 from __future__ import annotations
 
@@ -9,11 +9,9 @@ from aiohttp import web
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
-from coopnode.node.rpc_schemas import TakeOverPublishing
 from coopnode.sales.orders.rpc_schemas import ListOutbox
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
-from coopnode.web.admin.pages import operation_route
 from coopnode.web.monitoring import peer_status
 
 PATH = "/admin/peers"
@@ -34,4 +32,3 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(request, "admin/peers.html", build)
 
     yield admin.page_route(PATH, show_peers, ListOutbox)
-    yield operation_route(admin, f"{PATH}/take-over", TakeOverPublishing, PATH)

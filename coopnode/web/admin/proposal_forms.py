@@ -380,7 +380,7 @@ class ProposalForms:
         )
 
     def _key_recovery_form(self) -> ProposalForm:
-        hint = _("Created with `coopnode key recover`")
+        hint = _("Created with `coopnode recover`")
         return ProposalForm(
             "rekey",
             _("Replace a member's key"),

@@ -101,10 +101,11 @@ def test_member_leaves_coop(net: InMemoryCoop, members: dict[str, NetworkCliRunn
 
 @pytest.mark.on_file
 def test_rewind_asks_first_and_keeps_no_file_if_refused(
-    net: InMemoryCoop, members: dict[str, NetworkCliRunner]
+    net: InMemoryCoop, members: dict[str, NetworkCliRunner], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert "Aborted" in members["anna"].invoke("coop", "rewind", stdin="n\n").stderr
-    assert "clock" in members["anna"].run_failing("coop", "rewind", "--yes")
+    monkeypatch.setattr("coopnode.node.recovery.diagnosis.get_chain_time_ms", lambda _: 2**45)
+    assert "Nothing was changed" in members["anna"].invoke("recover").stdout
+    assert "clock" in members["anna"].run_failing("recover", "--yes")
     assert list(net.get_data_dir("anna").backups.iterdir()) == []
 
 

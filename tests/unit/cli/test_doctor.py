@@ -36,8 +36,8 @@ def test_damaged_node_is_repaired(member: NodeCli) -> None:
     result = member.invoke("doctor", "--full")
     assert result.exit_code == 1
     assert "ERROR  1 catalog does not match its signature. Your own catalog is affected." in result.stdout
-    assert "coopnode doctor --repair" in result.stdout
-    repair = member.invoke("doctor", "--repair")
+    assert "coopnode recover" in result.stdout
+    repair = member.invoke("recover", "--yes")
     assert repair.exit_code == 0, repair.output
     assert "quarantine" in repair.stdout
     assert member.list_skus() == ["A1", "B2"]

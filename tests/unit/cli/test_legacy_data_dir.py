@@ -13,7 +13,7 @@ from coopnode.storage.versions import LEGACY_SCHEMA_MESSAGE
 from tests.unit.cli.runner import NodeCli
 
 RECORDED_FILES = Path(__file__).with_name("data_dir_0_1")
-COMMANDS = ["status", "run", "stock list", "backup old.backup", "doctor", "doctor --repair", "key show", "profile set"]
+COMMANDS = ["status", "run", "stock list", "backup old.backup", "doctor", "recover --yes", "key show", "profile set"]
 
 
 def create_legacy_node(work_dir: Path, *, is_encrypted: bool = False) -> NodeCli:

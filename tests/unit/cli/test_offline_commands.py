@@ -59,7 +59,7 @@ def test_home_option_overrides_environment(member: NodeCli) -> None:
 
 def test_commands_that_need_a_coop_say_so(member: NodeCli) -> None:
     member.init_node(coop=False)
-    for args in (("coop", "show"), ("vote", "show"), ("vote", "propose", "Hm?"), ("takeover",), ("coop", "invite")):
+    for args in (("coop", "show"), ("vote", "show"), ("vote", "propose", "Hm?"), ("coop", "invite")):
         assert "coop create" in member.run_failing(*args) or args == ("coop", "invite")
     assert member.run_json("status")["coop"] is None
     assert member.invoke("status").exit_code == 0
@@ -180,7 +180,7 @@ def test_coop_create_show_invite(member: NodeCli) -> None:
     assert "invalid or incomplete" in joiner.run_failing("coop", "join", "nonsense")
 
 
-def test_profile_status_takeover_publish(member: NodeCli) -> None:
+def test_profile_status_and_recover(member: NodeCli) -> None:
     member.init_node()
     args = ("--country", "DE", "--location", "52.5163,13.3777", "--language", "de", "--language", "en")
     assert member.invoke("profile", "set", *args, "--address", "Street 1").exit_code == 0
@@ -189,7 +189,7 @@ def test_profile_status_takeover_publish(member: NodeCli) -> None:
     assert (profile["name"], profile["languages"]) == ("Mill", ["de", "en"])
     for place in ("somewhere", "1", "1,2,3", "1e999,1", "100,0"):
         member.run_failing("profile", "set", "--location", place)
-    for command in ("takeover", "status", "coop show"):
+    for command in ("recover", "status", "coop show"):
         assert member.invoke(*command.split()).exit_code == 0
         assert member.run_json(*command.split())
     assert "at once" in member.invoke("publish", "--force").output

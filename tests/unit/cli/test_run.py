@@ -87,11 +87,9 @@ def test_other_commands_use_the_running_node(member: NodeCli) -> None:
         assert member.run_json("coop", "show")["coop"] == "Valley"
         assert member.invoke("stock", "import", member.write_file(VALID_CSV)).exit_code == 0
         assert member.run_json("key", "rotate")["epoch"] == EPOCHS_PER_KEY
-        assert member.invoke("takeover").exit_code == 0
+        assert member.run_json("recover")["accidents"] == []
         assert "already" in member.run_failing("coop", "create", "Hill")
-    assert (
-        member.run_json("status")["published_version"]["epoch"] > EPOCHS_PER_KEY
-    )  # The key rotation and the takeover each advance the epoch.
+    assert member.run_json("status")["published_version"]["epoch"] == EPOCHS_PER_KEY
 
 
 def test_run_requires_passphrase_for_encrypted_keys(tmp_path: Path) -> None:

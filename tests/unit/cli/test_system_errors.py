@@ -201,7 +201,7 @@ def test_database_with_another_baseline_is_refused_and_not_repaired(tmp_path: Pa
         connection.execute("UPDATE _sqlite_migrations SET name = ? WHERE name LIKE 'v001%'", (baseline,))
         connection.execute("DROP TABLE jobs")
     before = path.read_bytes()
-    for command in (["status"], ["run"], ["doctor", "--repair"]):
+    for command in (["status"], ["run"], ["recover", "--yes"]):
         result = node.invoke(*command)
         assert (result.exit_code, "schema" in result.output, "corrupt" in result.output) == (1, True, False)
     assert path.read_bytes() == before

@@ -348,7 +348,7 @@ def test_duplicate_nodes_halt_until_one_takes_over(trio: InMemoryCoop) -> None:
     assert trio["copy"].context.publisher.halt_reason is HaltReason.DUPLICATE_NODE
     trio.publish_listings("copy", {"rye": "of the copy"})
     assert trio["bert"].get_titles(trio["anna"]) == {"flour": "of anna"}
-    with pytest.raises(NodeError, match="takeover"):
+    with pytest.raises(NodeError, match="coopnode recover"):
         trio.run_operation("copy", rpc(CreateProposal), title="T")
     restart(trio, "copy")
     assert trio["copy"].phase is PublisherPhase.HALTED, "the halt survives a restart"

@@ -93,7 +93,7 @@ def test_newer_database_is_rejected_and_unchanged(tmp_path: Path) -> None:
 
 def test_non_database_file_is_reported_as_corrupt(tmp_path: Path) -> None:
     database_path(tmp_path).write_bytes(b"this was never a database, but it is long enough to be read as one" * 100)
-    with pytest.raises(StorageError, match=r"is corrupt\. Stop the node and run `coopnode doctor --repair`"):
+    with pytest.raises(StorageError, match=r"is corrupt\. Stop the node and run `coopnode recover`"):
         open_database(database_path(tmp_path))
 
 

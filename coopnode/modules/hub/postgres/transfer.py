@@ -170,8 +170,7 @@ def _verify_transfer(source: Database, target: Database) -> int:
         )
     if target.read(lambda new: next(iter_corrupt_streams(new, lambda: False, b""), None)) is not None:
         raise StorageError(
-            "A catalog does not match its member's signature. The source is unchanged; run `coopnode doctor "
-            "--repair` first."
+            "A catalog does not match its member's signature. The source is unchanged; run `coopnode recover` first."
         )
     return total
 

@@ -157,7 +157,7 @@ def test_sole_teller_rewinds_a_block_from_next_year(net: InMemoryCoop) -> None:
     run_poll(net, {"anna": "yes"})
     net.clock.now_us -= 365 * DAY_US
     assert list_alerts(net, "anna") == ["future_chain"]
-    with pytest.raises(NodeError, match="coop rewind"):
+    with pytest.raises(NodeError, match="coopnode recover"):
         net.create_invitation("anna")
     net.run_operation("anna", rpc(RewindChain))
     assert_decides(net)

@@ -368,7 +368,7 @@ def test_replaced_blocks_are_deleted_while_publishing_waits(shop: ImportingShop)
 def test_damaged_or_lost_undo_values_are_reported(shop: ImportingShop) -> None:
     listings = shop.get_listings()
     shop.context.write(lambda tx: tx.connection.execute("UPDATE import_blobs SET data = ?", (b"x",)))
-    with pytest.raises(StorageError, match="doctor --repair"):
+    with pytest.raises(StorageError, match="coopnode recover"):
         runner.undo_import(shop.execute)
     shop.context.write(lambda tx: tx.connection.execute("DELETE FROM import_blobs"))
     shop.context.write(lambda tx: tx.imports.add_blobs([b"new"] * 9))

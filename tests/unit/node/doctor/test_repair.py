@@ -76,7 +76,7 @@ def test_logical_corruption_is_found_by_signatures_and_hashes(
     report = diagnose(data_dir, scenario.clock)
     problems = [item for item in report.results if item.status is CheckStatus.ERROR]
     assert subject in {item.component for item in problems}
-    assert all(item.is_repairable and "coopnode doctor --repair" in item.advice for item in problems)
+    assert all(item.is_repairable and "coopnode recover" in item.advice for item in problems)
     result = repair_data_directory(data_dir, report, make_environment(scenario.clock, "doctor"))
     assert result.set_aside_dir is not None
     assert (result.set_aside_dir / data_dir.database.name).exists(), "the damaged database may hold the only copy"
@@ -161,5 +161,5 @@ def test_unreadable_database_is_recreated(scenario: CoopSnapshot, tmp_path: Path
 
 def test_open_error_suggests_repair(data_dir: DataDirectory, scenario: CoopSnapshot) -> None:
     data_dir.database.write_bytes(b"no database at all" * 1_000)
-    with pytest.raises(StorageError, match="coopnode doctor --repair"):
+    with pytest.raises(StorageError, match="coopnode recover"):
         open_member(data_dir, scenario.clock, "spoilt")

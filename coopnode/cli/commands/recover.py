@@ -1,0 +1,232 @@
+"""The `coopnode recover` command: find out what has happened to this node, and guide its repair."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+
+import click
+from msgspec import Struct
+from msgspec.structs import replace
+
+from coopnode.cli import output
+from coopnode.cli.commands import backup as backup_commands
+from coopnode.cli.commands import key as key_commands
+from coopnode.cli.commands.doctor import CHECK_TIMEOUT_S
+from coopnode.cli.commands.init import check_sheet_path, print_recovery_key, sheet_option, write_recovery_sheet
+from coopnode.cli.context import PASSPHRASE_ENV_VAR, CliContext, define_command, get_key_passphrase, is_interactive
+from coopnode.common.environment import Environment
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.governance.members.rpc_schemas import GetKey, JoinCoop, RecoverKeys, RewindChain
+from coopnode.node.control_client import SocketRpcClient
+from coopnode.node.recovery.rpc_schemas import AccidentCode, DiagnoseNode, NodeAccident, NodeDiagnosis
+from coopnode.node.rpc_schemas import SnapshotDatabase, TakeOverPublishing
+
+
+class RecoveryOptions(Struct, frozen=True):
+    """What the operator has given on the command line. A remedy asks for anything else that it needs."""
+
+    source: str | None
+    member: str | None
+    has_lost_sheet: bool
+    sheet: Path | None
+
+
+class Remedy(Struct, frozen=True):
+    """How the command deals with one kind of accident."""
+
+    question: str
+    """Asks for the operator's consent."""
+    apply: Callable[[CliContext, RecoveryOptions], Sequence[str] | None]
+    """Returns what was done, or None if it has printed its own result and next steps."""
+
+
+@define_command(
+    "recover",
+    "coopnode recover",
+    "coopnode recover --yes --from https://bakery.example",
+    "coopnode recover --from coopnode:... --member 'Mill Street Bakery' --lost-sheet",
+)
+@click.option("--from", "source", metavar="SOURCE", help="A member's address or invitation, or a backup.")
+@click.option("--member", metavar="NAME", help="Without a backup: recover only this membership and its products.")
+@click.option("--lost-sheet", "has_lost_sheet", is_flag=True, help="With --member: ask the members to vote on a key.")
+@sheet_option
+@click.option("--yes", is_flag=True, help="Apply the first remedy without asking for confirmation.")
+def recover(
+    state: CliContext, *, source: str | None, member: str | None, has_lost_sheet: bool, sheet: Path | None, yes: bool
+) -> None:
+    """Find out what has happened to this node, and repair it.
+
+    Recognizes a lost or damaged disk, stolen keys, a second copy of the node, a wrong clock and a lost connection to
+    the co-op. Nothing changes without your consent, and existing data is set aside, not deleted. Exits with code 1 if
+    an accident is left unrepaired.
+    """
+    options = RecoveryOptions(source, member, has_lost_sheet, sheet)
+    if member is not None or has_lost_sheet:
+        _recover_membership(state, options)
+        return
+    accidents = _diagnose(state)
+    if not output.wants_json():
+        output.print_lines(f"{accident.text} {accident.advice}" for accident in accidents)
+    remedy = _REMEDIES.get(accidents[0].code) if accidents else None
+    repairs: Sequence[str] = ()
+    if remedy is not None and (yes or (is_interactive() and click.confirm(remedy.question, err=True))):
+        result = remedy.apply(state, options)
+        if result is None:
+            return
+        repairs = result
+        # A repaired node shows that only once it runs and has connected again.
+        accidents = accidents[1:]
+    output.exit_if_json(NodeDiagnosis(accidents, list(repairs)), has_failed=bool(accidents))
+    _print_result(state, accidents, repairs)
+    if accidents:
+        raise click.exceptions.Exit(1)
+
+
+def _diagnose(state: CliContext) -> list[NodeAccident]:
+    from coopnode.node.doctor.data_directory_checks import run_checks
+    from coopnode.node.recovery import diagnosis
+
+    if not state.data_dir.exists():
+        return [diagnosis.NO_SHOP]
+    report = run_checks(state.data_dir, Environment(), None, CHECK_TIMEOUT_S)
+    if accident := diagnosis.diagnose_files(state.data_dir, report):
+        return [accident]
+    return state.execute(DiagnoseNode()).accidents
+
+
+def _print_result(state: CliContext, accidents: Sequence[NodeAccident], repairs: Sequence[str]) -> None:
+    output.print_lines(repairs)
+    if not accidents and not repairs:
+        output.print_line("This node shows no sign of an accident. `coopnode doctor` checks everything else.")
+        output.print_line("If its keys may have been copied, run `coopnode key rotate --recovery`.")
+    elif accidents and repairs:
+        output.print_line("Run `coopnode recover` again for the rest.")
+    elif accidents and accidents[0].code in _REMEDIES and not is_interactive():
+        output.print_line("Nothing was changed. To go ahead, add --yes.")
+    elif accidents and accidents[0].code == "key_awaits_vote" and (claim := state.execute(GetKey()).claim):
+        key_commands.print_rekey_instructions(claim)
+
+
+def _require_stopped(state: CliContext) -> None:
+    if SocketRpcClient.find(state.data_dir) is not None:
+        raise NodeError("A node is running in this data directory. Stop it first: `coopnode stop`.")
+
+
+def _ask(question: str, option: str, default: str | None = None) -> str:
+    """Prompt for the value of a missing option. Without a terminal, return the default or raise InvalidInputError."""
+    if is_interactive():
+        return str(click.prompt(question, default=default, show_default=False, err=True)).strip()
+    if default is None:
+        raise InvalidInputError("{question}: give it with {option}.", question=question, option=option)
+    return default
+
+
+# Remedies
+
+
+def _restore_shop(state: CliContext, options: RecoveryOptions) -> None:
+    """Restore from a backup or, if there is none that can be opened, offer to recover only the membership."""
+    _require_stopped(state)
+    source = options.source
+    if source is None:
+        if is_interactive() and not click.confirm("Do you have your recovery sheet or a backup file?", True, err=True):
+            _recover_membership(state, replace(options, has_lost_sheet=True))
+            return
+        question = "A member's address, an invitation or the file (or nothing, to wait here for the members to connect)"
+        source = _ask(question, "--from", default="")
+    is_file = os.path.isfile(source)  # noqa: PTH113  # never raises
+    arguments = {"file": Path(source)} if is_file else {"source": source or None}
+    try:
+        click.get_current_context().invoke(backup_commands.restore, **arguments)
+    except NodeError as error:
+        if is_file or not is_interactive() or error.code != "no_backup":
+            raise
+        output.print_note(str(error))
+        click.confirm("Recover only your membership and products, without your site's orders?", abort=True, err=True)
+        _recover_membership(state, options)
+
+
+def _recover_membership(state: CliContext, options: RecoveryOptions) -> None:
+    """Create new keys for a member without a backup. Without the recovery key, the members must approve them."""
+    from coopnode.node.setup.new_node import create_node
+
+    _require_stopped(state)
+    check_sheet_path(options.sheet)
+    invitation = options.source or _ask("An invitation from another member", "--from")
+    member = options.member or _ask("The name of your shop", "--member")
+    recovery_key = None if options.has_lost_sheet else str(click.prompt("Recovery key", hide_input=True, err=True))
+    if not state.data_dir.exists():
+        create_node(state.data_dir, os.environ.get(PASSPHRASE_ENV_VAR))
+    key_passphrase = get_key_passphrase(state.data_dir)
+    with state.open_client(key_passphrase) as client:
+        result = client.execute(RecoverKeys(invitation, member, key_passphrase, recovery_key))
+    if options.sheet is not None:
+        write_recovery_sheet(options.sheet, result)
+    output.exit_if_json(result)
+    output.print_line(f"Created new keys for '{result.name}' ({result.member}) of '{result.coop}'.")
+    print_recovery_key(result.recovery_key, options.sheet)
+    output.print_line("The recovery keys on older sheets are no longer valid.")
+    if result.claim is None:
+        output.print_line("Next: `coopnode run`. The node recovers your catalog from its peers.")
+        return
+    key_commands.print_rekey_instructions(result.claim)
+    output.print_line("Next: `coopnode run`. Once the vote passes, the node recovers your catalog from its peers.")
+
+
+def _repair_data(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
+    from coopnode.node.doctor.data_directory_checks import run_checks
+    from coopnode.node.doctor.repair import repair_data_directory
+
+    _require_stopped(state)
+    key_passphrase = get_key_passphrase(state.data_dir)
+    env = Environment()
+    with state.data_dir.lock():
+        report = run_checks(state.data_dir, env, key_passphrase, None)
+        return [*repair_data_directory(state.data_dir, report, env).messages, "Next: `coopnode run`."]
+
+
+def _replace_keys(state: CliContext, options: RecoveryOptions) -> None:
+    click.get_current_context().invoke(key_commands.rotate_key, recovery=True, sheet=options.sheet)
+
+
+def _take_over(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
+    state.execute(TakeOverPublishing())
+    return ["This node publishes for your shop again."]
+
+
+def _reconnect(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
+    result = state.execute(JoinCoop(options.source or _ask("A member's address or an invitation", "--from")))
+    return [f"Found '{result.coop}' at {', '.join(result.reconnected)}."]
+
+
+def _discard_future_minutes(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
+    """Rewind the chain, keeping a backup file in case it is the clock that is wrong now."""
+    from coopnode.node import backup
+
+    with state.open_client() as client, backup.backup_lock(state.data_dir):
+        state.data_dir.backups.mkdir(mode=0o700, exist_ok=True)
+        file = state.data_dir.backups / f"before-rewind-{backup.format_timestamp(Environment().now_ms())}.backup"
+        backup.write_backup(state.data_dir, client.execute(SnapshotDatabase()), file, Environment(), None)
+        try:
+            client.execute(RewindChain())
+        except NodeError:
+            file.unlink()
+            raise
+    return [f"Those minutes are discarded. Delete {file} once all is well."]
+
+
+_RESTORE = Remedy("Restore your shop into this directory?", _restore_shop)
+_REMEDIES: Mapping[AccidentCode, Remedy] = {
+    "no_shop": _RESTORE,
+    "unreadable_keys": _RESTORE,
+    "restored_elsewhere": Remedy("Is the other machine stopped, and should the shop move back here?", _restore_shop),
+    "outdated_copy": _RESTORE,
+    "damaged_data": Remedy("Repair it now?", _repair_data),
+    "stolen_keys": Remedy("Replace the keys with your recovery sheet?", _replace_keys),
+    "duplicate_node": Remedy("Is the other copy stopped?", _take_over),
+    "cut_off": Remedy("Do you have an address or an invitation to try?", _reconnect),
+    "future_minutes": Remedy("Is the clock right, so that those minutes can be discarded?", _discard_future_minutes),
+}
+"""The accidents that are missing here need someone to act elsewhere."""

@@ -1,0 +1,114 @@
+"""Recognizes accidents from what a node has stored. Nothing here changes anything."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.i18n import Message
+from coopnode.core.context import NodeContext
+from coopnode.core.publisher import HaltReason
+from coopnode.core.rpc import query
+from coopnode.governance.members import keys
+from coopnode.governance.members.rpc_schemas import GetKey
+from coopnode.governance.operator_alerts import get_chain_time_ms
+from coopnode.node.recovery.rpc_schemas import DiagnoseNode, NodeAccident, NodeDiagnosis
+from coopnode.p2p import peer_clocks
+from coopnode.p2p.cut_off import get_cut_off_since_ms
+from coopnode.protocol.limits import MAX_BLOCK_AGE_MS
+from coopnode.storage import Transaction
+
+if TYPE_CHECKING:
+    from coopnode.node.doctor.data_directory_checks import DoctorReport
+
+_RESTORE_ADVICE = Message("Restore your shop with your recovery sheet or a backup file.")
+NO_SHOP = NodeAccident("no_shop", Message("This directory has no shop that belongs to a co-op."), _RESTORE_ADVICE)
+
+
+def diagnose_files(data_dir: DataDirectory, report: DoctorReport) -> NodeAccident | None:
+    """Return the accident that keeps a data directory from being used, if any. *report* is the result of its checks."""
+    has_lost_database = not data_dir.database.exists() and data_dir.high_water.exists()
+    if has_lost_database and any(result.component == "database" for result in report.errors):
+        return NO_SHOP
+    if report.keys is None and any(result.component == "keys" for result in report.errors):
+        return NodeAccident("unreadable_keys", Message("This node's keys cannot be read."), _RESTORE_ADVICE)
+    if any(result.is_repairable for result in report.errors):
+        return NodeAccident(
+            "damaged_data",
+            Message("This node's data is damaged."),
+            Message("Keep what is readable, and fetch the rest from the other members."),
+        )
+    return None
+
+
+def diagnose_node(tx: Transaction, context: NodeContext, request: DiagnoseNode) -> NodeDiagnosis:
+    """Return the accidents of a node whose files can be read."""
+    if context.membership is None:
+        return NodeDiagnosis([NO_SHOP])
+    # Other members refuse a node with the wrong key, so it would also seem to be cut off or alone.
+    if key_accident := _diagnose_keys(tx, context):
+        return NodeDiagnosis([key_accident])
+    return NodeDiagnosis([*_diagnose_copies(context), *_diagnose_connections(tx), *_diagnose_clock(tx, context)])
+
+
+def _diagnose_keys(tx: Transaction, context: NodeContext) -> NodeAccident | None:
+    key = keys.get_key(tx, context, GetKey())
+    if key.state == "pending":
+        return NodeAccident(
+            "key_awaits_vote",
+            Message("The members have not approved your new key yet."),
+            Message("Send your request to another member, who proposes it for a vote."),
+        )
+    if key.state not in ("replaced", "contested"):
+        return None
+    if keys.was_restored_elsewhere(context):
+        return NodeAccident(
+            "restored_elsewhere",
+            Message("Your recovery sheet has restored this shop on another machine."),
+            Message("Switch this one off or, to move back, stop both and restore the shop here."),
+        )
+    return NodeAccident(
+        "stolen_keys",
+        Message("Someone else has replaced this shop's key."),
+        Message("Unless that was you, shut them out with your recovery sheet."),
+    )
+
+
+def _diagnose_copies(context: NodeContext) -> Iterator[NodeAccident]:
+    if context.publisher.halt_reason is HaltReason.DUPLICATE_NODE:
+        yield NodeAccident(
+            "duplicate_node",
+            Message("A second copy of this node has been running."),
+            Message("Stop the other copy, and continue with this one."),
+        )
+    elif context.publisher.halt_reason is HaltReason.OUTDATED_COPY:
+        yield NodeAccident("outdated_copy", Message("Your backup has newer data than this node."), _RESTORE_ADVICE)
+
+
+def _diagnose_connections(tx: Transaction) -> Iterator[NodeAccident]:
+    if (since_ms := get_cut_off_since_ms(tx)) is not None:
+        yield NodeAccident(
+            "cut_off",
+            Message("No other member has been connected since {time:datetime}.", time=since_ms),
+            Message("If their nodes are running, ask one of them for their address or an invitation."),
+        )
+
+
+def _diagnose_clock(tx: Transaction, context: NodeContext) -> Iterator[NodeAccident]:
+    chain_ms = get_chain_time_ms(context)
+    if peer_clocks.get_comparison(tx).is_outvoted:
+        yield NodeAccident(
+            "wrong_clock",
+            Message("This computer's clock differs from the other members' clocks."),
+            Message("Turn on automatic time where the clock is wrong."),
+        )
+    elif chain_ms > context.env.now_ms() + MAX_BLOCK_AGE_MS:
+        yield NodeAccident(
+            "future_minutes",
+            Message("The latest minutes are dated {time:datetime}, which is in the future.", time=chain_ms),
+            Message("If this computer's clock is right now, discard them and propose again what they decided."),
+        )
+
+
+OPERATIONS = (query(DiagnoseNode, diagnose_node),)
