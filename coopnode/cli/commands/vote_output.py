@@ -109,16 +109,14 @@ def describe_stage(proposal: ProposalView) -> str:
             return f"The poll opens when {condition}: coopnode vote second {short_id}"
         case "notice" if proposal.is_awaiting_key:
             return f"Voting begins when the key is ready, but not before {output.format_time(proposal.opens_ms or 0)}."
-        case "notice" if proposal.own_ballot.can_close_early:
-            return (
-                f"Open for discussion and early ballots. Voting ends on {format_deadline(proposal, proposal.closes_ms)}"
-                ", or as soon as all voters agree."
-            )
         case "notice":
-            return (
+            period = (
                 f"Voting begins on {format_deadline(proposal, proposal.opens_ms)} and ends on "
                 f"{format_deadline(proposal, proposal.closes_ms)}."
             )
+            if proposal.own_ballot.can_close_early:
+                return f"{period} You can vote already, and voting ends early if all voters agree."
+            return period
         case "open":
             return f"Open until {format_deadline(proposal, proposal.closes_ms)}."
         case "counting":

@@ -160,7 +160,7 @@ def test_voting_in_a_single_member_coop(member: NodeCli) -> None:
     poll = proposed.stdout.splitlines()[-1]
     assert proposed.stderr == ""  # There are no other members to notify.
     assert "Voting begins on" in proposed.stdout
-    assert "Voting has not started" in member.run_failing("vote", "cast", poll[:6], "yes")
+    assert member.run_json("vote", "cast", poll[:6], "abstain")["state"] == "notice"
     assert "One\nTwo" in member.invoke("vote", "show", poll[:8]).stdout
     assert [entry["state"] for entry in member.run_json("vote", "show")["proposals"]] == ["notice"]
     assert "No proposal ID starts with" in member.run_failing("vote", "show", "ffff")

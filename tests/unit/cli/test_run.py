@@ -81,7 +81,7 @@ def test_other_commands_use_the_running_node(member: NodeCli) -> None:
         assert "0 peers" in member.invoke("peers").stdout
         poll = member.run_json("vote", "propose", "Open on Mondays?", "--closes", "10d")["id"][:8]
         wait_until(lambda: bool(member.run_json("vote", "show", poll)["state"] == "notice"))
-        assert "Voting has not started" in member.run_failing("vote", "cast", poll, "yes")
+        assert member.run_json("vote", "cast", poll, "abstain")["state"] == "notice"
         assert len(member.run_json("vote", "show")["proposals"]) == 1
         assert member.run_json("coop", "invite")["endpoints"] == [member.run_json("status")["runtime"]["url"]]
         assert member.run_json("coop", "show")["coop"] == "Valley"

@@ -70,7 +70,7 @@ def test_late_joiner_accepts_tallies_as_signed(three_members: InMemoryCoop) -> N
 
 def test_preliminary_tally_is_recomputed_unless_ballots_changed(three_members: InMemoryCoop) -> None:
     run_poll(three_members, YES, effect={"kind": "set_parameter", "name": "poll_extension_ms", "value": 5_000})
-    for later, early in ({"carl": "yes"}, 0), ({"carl": "yes", "anna": "no"}, 1):
+    for later, early in ({"carl": "abstain"}, 0), ({"anna": "no", "carl": "yes"}, 1):
         poll = open_poll(three_members, window_ms=10_000)
         cast_ballots(three_members, poll, anna="yes", bert="yes")
         advance_time(three_members, 7)
@@ -83,7 +83,7 @@ def test_preliminary_tally_is_recomputed_unless_ballots_changed(three_members: I
 def test_audit_handles_key_rotations(three_members: InMemoryCoop) -> None:
     for name in THREE:
         poll = open_poll(three_members)
-        cast_ballots(three_members, poll, **YES)
+        cast_ballots(three_members, poll, anna="yes", bert="yes", carl="abstain")
         three_members.run_operation(name, rpc(RotateKey))
         cast_ballots(three_members, poll, **{name: "no"})
         advance_time(three_members)
