@@ -210,6 +210,13 @@ class NodeConfig:
     )
 
     discovery: bool = SettingSection.NETWORK.define(True, Message("Discover members on the local network"))
+    teller: bool = SettingSection.NETWORK.define(
+        True,
+        Message("Help to record the co-op's decisions"),
+        Message("Turn this off if your node is often offline, so that nobody waits for it. You keep your vote."),
+        editor=SettingEditor.TENANT,
+        is_live=True,
+    )
     circuit_relay: bool = SettingSection.NETWORK.define(
         True,
         Message("Relay for other members"),

@@ -96,7 +96,7 @@ class NodeContext:
         self.scope_resolver = ReplicaScopeResolver(self.member_id, config)
         self.ingest = IngestPipeline(self.member_id, env.now_ms, has_publisher=True)
         self.publisher = CatalogPublisher(data_dir, keys, env)
-        self.consensus = ConsensusEngine(self.ingest, self.publisher, env)
+        self.consensus = ConsensusEngine(self.ingest, self.publisher, env, lambda: self.config.teller)
         self.publish_due_ms: int | None = None
         """Monotonic time at which edits held back by our quota may be published."""
         self.consensus_due_ms: int | None = None

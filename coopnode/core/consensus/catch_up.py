@@ -41,15 +41,20 @@ class TellerCatchUp:
             others = self._get_reachable(tx, roster.members.teller_candidates)
             self.is_complete = len(self._synced_peers & others) >= min(ENOUGH_PEERS, len(others))
 
-    def can_vote_among(self, tx: Transaction, tellers: Collection[bytes]) -> bool:
-        """Return whether this node has caught up enough to sign as one of *tellers*.
+    def can_vote_in(self, tx: Transaction, state: CoopState) -> bool:
+        """Return whether this node has caught up enough to sign as a teller of *state*.
 
-        A quorum suffices, because a restart must not stall a co-op that still has one.
+        A quorum suffices, because a restart must not stall a co-op that still has one. So does a majority of the
+        candidates, because the tellers may never be online together.
         """
         if self.is_complete:
             return True
-        others = self._get_reachable(tx, tellers)
-        return len(self._synced_peers & others) >= min(ENOUGH_PEERS, len(others), quorum_size(len(tellers)) - 1)
+        candidates = state.members.teller_candidates
+        if 2 * len(candidates & {self._member_id, *self._synced_peers}) > len(candidates):
+            return True
+        others = self._get_reachable(tx, state.tellers)
+        required = min(ENOUGH_PEERS, len(others), quorum_size(len(state.tellers)) - 1)
+        return len(self._synced_peers & others) >= required
 
     def await_tellers(self, tx: Transaction, tellers: Collection[bytes]) -> bool:
         """Ask for a sync with every reachable teller, and return whether each has had one."""

@@ -9,7 +9,7 @@ See protocol/spec/consensus.md.
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -34,7 +34,13 @@ from coopnode.core.consensus.catch_up import TellerCatchUp
 from coopnode.core.consensus.heartbeats import HeartbeatMonitor
 from coopnode.core.consensus.pending_blocks import ConsensusRounds
 from coopnode.core.consensus.tally import NEVER_MS, BallotCounter
-from coopnode.core.consensus.teller_replacement import ReconveneCalls, has_stopped, load_calls, save_confirmed_calls
+from coopnode.core.consensus.teller_replacement import (
+    ReconveneCalls,
+    can_call_unprompted,
+    has_stopped,
+    load_calls,
+    save_confirmed_calls,
+)
 from coopnode.core.consensus.trustees import TrusteeService, list_waiting_polls
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import IngestPipeline, get_object_id
@@ -79,7 +85,9 @@ class ConsensusOutput(Struct):
 class ConsensusEngine:
     """Runs consensus on behalf of this node's member."""
 
-    def __init__(self, ingest: IngestPipeline, publisher: CatalogPublisher, env: Environment) -> None:
+    def __init__(
+        self, ingest: IngestPipeline, publisher: CatalogPublisher, env: Environment, wants_seat: Callable[[], bool]
+    ) -> None:
         self._ingest = ingest
         self._publisher = publisher
         self._env = env
@@ -100,7 +108,7 @@ class ConsensusEngine:
         self._calls_cache: tuple[object, dict[bytes, ReconveneCalls]] = (None, {})
         self.catch_up = TellerCatchUp(self._member_id)
         self.ballot_counter = BallotCounter(self.publish_statement)
-        self.heartbeats = HeartbeatMonitor(self._member_id, self.publish_statement)
+        self.heartbeats = HeartbeatMonitor(self._member_id, self.publish_statement, wants_seat)
         self.trustee_service = TrusteeService(self.publish_statement, env.random_bytes)
 
     def reset_cache(self) -> None:
@@ -182,7 +190,8 @@ class ConsensusEngine:
         if self._rounds is None:
             return None
         steady_ms, now_ms = self._env.monotonic_ms(), self._env.now_ms()
-        wall_deadlines = self._get_deadlines_ms(self._rounds.parent)
+        join_times_ms = (calls.join_ms or NEVER_MS for calls in self._calls_cache[1].values())
+        wall_deadlines = (*self._get_deadlines_ms(self._rounds.parent), *join_times_ms)
         times = [
             steady_ms + deadline_ms - now_ms + 1 for deadline_ms in wall_deadlines if now_ms < deadline_ms < NEVER_MS
         ]
@@ -287,13 +296,17 @@ class ConsensusEngine:
         if not self._publisher.can_sign(tx, membership) or is_stopped:
             return False
         self.catch_up.update(tx, ctx.roster)
-        is_caught_up = self.catch_up.can_vote_among(tx, ctx.roster.tellers)
+        is_caught_up = self.catch_up.can_vote_in(tx, ctx.roster)
         if not is_caught_up and self._awaits_lost_statements(tx):
             return False
         if is_caught_up:
             output.statements.extend(resubmit_after_key_change.resubmit_statements(tx, self.publish_statement))
         output.statements.extend(self.trustee_service.publish_messages(ctx, self._member_id))
-        if self._repeat_call(ctx, old_rounds.parent.block_id, output) or self._show_presence(ctx, calls, group, output):
+        if self._show_presence(ctx, calls, group, output):
+            return True
+        if self._is_call_due(ctx, old_rounds.parent, calls):
+            fields = {"parent": old_rounds.parent.block_id, "updated_at_ms": ctx.now_ms, "group": b""}
+            output.statements.append(self.publish_statement(tx, statements.RECONVENE, fields))
             return True
         return rounds is not None and self._act_as_teller(ctx, rounds, output)
 
@@ -302,7 +315,7 @@ class ConsensusEngine:
         if rounds.parent.time_ms > ctx.now_ms + MAX_BLOCK_AGE_MS:
             return False  # Our clock is wrong, or the chain must be rewound.
         tx, tellers = ctx.tx, rounds.base_state.tellers
-        if self._member_id not in tellers or not self.catch_up.can_vote_among(tx, tellers):
+        if self._member_id not in tellers or not self.catch_up.can_vote_in(tx, rounds.base_state):
             return False
         if self._must_abstain(tx, rounds):
             witnesses = self._announce_return(ctx, rounds, output)
@@ -313,14 +326,21 @@ class ConsensusEngine:
             return True
         return self._vote_or_propose(ctx, rounds, output)
 
-    def _repeat_call(self, ctx: ValidationContext, tip_id: bytes, output: ConsensusOutput) -> bool:
-        """Call again if a later block was notarized after the old tellers had stopped. Return whether it was."""
-        for block_id, calls in self._calls_cache[1].items():
-            if block_id != tip_id and self._member_id in calls.calls and calls.must_stop(self._member_id, ctx.now_ms):
-                fields = {"parent": tip_id, "updated_at_ms": ctx.now_ms, "group": b""}
-                output.statements.append(self.publish_statement(ctx.tx, statements.RECONVENE, fields))
+    def _is_call_due(self, ctx: ValidationContext, tip: CoopState, calls: ReconveneCalls | None) -> bool:
+        """Return whether this node calls to reconvene after `tip` without being told to. `calls` are those for it."""
+        own_id = self._member_id
+        if own_id not in tip.members.teller_candidates or (calls is not None and own_id in calls.calls):
+            return False
+        for outdated in self._calls_cache[1].values():
+            # A later block was notarized but has not become final, so the call has to name that one.
+            is_late = outdated.must_stop(own_id, ctx.now_ms) or (outdated.start_ms or NEVER_MS) <= ctx.now_ms
+            if own_id in outdated.calls and is_late:
                 return True
-        return False
+        if not self.heartbeats.is_node_running or not ctx.roster.is_active(own_id):
+            return False
+        is_unanswered = calls is not None and (calls.join_ms or NEVER_MS) <= ctx.now_ms
+        is_due = is_unanswered or can_call_unprompted(tip, partial(self.heartbeats.is_silent, tip, now_ms=ctx.now_ms))
+        return is_due and self.catch_up.can_vote_in(ctx.tx, tip)
 
     def _show_presence(
         self,
@@ -330,12 +350,19 @@ class ConsensusEngine:
         output: ConsensusOutput,
     ) -> bool:
         """Sign a heartbeat, an offer to be a teller or a confirmation if one is due, and return whether one was."""
-        is_caught_up = self.catch_up.can_vote_among(ctx.tx, ctx.roster.tellers)
-        items = self.heartbeats.publish_version(ctx) + self.heartbeats.publish_readiness(ctx) if is_caught_up else []
+        is_caught_up = self.catch_up.can_vote_in(ctx.tx, ctx.roster)
+        is_called_absent = False
         if calls is None or self._member_id not in calls.calls:
-            items += self.heartbeats.publish_heartbeat(ctx, b"") if is_caught_up else []
+            items = self.heartbeats.publish_heartbeat(ctx, b"") if is_caught_up else []
+            is_called_absent = (
+                calls is not None and calls.start_ms is not None and self._member_id in ctx.roster.tellers
+            )
         else:  # A caller cannot wait to catch up with tellers that are gone.
-            items += self._negotiate_group(ctx, calls, group if self._member_id in (group or ()) else None)
+            items = self._negotiate_group(ctx, calls, group if self._member_id in (group or ()) else None)
+        if is_caught_up:
+            items += self.heartbeats.publish_version(ctx)
+            items += self.heartbeats.publish_seat(ctx, is_called_absent=is_called_absent)
+            items += self.heartbeats.publish_readiness(ctx)
         output.statements.extend(items)
         return bool(items)
 
@@ -409,13 +436,12 @@ class ConsensusEngine:
     ) -> bool:
         """Sign the next vote or block proposal if one is due. With `witnesses`, only repeat their unanimous votes."""
         steady_ms = self._env.monotonic_ms()
-        # A quorum of reconvene calls requires a block: either the old tellers prove liveness or their replacements
-        # start.
+        # A call to reconvene requires a block: either the old tellers prove liveness or their replacements start.
         calls = self._calls_cache[1].get(rounds.parent.block_id)
-        has_reconvene_quorum = bool(rounds.calls) or (calls is not None and calls.start_ms is not None)
+        is_called = bool(rounds.calls) or (calls is not None and bool(calls.calls))
         is_pending = (
             self._has_pending_actions(ctx, rounds)
-            or has_reconvene_quorum
+            or is_called
             or self._get_deadlines_ms(rounds.parent)[0] <= ctx.now_ms
         )
         vote = rounds.simplex.next_vote(

@@ -1,4 +1,4 @@
-"""Heartbeats: signs this node's signs of life, and finds the members whose nodes have gone silent.
+"""Heartbeats: signs this node's signs of life and offers to be a teller, and finds the members who have gone silent.
 
 A heartbeat replaces its author's previous one and enters no block, so an idle co-op's chain does not grow. See
 protocol/spec/consensus.md §9.9.
@@ -8,24 +8,25 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import Any
 
 from msgspec import Struct
 
-from coopnode.core.consensus.tally import NEVER_MS
+from coopnode.core.consensus.tally import NEVER_MS, PublishStatement
 from coopnode.core.ingest.statement_rules import ValidationContext
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import presence, statements, versions
+from coopnode.protocol.governance import presence, seats, statements, versions
 from coopnode.protocol.governance.actions import Action
 from coopnode.protocol.governance.simplex import quorum_size
-from coopnode.protocol.governance.state import CoopState
-from coopnode.protocol.governance.statements import HEARTBEAT, READY, VERSION, SignedStatement
+from coopnode.protocol.governance.state import DORMANT, TELLER_SEATS, CoopState
+from coopnode.protocol.governance.statements import HEARTBEAT, REACTIVATE, READY, SEAT, VERSION, SignedStatement
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_SILENT_MEMBERS
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from coopnode.storage import Transaction
 
 LISTENING_SINCE_KEY = "listening_since_ms"
 """Key in `meta`: when this node last came back from a long absence."""
+RETURNED_KEY = "teller_returned_ms"
+"""Key in `meta`: when this member last came back from dormancy, under rules that have no standby."""
 
 
 class MemberHeartbeat(Struct, frozen=True):
@@ -40,9 +41,10 @@ class MemberHeartbeat(Struct, frozen=True):
 class HeartbeatMonitor:
     """Tracks the members' heartbeats. A cache of stored statements; writer thread only."""
 
-    def __init__(self, own_id: bytes, publish: Callable[[Transaction, str, dict[str, Any]], GossipItem]) -> None:
+    def __init__(self, own_id: bytes, publish: PublishStatement, wants_seat: Callable[[], bool]) -> None:
         self._own_id = own_id
         self._publish = publish
+        self._wants_seat = wants_seat
         self.is_node_running = True
         """False in a command that opens a stopped node's database. It must not claim that the node is running."""
         self.reset_cache()
@@ -96,9 +98,29 @@ class HeartbeatMonitor:
         """Announce the supported rules version after an upgrade or rollback, once an earlier one is recorded."""
         if not self.is_node_running or ctx.roster.get_supported_version(self._own_id) == versions.SUPPORTED_VERSION:
             return []
-        if ctx.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statements.compute_slot(VERSION, self._own_id)) is None:
+        if self._get_pending(ctx.tx, VERSION) is None:
             with suppress(ProtocolError):  # A copy of this node signed a later one. That must not stop our votes.
                 return [self._publish(ctx.tx, VERSION, {"rules": versions.SUPPORTED_VERSION})]
+        return []
+
+    def publish_seat(self, ctx: ValidationContext, *, is_called_absent: bool) -> list[GossipItem]:
+        """Decline a seat or take that back, as the operator has set. Also step back after holding the others up.
+
+        `is_called_absent` says that a majority is about to go on without this member. A brief return would void their
+        calls and make them start over, so a node that really was away goes on standby instead.
+        """
+        state = ctx.roster
+        if not self.is_node_running or state.rules_version < seats.SINCE_VERSION:
+            return []
+        recorded = state.get_seat(self._own_id)
+        pending = self._get_pending(ctx.tx, SEAT)
+        current = {"declined": recorded.is_declined, "standby": False} if pending is None else pending.fields
+        has_just_returned = ctx.now_ms < self._listening_since_ms + presence.get_heartbeat_interval_ms(state)
+        steps_back = is_called_absent and has_just_returned and not recorded.is_standby
+        wanted = {"declined": not self._wants_seat(), "standby": current["standby"] or steps_back}
+        if wanted != current:
+            with suppress(ProtocolError):  # A copy of this node signed a later one. That must not stop our votes.
+                return [self._publish(ctx.tx, SEAT, wanted)]
         return []
 
     def publish_readiness(self, ctx: ValidationContext) -> list[GossipItem]:
@@ -106,14 +128,45 @@ class HeartbeatMonitor:
         state = ctx.roster
         if not self.is_node_running or not presence.can_become_ready(state.members[self._own_id], state):
             return []
-        data = ctx.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statements.compute_slot(READY, self._own_id))
-        offer: SignedStatement | None = None if data is None else statements.decode_statement(data)
+        if self._must_stay_unready(ctx):
+            return self._reactivate(ctx)
+        offer = self._get_pending(ctx.tx, READY)
         now_ms = max(ctx.now_ms, state.time_ms)
         if offer is not None and offer.fields["until_ms"] >= now_ms:
             return []
         # The offer expires, so that one made during a stall does not seat a node that has stopped since.
         until_ms = now_ms + presence.get_heartbeat_interval_ms(state) + MAX_CLOCK_SKEW_MS
         return [self._publish(ctx.tx, READY, {"slot": state.slot, "until_ms": until_ms})]
+
+    def _must_stay_unready(self, ctx: ValidationContext) -> bool:
+        """Return whether a `ready` statement would get this member a seat that they should not have."""
+        state = ctx.roster
+        if state.rules_version >= seats.SINCE_VERSION:
+            return not self._wants_seat() and not state.get_seat(self._own_id).is_declined
+        # These rules seat whoever is ready. A returner whom every decision would need first runs for a while.
+        if not self._wants_seat():
+            return True
+        if len(state.members.teller_candidates) + 1 >= TELLER_SEATS[0]:
+            return False
+        if state.members[self._own_id].status == DORMANT:
+            return True
+        returned_ms = ctx.tx.meta.get_int(RETURNED_KEY)
+        running_ms = ctx.now_ms - max(returned_ms, self._listening_since_ms)
+        return returned_ms > 0 and running_ms < presence.get_silence_ms(state, is_dormant=False)
+
+    def _reactivate(self, ctx: ValidationContext) -> list[GossipItem]:
+        """Get a dormant member's vote back without making them ready."""
+        if ctx.roster.members[self._own_id].status != DORMANT or self._get_pending(ctx.tx, REACTIVATE) is not None:
+            return []
+        if self._own_id in ctx.roster.departures:
+            return []  # The statement would also cancel the notice to leave.
+        ctx.tx.meta.set_int(RETURNED_KEY, ctx.now_ms)
+        return [self._publish(ctx.tx, REACTIVATE, {"slot": ctx.roster.slot})]
+
+    def _get_pending(self, tx: Transaction, kind: str) -> SignedStatement | None:
+        """Return this member's statement of a kind if it waits for a block."""
+        data = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statements.compute_slot(kind, self._own_id))
+        return None if data is None else statements.decode_statement(data)
 
     # Other members' silence
 

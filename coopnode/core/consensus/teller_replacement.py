@@ -1,10 +1,10 @@
-"""Replacement of lost tellers, once a majority of the members has called to reconvene.
+"""Replacement of lost tellers: when a node calls to reconvene, and what follows once a majority has.
 
-A waiting period follows, which each node times with its own clock. The old tellers stop half of `reconvene_ms` before
-its end. At its end, the callers' nodes agree on the group that takes over: each announces the group in a heartbeat,
-and confirms it once enough others announce the same. A confirmation is irrevocable; the announcements keep nodes from
-spending it on a group that the others do not see, or whose tellers are gone. Model-checked in `reconvene.pml`. See
-protocol/spec/consensus.md §10.
+Working tellers answer a call with a block, which voids it. Nodes join a call that stays unanswered. Once a majority has
+called, each node times the waiting period with its own clock. At its end, the callers' nodes agree on the group that
+takes over: each announces the group in a heartbeat, and confirms it once enough others announce the same. A
+confirmation is irrevocable; the announcements keep nodes from spending it on a group that the others do not see, or
+whose tellers are gone. Model-checked in `reconvene.pml` and `partition.pml`. See protocol/spec/consensus.md §10.
 """
 
 from __future__ import annotations
@@ -55,15 +55,23 @@ class ReconveneCalls(Struct):
         """When the waiting period ends by the local clock, or None if there are too few calls."""
         return self.rule.get_start_ms(self.received_ms)
 
+    @property
+    def join_ms(self) -> int | None:
+        """When this node joins the calls if the tellers have not answered, by the local clock; None without calls."""
+        return min(self.received_ms.values()) + self.rule.wait_ms // 4 if self.calls else None
+
     def get_confirmed_group(self, member_id: bytes) -> bytes | None:
         """Return the ID of the group that a member has confirmed, or None."""
         return next((group for group, signers in self.confirmations.items() if member_id in signers), None)
 
     def must_stop(self, member_id: bytes, now_ms: int) -> bool:
         """Return whether a teller must sign nothing further in the old teller epoch."""
+        if self.get_confirmed_group(member_id) is not None:
+            return True
+        if self.rule.is_partition_safe:
+            return False  # Confirming is fence enough, so a teller who returns late in the wait ends it at once.
         start_ms = self.start_ms
-        is_late = start_ms is not None and now_ms >= start_ms - self.rule.wait_ms // 2
-        return is_late or self.get_confirmed_group(member_id) is not None
+        return start_ms is not None and now_ms >= start_ms - self.rule.wait_ms // 2
 
     def choose_group(self, now_ms: int, is_silent: Callable[[bytes], bool]) -> frozenset[bytes] | None:
         """Return the callers who should take over now, or None if they are too few or must still wait.
@@ -116,6 +124,19 @@ class ReconveneCalls(Struct):
             for member_id, confirmation in signers.items()
             if first.setdefault(member_id, confirmation) is not confirmation
         ]
+
+
+def can_call_unprompted(state: CoopState, is_silent: Callable[[bytes], bool]) -> bool:
+    """Return whether a node makes the first call by itself: the tellers are lost, and most members are not.
+
+    A node cannot tell lost tellers from a partition. Where that mistake could split the co-op, a member has to decide.
+    """
+    if sum(not is_silent(teller) for teller in state.tellers) >= quorum_size(len(state.tellers)):
+        return False
+    rule = reconvene.get_rule(state)
+    if not rule.is_partition_safe:
+        return False
+    return 2 * sum(not is_silent(member_id) for member_id in rule.electorate) > len(rule.electorate)
 
 
 def has_stopped(ctx: ValidationContext, all_calls: Iterable[ReconveneCalls], own_id: bytes) -> bool:

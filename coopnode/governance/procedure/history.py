@@ -63,6 +63,12 @@ def describe_statement(statement: SignedStatement, poll: PollState | None, curre
     if statement.kind == statements.VERSION:
         version = fields["rules"]
         return make_phrase("The node of {member} supports rules version {version}.", member=member, version=version)
+    if statement.kind == statements.SEAT:
+        if fields["declined"]:
+            return make_phrase("{member} declines to be a teller, and keeps their vote.", member=member)
+        if fields["standby"]:
+            return make_phrase("{member} is back, as a teller on standby.", member=member)
+        return make_phrase("{member} is willing to be a teller.", member=member)
     if statement.kind == statements.SUPPORT:
         return make_phrase("{member} supports giving {other} a vote.", member=member, other=fields["newcomer"])
     if poll is None:

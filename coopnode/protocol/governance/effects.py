@@ -15,7 +15,16 @@ from coopnode.protocol import limits, validation
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.durations import DAY_MS, SECOND_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import charter, effect_types, holds, member_effects, parameters, probation, versions
+from coopnode.protocol.governance import (
+    charter,
+    effect_types,
+    holds,
+    member_effects,
+    parameters,
+    probation,
+    seats,
+    versions,
+)
 from coopnode.protocol.governance.blocks import validate_policy_value
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.state import CoopState, PolicyEntry
@@ -159,7 +168,7 @@ def _enact_elect(effect: effect_types.OfficeElection, poll: PollState, state: Co
     chosen = [effect["candidates"][option] for option in poll.chosen]
     until_ms = state.time_ms + effect["term_ms"]
     if effect["office"] == TELLERS_OFFICE:
-        return state.with_elected(chosen, until_ms)
+        return seats.end_standby(state, chosen).with_elected(chosen, until_ms)
     holders = dict(state.offices.get(effect["office"], ()))
     holders.update((member_id, until_ms) for member_id in chosen if state.is_active(member_id))
     return _set_office_holders(state, effect["office"], holders)

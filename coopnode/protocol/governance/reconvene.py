@@ -13,7 +13,8 @@ from dataclasses import dataclass, replace
 
 from coopnode.protocol.encoding import encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance import parameters, seats
+from coopnode.protocol.governance.simplex import max_faulty, quorum_size
 from coopnode.protocol.governance.state import DORMANT, CoopState
 from coopnode.protocol.governance.statements import IdentityLookup, SignedStatement
 from coopnode.protocol.limits import RECONVENE_EPOCH_GAP
@@ -31,11 +32,19 @@ class ReconveneRule:
     """How long more than two thirds wait."""
     majority_wait_ms: int
     """How long a majority waits. At least `wait_ms`."""
+    supermajority_size: int
+    """How many members wait only `wait_ms`: more than two thirds, or two of three since rules version 2."""
+    teller_count: int
 
     @property
-    def supermajority_size(self) -> int:
-        """The smallest number of members that is more than two thirds."""
-        return len(self.electorate) * 2 // 3 + 1
+    def is_partition_safe(self) -> bool:
+        """Whether every majority contains an honest member of every quorum of tellers.
+
+        A member who has confirmed signs nothing more for the old tellers. These then cannot finalize a block behind
+        the callers' backs, however long the network is partitioned.
+        """
+        shared = quorum_size(self.teller_count) + self.get_majority_size(has_senior=True) - len(self.electorate)
+        return shared > max_faulty(self.teller_count)
 
     def get_majority_size(self, *, has_senior: bool) -> int:
         """Return the size of the smallest majority with or without the longest-standing member."""
@@ -61,7 +70,12 @@ def get_rule(state: CoopState) -> ReconveneRule:
     """Return the rule for reconvening after the block of `state`."""
     wait_ms = parameters.get_int_parameter(state.policy, "reconvene_ms")
     majority_wait_ms = max(wait_ms, parameters.get_int_parameter(state.policy, "reconvene_majority_ms"))
-    return ReconveneRule(state.members.teller_candidates, state.members.seniors[0], wait_ms, majority_wait_ms)
+    electorate = state.members.teller_candidates
+    # The longer wait guards against a dishonest member, and three tellers tolerate none in any case.
+    is_two_of_three = len(electorate) == 3 and state.rules_version >= seats.SINCE_VERSION
+    supermajority_size = 2 if is_two_of_three else len(electorate) * 2 // 3 + 1
+    senior = state.members.seniors[0]
+    return ReconveneRule(electorate, senior, wait_ms, majority_wait_ms, supermajority_size, len(state.tellers))
 
 
 def hash_group(parent: bytes, callers: Iterable[bytes]) -> bytes:
@@ -77,8 +91,9 @@ def is_double_confirmation(first: SignedStatement, second: SignedStatement) -> b
 
 def build_state(before: CoopState, callers: Collection[bytes]) -> CoopState:
     """Return the state with which `callers` take over. The other teller candidates are dormant until they return."""
-    absent = (before.members[member_id] for member_id in before.members.teller_candidates.difference(callers))
-    state = before.with_members(entry.without_readiness(before.slot, DORMANT) for entry in absent)
+    absent = before.members.teller_candidates.difference(callers)
+    state = seats.reset_seats(seats.begin_standby(before, absent), callers)
+    state = state.with_members(state.members[member_id].without_readiness(state.slot, DORMANT) for member_id in absent)
     return replace(state.with_elected((), 0), teller_epoch=before.teller_epoch + RECONVENE_EPOCH_GAP)
 
 

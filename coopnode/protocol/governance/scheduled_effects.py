@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import effects, holds, member_effects, parameters, proxies, versions
+from coopnode.protocol.governance import effects, holds, member_effects, parameters, proxies, seats, versions
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.secret_ballots.progress import MIN_TRUSTEES, SecretStep
 from coopnode.protocol.governance.state import ACTIVE, LEFT, NEWCOMER, CoopState
@@ -20,6 +20,7 @@ def begin_block(state: CoopState) -> CoopState:
     for poll in state.polls.values():
         if 0 < _get_lapse_ms(poll, state) <= state.time_ms:
             state = state.with_outcome(poll, PollResult.NO_QUORUM)
+    state = seats.end_served_standbys(state)
     return apply_due_effects(holds.remove_expired_holds(_remove_expired_attestations(state)))
 
 

@@ -115,6 +115,8 @@ class _SlotState(Struct):
     accept_voters: int = 0
     final_voters: int = 0
     skip_voters: int = 0
+    last_skipper: bytes = b""
+    """The teller whose skip vote was the latest to arrive."""
     notarized: BlockProposal | None = None
     """The proposal with a quorum of accept votes."""
 
@@ -184,6 +186,8 @@ class SimplexConsensus:
         if vote.kind is VoteKind.SKIP:
             if slot_state.final_voters & bit:
                 self._record_equivocation(slot_state, vote, bit)
+            if not slot_state.skip_voters & bit:
+                slot_state.last_skipper = vote.teller
             slot_state.skip_voters |= bit
             if vote.slot == self._slot:
                 self._advance_if_ended()
@@ -419,6 +423,25 @@ class SimplexConsensus:
         is_leader = self._own_id is not None and self.get_leader(self._slot) == self._own_id
         return is_leader and not slot_state.proposals and not slot_state.skip_voters & self._own_bit
 
+    def _awaits_absent_tellers(self, slot_state: _SlotState) -> bool:
+        """Return whether skipping now would only spoil the round for tellers who are needed to end it anyway.
+
+        This lets tellers decide although they are never online together, such as one by day and one by night.
+        """
+        if slot_state.accept_voters & self._own_bit:
+            # The others will accept too when they are back, unless somebody has voted differently.
+            return len(slot_state.accepts) == 1 and not slot_state.skip_voters
+        # Two such tellers could otherwise skip each other's rounds for ever. Whoever skipped first keeps their timer.
+        previous = self._slots.get(self._slot - 1)
+        return (
+            self._quorum == len(self._tellers)
+            and previous is not None
+            and previous.last_skipper == self._own_id
+            and self._is_skipped(previous)
+            and not slot_state.proposals
+            and self.get_leader(self._slot) != self._own_id
+        )
+
     def _has_timed_out(self, slot_state: _SlotState, now_ms: int, is_pending: bool) -> bool:
         """Return whether the current consensus round has timed out. Its timer runs only while there is work to do."""
         # A notarized but unfinalized block counts as work: its final votes may never arrive, and the next block
@@ -426,7 +449,8 @@ class SimplexConsensus:
         # forever.
         has_unfinalized = self.get_parent_id() != self._finalized_id
         voter_count = (slot_state.accept_voters | slot_state.skip_voters).bit_count()
-        if not (is_pending or slot_state.proposals or has_unfinalized or voter_count > self._faulty):
+        has_work = is_pending or slot_state.proposals or has_unfinalized or voter_count > self._faulty
+        if not has_work or self._awaits_absent_tellers(slot_state):
             self._timer_start_ms = None
             return False
         if self._timer_start_ms is None:

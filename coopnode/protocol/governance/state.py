@@ -27,6 +27,7 @@ from coopnode.protocol.governance.blocks import CoopGenesis
 from coopnode.protocol.governance.charter import VotingRule, resolve_rules
 from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.governance.polls import InterimResult, PollResult, PollState
+from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.statements import IdentityLookup, SignedStatement
 from coopnode.protocol.limits import MAX_RECORDED_NAMES, MAX_TELLERS
 
@@ -171,6 +172,15 @@ class VersionEntry(NamedTuple):
     revision: int
 
 
+class SeatEntry(NamedTuple):
+    """What keeps a member from being a teller, and their latest `seat` statement. See `seats`."""
+
+    is_declined: bool = False
+    is_standby: bool = False
+    epoch: int = 0
+    revision: int = 0
+
+
 class ProbationEntry(NamedTuple):
     """The support for an invited newcomer."""
 
@@ -202,9 +212,13 @@ class MemberRoster(dict[bytes, MemberEntry]):
     @cached_property
     def seniors(self) -> tuple[bytes, ...]:
         """IDs of the most senior teller candidates, in order. They serve if too few tellers are elected."""
-        candidates = map(self.__getitem__, self.teller_candidates)
+        return self.list_most_senior(self.teller_candidates)
+
+    def list_most_senior(self, member_ids: Iterable[bytes]) -> tuple[bytes, ...]:
+        """Return the most senior of these members in order: enough of them to fill every seat."""
+        entries = map(self.__getitem__, member_ids)
         first = nsmallest(
-            2 * MAX_TELLERS, candidates, key=lambda entry: (entry.fault_slot, entry.since_ms, entry.member_id)
+            2 * MAX_TELLERS, entries, key=lambda entry: (entry.fault_slot, entry.since_ms, entry.member_id)
         )
         return tuple(entry.member_id for entry in first)
 
@@ -276,6 +290,8 @@ class CoopState:
     """Member ID -> when their notice to leave takes effect."""
     versions: Mapping[bytes, VersionEntry] = field(default_factory=dict)
     """By member ID."""
+    seats: Mapping[bytes, SeatEntry] = field(default_factory=dict)
+    """By member ID. Empty under rules version 1."""
     absence_salt: bytes = field(default=b"", compare=False)
     """Keeps outsiders from finding out who missed a poll by hashing their guesses."""
     proxy_salt: bytes = field(default=b"", compare=False)
@@ -304,14 +320,40 @@ class CoopState:
         """Sorted IDs of the members who can vote."""
         return self.members.active
 
+    def get_seat(self, member_id: bytes) -> SeatEntry:
+        """Return whether a member has declined to be a teller or is on standby."""
+        return self.seats.get(member_id, SeatEntry())
+
+    @cached_property
+    def regular_candidates(self) -> frozenset[bytes]:
+        """IDs of the teller candidates who have not declined and are not on standby."""
+        excepted = [member_id for member_id, seat in self.seats.items() if seat.is_declined or seat.is_standby]
+        return self.members.teller_candidates.difference(excepted) if excepted else self.members.teller_candidates
+
+    @cached_property
+    def standby_candidates(self) -> frozenset[bytes]:
+        """IDs of the teller candidates who are on standby and have not declined."""
+        standby = (member_id for member_id, seat in self.seats.items() if seat.is_standby and not seat.is_declined)
+        return self.members.teller_candidates.intersection(standby)
+
     @cached_property
     def tellers(self) -> tuple[bytes, ...]:
-        """IDs of the tellers in leader rotation order."""
-        candidates = self.members.teller_candidates
-        seats = count_teller_seats(len(candidates), parameters.get_int_parameter(self.policy, "teller_seats"))
-        # Seats without an available elected teller go to the most senior candidates.
-        elected = [member_id for member_id in self.elected if member_id in candidates]
-        return tuple(sorted(list(dict.fromkeys([*elected[:seats], *self.members.seniors]))[:seats]))
+        """IDs of the tellers in leader rotation order. See protocol/spec/consensus.md §2.1 and §2.4."""
+        # Somebody has to serve, even if every candidate is on standby or has declined.
+        first_choice = self.regular_candidates or self.standby_candidates or self.members.teller_candidates
+        spares = self._rank_candidates(self.standby_candidates - first_choice)
+        configured = parameters.get_int_parameter(self.policy, "teller_seats")
+        sizes = [count_teller_seats(len(first_choice) + count, configured) for count in range(len(spares) + 1)]
+        # Spares are seated only as far as the others are a quorum without them, so they cannot stall by leaving.
+        seats = next(size for size in reversed(sizes) if quorum_size(size) <= len(first_choice))
+        return tuple(sorted([*self._rank_candidates(first_choice), *spares][:seats]))
+
+    def _rank_candidates(self, candidates: frozenset[bytes]) -> list[bytes]:
+        """Return the candidates with the best claim to a seat, in order: the elected, then the most senior."""
+        is_everyone = candidates is self.members.teller_candidates  # The usual case, whose order is cached.
+        seniors = self.members.seniors if is_everyone else self.members.list_most_senior(candidates)
+        elected = (member_id for member_id in self.elected if member_id in candidates)
+        return list(dict.fromkeys([*elected, *seniors]))
 
     @cached_property
     def policy(self) -> dict[str, PolicyValue]:
@@ -555,6 +597,7 @@ _TABLE_ENCODERS: dict[str, Callable[[Any, Any], tuple[bytes, bytes]]] = {
     "resignations": lambda seat, times: (b"resigned/" + seat[0] + seat[1].encode(), encode(list(times))),
     "probations": lambda member_id, entry: (b"probation/" + member_id, encode(list(entry))),
     "departures": lambda member_id, time_ms: (b"departure/" + member_id, encode(time_ms)),
+    "seats": lambda member_id, entry: (b"seat/" + member_id, encode(list(entry))),
     "versions": lambda member_id, entry: (b"version/" + member_id, encode(list(entry))),
     "holds": lambda poll_id, hold: (
         b"hold/" + poll_id,

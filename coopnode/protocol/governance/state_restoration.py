@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import struct
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 from typing import Any
 
 import msgspec
@@ -40,6 +41,7 @@ ENTRY_KINDS = (
     "probation",
     "departure",
     "version",
+    "seat",
 )
 
 
@@ -70,7 +72,13 @@ def restore_public_state(
     if any(len(digest) != trie.ENTRY_BYTES for digest in digests):
         raise ProtocolError(RejectionReason.WRONG_STATE, "a members-only entry must be given as its hash and size")
     _check_state_hash(b"".join(sorted(digests)), block)
-    return _parse_state(public, genesis, block)
+    restored = _parse_state(public, genesis, block)
+    # Why a candidate has no seat is for members only. Treating them as having declined gives the same tellers.
+    tellers = decode(public[b"tellers"], len(public[b"tellers"]))[1]
+    if list(restored.tellers) == tellers:
+        return restored
+    unseated = restored.members.teller_candidates.difference(tellers)
+    return replace(restored, seats=dict.fromkeys(unseated, state.SeatEntry(is_declined=True)))
 
 
 def _check_state_hash(digests: bytes, block: BlockHeader) -> None:
@@ -105,6 +113,7 @@ def _parse_state(encoded: Mapping[bytes, bytes], genesis: CoopGenesis, block: Bl
         policy_entries={key.decode(): state.PolicyEntry(*value) for key, value in by_kind["policy"].items()},
         charter={key.decode(): parse_rule(value) for key, value in by_kind["charter"].items()},
         versions={key: state.VersionEntry(*value) for key, value in by_kind["version"].items()},
+        seats={key: state.SeatEntry(*value) for key, value in by_kind["seat"].items()},
         elected=tuple(elected),
         elected_until_ms=elected_until_ms,
         offices={

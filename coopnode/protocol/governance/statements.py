@@ -31,6 +31,7 @@ NOMINATION, CANDIDACY, RESIGNATION, PROXY = "nomination", "candidacy", "resignat
 ATTESTATION, LEAVE, REACTIVATE = "attestation", "leave", "reactivate"
 BLOCK, ACCEPT, SKIP, FINAL, RETURN, RECONVENE = "block", "accept", "skip", "final", "return", "reconvene"
 READY, HEARTBEAT, RENAME, SUPPORT, VERSION = "ready", "heartbeat", "rename", "support", "version"
+SEAT = "seat"
 
 _MS = validation.integer(0, 2**53)
 _HASH = validation.binary(32)
@@ -154,6 +155,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
     PROXY: StatementSchema({"until_ms": _MS}, optional={"holder": _MEMBER}),
     SUPPORT: StatementSchema({"newcomer": _MEMBER}, slot_fields=("newcomer",)),
     VERSION: StatementSchema({"rules": validation.integer(1, MAX_RULES_VERSION)}),
+    SEAT: StatementSchema({"declined": validation.boolean, "standby": validation.boolean}),
     SECOND: StatementSchema({"proposal": _HASH}, slot_fields=("proposal",)),
     BALLOT: StatementSchema(
         {"proposal": _HASH, "choice": _validate_choice},

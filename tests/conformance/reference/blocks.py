@@ -30,7 +30,7 @@ from tests.conformance.reference.identity import (
     successor_priority,
 )
 from tests.conformance.reference.polls import count_poll, end_trustee_step, open_poll
-from tests.conformance.reference.state import ReferenceState, parse_genesis, state_from_input
+from tests.conformance.reference.state import QUORUM_SIZES, ReferenceState, parse_genesis, state_from_input
 
 SIGNED = binary(65, 16448)
 ACTION_SCHEMAS: dict[str, dict[str, Validator]] = {
@@ -47,7 +47,6 @@ ACTION_SCHEMAS: dict[str, dict[str, Validator]] = {
     "open": {"proposal": SIGNED, "seconds": array_of(0, 20, SIGNED)},
     **{kind: {"statement": SIGNED} for kind in procedure.KINDS},
 }
-QUORUM_SIZES = {1: 1, 2: 2, 3: 3, 4: 3, 5: 4, 6: 4, 7: 5, 10: 7, 13: 9}
 
 
 def apply_action(state: ReferenceState, action: dict[str, Any]) -> None:
@@ -190,6 +189,8 @@ def apply_silence(state: ReferenceState, members: list[bytes], *, is_dormant: bo
         require(seen_ms + period_ms <= state.time_ms, "bad_action")
     require(any(member not in members for member in state.teller_candidates()), "bad_action")
     for member in members:
+        if state.members[member]["ready_ms"] is not None:
+            state.set_standby(member, is_standby=True)
         state.members[member].update(ready_ms=None, since_slot=state.slot)
         if is_dormant:
             state.members[member]["status"] = "dormant"
@@ -245,6 +246,16 @@ def end_memberships(state: ReferenceState) -> None:
             state.members[member].update(status="left", suspended_ms=0, ready_ms=None, since_slot=state.slot)
     state.departures = {key: ms for key, ms in state.departures.items() if ms > state.time_ms and state.is_member(key)}
     state.probations = {key: row for key, row in state.probations.items() if state.members[key]["status"] == "newcomer"}
+
+
+def end_standbys(state: ReferenceState) -> None:
+    silence_ms = state.get_number("teller_silence_ms")
+    period_ms = silence_ms + max(silence_ms, state.get_number("member_silence_ms"))
+    ready_times = {member: state.members[member]["ready_ms"] for member in state.list_willing(is_standby=True)}
+    served = [member for member, ms in ready_times.items() if ms is not None and ms + period_ms <= state.time_ms]
+    if len(served) + len(state.list_willing(is_standby=False)) >= 4:
+        for member in served:
+            state.set_standby(member, is_standby=False)
 
 
 def apply_due_effects(state: ReferenceState) -> None:
@@ -329,6 +340,7 @@ def execute_block(
         is_stuck = secret.get("step") == "keys" and len(parent.tellers()) < 3
         if is_stuck and secret["deadline"] + state.get_number("decryption_ms") <= time_ms:
             state.close_poll(poll_id, "no_quorum")
+    end_standbys(state)
     for poll_id, (*_, until, is_confirmed) in list(state.holds.items()):
         if time_ms >= (until if is_confirmed else until + 3 * state.get_number("hold_ms")):
             del state.holds[poll_id]
@@ -397,6 +409,8 @@ def apply_reconvene(before: ReferenceState, calls: list[dict[str, Any]], time_ms
     short_ms = before.get_number("reconvene_ms")
     long_ms = max(short_ms, before.get_number("reconvene_majority_ms"))
     is_supermajority = 3 * len(called_before(short_ms)) > 2 * len(active)
+    if before.get_number("rules_version") >= 2 and len(active) == 3:
+        is_supermajority = len(called_before(short_ms)) >= 2
     require(is_supermajority or is_majority(before, called_before(long_ms)), "wrong_time")
     return state
 
@@ -414,6 +428,9 @@ def hand_over(before: ReferenceState, callers: set[bytes], signed: list[dict[str
     state = before.copy()
     for member in set(before.teller_candidates()) - callers:
         state.members[member].update(status="dormant", since_slot=before.slot, ready_ms=None)
+        state.set_standby(member, is_standby=True)
+    for member in callers & state.seats.keys():
+        state.seats[member][:2] = [False, False]
     state.elected = []
     state.teller_epoch += 1000
     return state

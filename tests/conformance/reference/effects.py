@@ -209,6 +209,8 @@ def apply_effect(state: ReferenceState, proposal: dict[str, Any], chosen: list[i
             elected = [effect["candidates"][candidate] for candidate in chosen]
             if effect["office"] == "tellers":
                 state.elected, state.elected_until = elected, now + effect["term_ms"]
+                for member in elected:
+                    state.set_standby(member, is_standby=False)
             else:
                 holders = state.offices.setdefault(effect["office"], {})
                 holders.update(

@@ -195,6 +195,7 @@ STATEMENT_SCHEMAS: dict[str, tuple[dict[str, Validator], list[str]]] = {
     ),
     "leave": ({"slot": CHAIN_SLOT, "reason": text_field(0, 2000)}, []),
     "version": ({"rules": integer(1, 65535)}, []),
+    "seat": ({"declined": boolean, "standby": boolean}, []),
     "support": ({"newcomer": MEMBER}, ["newcomer"]),
     "reactivate": ({"slot": CHAIN_SLOT}, []),
     "rename": ({"slot": CHAIN_SLOT, "name": text_field(1, 120)}, []),

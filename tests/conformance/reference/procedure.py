@@ -12,7 +12,7 @@ from tests.conformance.reference.polls import draw_lots, get_period, get_questio
 from tests.conformance.reference.state import DAY, ReferenceState, StateRow
 from tests.conformance.reference.tally import check_question
 
-MEMBER_KINDS = ("resignation", "proxy", "support", "version")
+MEMBER_KINDS = ("resignation", "proxy", "support", "version", "seat")
 KINDS = ("withdrawal", "amendment", "endorsement", "nomination", "candidacy", *MEMBER_KINDS)
 VERSION, AMENDMENT, BASE, ADOPTED, ENDORSEMENTS, NOMINATIONS, RESPONSES = range(7)
 Statement = dict[str, Any]
@@ -22,7 +22,8 @@ def apply_procedure(state: ReferenceState, kind: str, data: bytes) -> None:
     statement = parse_statement(data, kind)
     state.verify(statement)
     if kind in MEMBER_KINDS:
-        {"resignation": resign, "proxy": give_proxy, "support": support, "version": announce}[kind](state, statement)
+        handlers = {"resignation": resign, "proxy": give_proxy, "support": support, "version": announce, "seat": seat}
+        handlers[kind](state, statement)
         return
     poll = state.polls.get(statement["proposal"])
     require(statement["proposal"] not in state.outcomes and (poll is None or poll["enact"] is None), "poll_closed")
@@ -187,3 +188,15 @@ def support(state: ReferenceState, statement: dict[str, Any]) -> None:
     first, supported_ms = state.probations[statement["newcomer"]]
     require(supported_ms == 0 and first != statement["member"], "bad_action")
     state.probations[statement["newcomer"]] = [first, state.time_ms] if first else [statement["member"], 0]
+
+
+def seat(state: ReferenceState, statement: dict[str, Any]) -> None:
+    member = statement["member"]
+    require(state.get_number("rules_version") >= 2, "bad_action")
+    require(state.is_member(member), "not_member")
+    _, is_standby, *order = state.seats.get(member, [False, False, 0, 0])
+    require([statement["epoch"], statement["revision"]] > order, "bad_action")
+    is_standby = is_standby or statement["standby"]
+    state.seats[member] = [statement["declined"], is_standby, statement["epoch"], statement["revision"]]
+    if statement["standby"] and state.members[member]["ready_ms"] is not None:
+        state.members[member]["ready_ms"] = state.time_ms

@@ -178,6 +178,7 @@ POLL_FIELDS = (
     *("extended", "reopened", "enact", "chosen", "revisions", "interested", "proxies", "secret"),
     "rules",  # absent under version 1
 )
+QUORUM_SIZES = {1: 1, 2: 2, 3: 3, 4: 3, 5: 4, 6: 4, 7: 5, 10: 7, 13: 9}
 StateRow = dict[str, Any]
 
 
@@ -202,6 +203,8 @@ class ReferenceState:
         self.probations: dict[bytes, list[Any]] = {}
         self.departures: dict[bytes, int] = {}
         self.versions: dict[bytes, list[int]] = {}
+        self.seats: dict[bytes, list[Any]] = {}
+        """Member ID -> [declined, standby, epoch, revision]."""
         self.resigned: dict[bytes, list[int]] = {}
         self.holds: dict[bytes, list[Any]] = {}
         """Poll ID -> [member, sku, fingerprints, until, confirmed]."""
@@ -247,6 +250,7 @@ class ReferenceState:
         out |= {b"probation/" + item: value for item, value in self.probations.items()}
         out |= {b"departure/" + item: value for item, value in self.departures.items()}
         out |= {b"version/" + item: value for item, value in self.versions.items()}
+        out |= {b"seat/" + item: value for item, value in self.seats.items()}
         out |= {b"hold/" + item: value for item, value in self.holds.items()}
         out |= {
             b"poll/" + item: [poll[name] for name in POLL_FIELDS if name in poll] for item, poll in self.polls.items()
@@ -285,11 +289,12 @@ class ReferenceState:
                     self.uses[rest] = value
                 case b"proxies":
                     self.proxy_salt, self.proxies = value[0], {row[0]: row[1:] for row in value[1]}
-                case b"resigned" | b"hold" | b"probation" | b"departure" | b"version":
+                case b"resigned" | b"hold" | b"probation" | b"departure" | b"version" | b"seat":
                     tables: dict[bytes, Any] = {
                         b"resigned": self.resigned,
                         b"hold": self.holds,
                         b"version": self.versions,
+                        b"seat": self.seats,
                         b"probation": self.probations,
                     }
                     tables.get(kind, self.departures)[rest] = value
@@ -324,17 +329,33 @@ class ReferenceState:
     def rank(self, member: bytes) -> tuple[int, int, bytes]:
         return self.members[member]["fault"], self.members[member]["since_ms"], member
 
+    def list_willing(self, *, is_standby: bool) -> list[bytes]:
+        """Return the candidates who have not declined and are, or are not, on standby."""
+        flags = {item: self.seats.get(item, [False, False])[:2] for item in self.teller_candidates()}
+        return [item for item in flags if flags[item] == [False, is_standby]]
+
+    def set_standby(self, member: bytes, *, is_standby: bool) -> None:
+        if self.get_number("rules_version") >= 2 and (is_standby or member in self.seats):
+            self.seats.setdefault(member, [False, False, 0, 0])[1] = is_standby
+
     def tellers(self) -> list[bytes]:
         """Return the current tellers, sorted by ID."""
-        active = self.teller_candidates()
-        if len(active) <= 6:
-            return active
-        number = max(
-            item for item in (4, 7, 10, 13) if item <= min(len(active), max(4, self.get_number("teller_seats")))
-        )
-        candidates = [item for item in self.elected if item in active]
-        candidates += sorted((item for item in active if item not in candidates), key=self.rank)
-        return sorted(candidates[:number])
+
+        def by_claim(members: list[bytes]) -> list[bytes]:
+            elected = [item for item in self.elected if item in members]
+            return elected + sorted((item for item in members if item not in elected), key=self.rank)
+
+        standby = self.list_willing(is_standby=True)
+        regular = self.list_willing(is_standby=False) or standby or self.teller_candidates()
+        ranked = by_claim(regular) + by_claim([item for item in standby if item not in regular])
+        while True:
+            number = len(ranked)
+            if number > 6:
+                limit = min(number, max(4, self.get_number("teller_seats")))
+                number = max(item for item in (4, 7, 10, 13) if item <= limit)
+            if QUORUM_SIZES[number] <= len(regular):
+                return sorted(ranked[:number])
+            ranked.pop()
 
     def add_identities(self, encoded: list[bytes]) -> None:
         """Add identity statements, assigning each to the member whose first statement it descends from."""

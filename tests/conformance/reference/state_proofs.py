@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import Any
 
-from tests.conformance.reference.blocks import QUORUM_SIZES, SIGNED, hand_over
+from tests.conformance.reference.blocks import SIGNED, hand_over
 from tests.conformance.reference.catalog import COUNT, encode_entry, fold_proof_path, summarize_subtree
 from tests.conformance.reference.encoding import (
     RejectionError,
@@ -23,7 +23,7 @@ from tests.conformance.reference.encoding import (
     unhex,
 )
 from tests.conformance.reference.identity import parse_statement
-from tests.conformance.reference.state import ReferenceState, parse_genesis
+from tests.conformance.reference.state import QUORUM_SIZES, ReferenceState, parse_genesis
 
 MAX_BYTES = 2**21
 BYTES = binary(1, MAX_BYTES)

@@ -415,10 +415,12 @@ def build_certificate_vectors() -> list[Vector]:
 
 
 def build_graded_reconvene_vectors() -> list[Vector]:
-    coop = VectorCoop(("anna", "bert", "cleo", "dora"))
-    senior, *others = sorted(coop.names, key=make_member_id)  # founders rank by member ID
+    four = VectorCoop(("anna", "bert", "cleo", "dora"))
+    senior, *others = sorted(four.names, key=make_member_id)  # founders rank by member ID
 
-    def make_case(name: str, description: str, expect: str, callers: list[str], after_ms: int) -> Vector:
+    def make_case(
+        name: str, description: str, expect: str, callers: list[str], after_ms: int, coop: VectorCoop = four
+    ) -> Vector:
         group = reconvene.hash_group(coop.coop_id, map(make_member_id, callers))
         fields = {"parent": coop.coop_id, "updated_at_ms": FOUNDED_MS, "group": group}
         builder = ChainBuilder(coop)
@@ -431,12 +433,16 @@ def build_graded_reconvene_vectors() -> list[Vector]:
         return make_vector(name, description, "certificates", expect, **inputs, certificates=certificates)
 
     half = [senior, others[0]]
+    pair = ["anna", "bert"]
+    three = VectorCoop(policy={"rules_version": 2})
     return [
         make_case("three of four", "more than two thirds wait 14 days", "ok", others, 14 * DAY_MS),
         make_case("three of four, too early", "by a millisecond", "wrong_time", others, 14 * DAY_MS - 1),
         make_case("half with the senior", "a majority waits 30 days", "ok", half, 30 * DAY_MS),
         make_case("half with the senior, too early", "by a millisecond", "wrong_time", half, 30 * DAY_MS - 1),
         make_case("half without the senior", "is no majority", "not_enough_finals", others[1:], 365 * DAY_MS),
+        make_case("two of three, version 2", "wait 14 days; the third is on standby", "ok", pair, 14 * DAY_MS, three),
+        make_case("two of three, version 2, too early", "by a millisecond", "wrong_time", pair, 14 * DAY_MS - 1, three),
     ]
 
 

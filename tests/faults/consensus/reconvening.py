@@ -2,40 +2,44 @@
 
 Members crash, the network is partitioned, and the old tellers may still finalize a block. Byzantine members backdate
 their calls, show each statement to some members only, announce whatever a member wants to hear and sign for the old
-tellers. In some runs they also confirm every group. Time passes in steps; the first waiting period is `WAIT` of them.
+tellers. In some runs they also confirm every group. In *unattended* runs no person calls, so the nodes
+have to. Time passes in steps; the first waiting period is `WAIT` of them.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable
+from dataclasses import astuple, dataclass, field
 from functools import cache
 from random import Random
 from typing import Any
 
 from msgspec.structs import replace
 
-from coopnode.core.consensus.teller_replacement import ReconveneCalls
+from coopnode.core.consensus.teller_replacement import ReconveneCalls, can_call_unprompted
 from coopnode.protocol.crypto.signing import SignedObject
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import reconvene
 from coopnode.protocol.governance.actions.membership_changes import is_equivocation
 from coopnode.protocol.governance.reconvene import ReconveneRule
 from coopnode.protocol.governance.simplex import max_faulty, quorum_size
-from coopnode.protocol.governance.state import ACTIVE, CoopState, MemberEntry, MemberRoster, PolicyEntry
+from coopnode.protocol.governance.state import ACTIVE, CoopState, MemberEntry, MemberRoster, PolicyEntry, SeatEntry
 from coopnode.protocol.governance.statements import ACCEPT, FINAL, HEARTBEAT, RECONVENE, SignedStatement
 from tests.faults.consensus.oracle import InvariantViolationError
 
 STEP_MS = 1_000
 WAIT, MAJORITY_WAIT, SILENCE = 8, 14, 6
-FAULT_STEPS, TOTAL_STEPS = 26, 52
+FAULT_STEPS, TOTAL_STEPS = 26, 60
 COVERAGE = (
     *("two_thirds", "majority", "half_with_senior", "minority_stopped", "silent_caller_left_out", "late_call_left_out"),
     *(
         "old_tellers_finalized",
         "partitioned_takeover",
         "proved_double_confirmation",
+        "unattended_takeover",
+        "joined_call",
+        "takeover_with_unseated_caller",
     ),
 )
 """The paths that a batch of runs must exercise."""
@@ -49,6 +53,8 @@ class ReconveneMutation:
     unconfirmed: bool = False
     """A group takes over on its calls alone."""
     old_tellers_continue: bool = False
+    always_unprompted: bool = False
+    """A node that misses the tellers calls by itself in a co-op of any size."""
 
 
 class _AnyHalfRule(ReconveneRule):
@@ -57,12 +63,14 @@ class _AnyHalfRule(ReconveneRule):
 
 
 @cache
-def _make_state(size: int, seats: int) -> CoopState:
+def _make_state(size: int, seats: int, version: int, unseated_count: int) -> CoopState:
+    """Return a co-op whose most senior `unseated_count` members are on standby or have declined, alternately."""
     ids = [bytes([number]) * 20 for number in range(size)]
     members = MemberRoster({key: MemberEntry(key, ACTIVE, b"", b"", 0, None, 0, 0, ready_ms=0) for key in ids})
     policy = {"reconvene_ms": WAIT * STEP_MS, "reconvene_majority_ms": MAJORITY_WAIT * STEP_MS, "teller_seats": seats}
-    entries = {name: PolicyEntry(value, 0, 0) for name, value in policy.items()}
-    return CoopState(b"", "", 0, b"parent", 0, 0, members, entries, {})
+    entries = {name: PolicyEntry(value, 0, 0) for name, value in {**policy, "rules_version": version}.items()}
+    unseated = {ids[index]: SeatEntry(index % 2 == 1, index % 2 == 0) for index in range(unseated_count)}
+    return CoopState(b"", "", 0, b"parent", 0, 0, members, entries, {}, seats=unseated)
 
 
 def _sign(kind: str, member_id: bytes, **fields: Any) -> SignedStatement:
@@ -94,14 +102,19 @@ class ReconveneRun:
         self._rng = rng = Random(seed)
         self._mutation = mutation
         size = rng.randint(2, 10)
-        self._state = state = _make_state(size, rng.choice((4, 7, 10)))
+        version = rng.choice((1, 2))
+        unseated_count = 0 if version == 1 else rng.choice((0, rng.randrange(size)))
+        self._state = state = _make_state(size, rng.choice((4, 7, 10)), version, unseated_count)
+        self._is_unattended = rng.random() < 0.3
         self._rule = rule = reconvene.get_rule(state)
         if mutation.any_half:
-            self._rule = _AnyHalfRule(rule.electorate, rule.senior, rule.wait_ms, rule.majority_wait_ms)
+            self._rule = _AnyHalfRule(*astuple(rule))
         ids = rng.sample(state.active, size)
         self._byzantine = ids[: rng.choice((0, max_faulty(len(state.tellers))))]
         self._equivocates = rng.random() < 0.4
         self._is_partitioned = rng.random() < 0.6
+        self._hides_tellers = rng.random() < 0.5
+        """Whether the partition of an unattended run is the worst one: between the tellers and all others."""
         self._proposal_step = rng.randrange(FAULT_STEPS) if rng.random() < 0.4 else TOTAL_STEPS
         """From when the old tellers have a block to vote on."""
         loss_rate = rng.choice((0, 0, 0.2, 0.5))
@@ -114,6 +127,7 @@ class ReconveneRun:
             )
             for member_id in ids[len(self._byzantine) :]
         ]
+        self._first_call_step = TOTAL_STEPS
         self._statements: list[SignedStatement] = []
         self._takeovers: dict[frozenset[bytes], tuple[SignedStatement, ...]] = {}
         self._step = 0
@@ -128,6 +142,9 @@ class ReconveneRun:
             elif self._is_partitioned and self._step < FAULT_STEPS and rng.random() < (0.08 if self._step else 0.7):
                 shuffled, cut = rng.sample(self._members, len(self._members)), rng.randint(0, len(self._members))
                 sides = [shuffled[:cut], shuffled[cut:]]
+            if self._is_unattended and self._is_partitioned and self._step < FAULT_STEPS and self._hides_tellers:
+                tellers = [member for member in self._members if member.member_id in self._state.tellers]
+                sides = [tellers, [member for member in self._members if member not in tellers]]
             held_before = len(self._statements)
             for side in sides:
                 self._run_step([member for member in side if self._step < member.crash_step], len(sides) > 1)
@@ -172,7 +189,8 @@ class ReconveneRun:
     def _deceive(self, member: _Member) -> None:
         """Show a member a backdated call or a vote that the Byzantine members have withheld so far."""
         for liar in self._byzantine:
-            if liar not in member.calls.calls and self._rng.random() < 0.1:
+            may_call = bool(member.calls.calls) or not self._is_unattended  # A liar's first call is a person's.
+            if may_call and liar not in member.calls.calls and self._rng.random() < 0.1:
                 self._publish(member, _sign(RECONVENE, liar, parent=b"parent", updated_at_ms=0, group=b""))
             is_voter = self._step >= self._proposal_step and liar in self._state.tellers
             if is_voter and liar not in member.votes[ACCEPT] and self._rng.random() < 0.1:
@@ -189,9 +207,14 @@ class ReconveneRun:
                     self._publish(member, _sign(kind, own_id))
         if len(member.votes[ACCEPT]) >= quorum:
             return  # The calls name an outdated block.
-        if self._step == member.call_step:
+
+        def is_silent(member_id: bytes) -> bool:
+            return self._step - member.heard_step.get(member_id, 0) >= SILENCE
+
+        if own_id not in calls.calls and self._is_call_due(member, is_silent):
+            self._first_call_step = min(self._first_call_step, self._step)
             self._publish(member, _sign(RECONVENE, own_id, parent=b"parent", updated_at_ms=now_ms, group=b""))
-        group = calls.choose_group(now_ms, lambda caller: self._step - member.heard_step.get(caller, 0) >= SILENCE)
+        group = calls.choose_group(now_ms, is_silent)
         if group is not None and own_id in group and calls.get_confirmed_group(own_id) is None:
             self._negotiate(member, group)
         proof = calls.build_proof(group)
@@ -200,6 +223,18 @@ class ReconveneRun:
         callers = frozenset(call.member_id for call in proof)
         if own_id in callers and callers not in self._takeovers:
             self._record_takeover(member, callers, proof)
+
+    def _is_call_due(self, member: _Member, is_silent: Callable[[bytes], bool]) -> bool:
+        if self._step == member.call_step and not self._is_unattended:
+            return True
+        join_ms = member.calls.join_ms
+        if join_ms is not None and join_ms <= self._step * STEP_MS:
+            self.coverage["joined_call"] += 1
+            return True
+        if self._mutation.always_unprompted:
+            tellers = self._state.tellers
+            return sum(not is_silent(teller) for teller in tellers) < quorum_size(len(tellers))
+        return can_call_unprompted(self._state, is_silent)
 
     def _negotiate(self, member: _Member, group: frozenset[bytes]) -> None:
         group_id, calls = reconvene.hash_group(b"parent", group), member.calls
@@ -228,10 +263,12 @@ class ReconveneRun:
                 reconvene.check_confirmed(self._state, callers, proof)
             except ProtocolError as error:
                 raise InvariantViolationError(f"unproved: {error}") from error
-        first_call = min(other.call_step for other in self._members)
-        if self._step < first_call + (WAIT if 3 * count > 2 * size else MAJORITY_WAIT):
+        is_two_of_three = size == 3 and self._state.rules_version > 1
+        if self._step < self._first_call_step + (WAIT if 3 * count > 2 * size or is_two_of_three else MAJORITY_WAIT):
             raise InvariantViolationError(f"early: {count} of {size} took over in step {self._step}")
         self._takeovers[callers] = proof
+        self.coverage["unattended_takeover"] += self._is_unattended
+        self.coverage["takeover_with_unseated_caller"] += not callers.isdisjoint(self._state.seats)
         self.coverage[
             "two_thirds" if 3 * count > 2 * size else "majority" if 2 * count > size else "half_with_senior"
         ] += 1
@@ -257,7 +294,9 @@ class ReconveneRun:
             return
         self.coverage["old_tellers_finalized"] += 1
         if self._takeovers:
-            if not self._is_partitioned or (len(tellers) == len(self._state.members) and not self._byzantine):
+            shares_honest_teller = len(tellers) == len(self._state.members) and not self._byzantine
+            is_guaranteed = shares_honest_teller or self._rule.is_partition_safe or self._is_unattended
+            if is_guaranteed or not self._is_partitioned:
                 raise InvariantViolationError("conflict: a group took over although the old tellers finalized a block")
             self.coverage["fork_outside_assumptions"] += 1
 
@@ -265,7 +304,11 @@ class ReconveneRun:
         survivors = {member.member_id for member in self._members if member.crash_step == TOTAL_STEPS}
         if self._takeovers or self._byzantine or self._proposal_step < TOTAL_STEPS:
             return
-        if not self._rule.is_majority(survivors):
+        if self._is_unattended and self._first_call_step == TOTAL_STEPS:
+            has_quorum = len(survivors.intersection(self._state.tellers)) >= quorum_size(len(self._state.tellers))
+            if self._rule.is_partition_safe and not has_quorum and 2 * len(survivors) > len(self._state.members):
+                raise InvariantViolationError("stuck: most members remain, and no node has called")
+        elif not self._rule.is_majority(survivors):
             self.coverage["minority_stopped"] += 1
         elif any(any(self._iter_confirmations(member.member_id)) for member in self._members):
             self.coverage["split_confirmations"] += 1  # A crash or partition in the very step of confirming.

@@ -36,12 +36,12 @@ def test_mutant_is_detected(mutant: ConsensusMutant) -> None:
 
 
 def test_reconvening_is_safe_on_every_path() -> None:
-    coverage, violations = run_reconvene_batch(0, 600)
+    coverage, violations = run_reconvene_batch(300, 600)
     assert violations == {}
     assert [path for path in COVERAGE if not coverage[path]] == []
 
 
-@pytest.mark.parametrize("rule", ["any_half", "unconfirmed", "old_tellers_continue"])
+@pytest.mark.parametrize("rule", ["any_half", "unconfirmed", "old_tellers_continue", "always_unprompted"])
 def test_reconvening_mutant_is_detected(rule: str) -> None:
     mutation = ReconveneMutation(**{rule: True})
     violations = (text for seed in range(500) for text in run_reconvene_batch(seed, 1, mutation)[1].values())

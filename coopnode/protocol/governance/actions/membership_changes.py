@@ -13,7 +13,7 @@ from coopnode.protocol import validation
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import admission, parameters, presence, probation, reconvene, statements
+from coopnode.protocol.governance import admission, parameters, presence, probation, reconvene, seats, statements
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.member_effects import record_key_change
 from coopnode.protocol.governance.state import ACTIVE, DORMANT, CoopState
@@ -152,6 +152,7 @@ def apply_silent(action: Action, state: CoopState, block_context: BlockContext) 
             raise ProtocolError(RejectionReason.BAD_ACTION, "the member has not been silent for long enough")
     if state.members.teller_candidates.issubset(action["members"]):
         raise ProtocolError(RejectionReason.BAD_ACTION, "no teller candidate would remain")
+    state = seats.begin_standby(state, (entry.member_id for entry in entries if entry.ready_ms is not None))
     return state.with_members(entry.without_readiness(state.slot, DORMANT if is_dormant else None) for entry in entries)
 
 

@@ -15,7 +15,17 @@ from msgspec import structs
 from coopnode.protocol import validation
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import effects, polls, probation, proxies, revisions, statements, tally, versions
+from coopnode.protocol.governance import (
+    effects,
+    polls,
+    probation,
+    proxies,
+    revisions,
+    seats,
+    statements,
+    tally,
+    versions,
+)
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.effect_types import list_candidates
 from coopnode.protocol.governance.polls import PollResult, PollState
@@ -194,6 +204,7 @@ def _resign(statement: SignedStatement, state: CoopState) -> CoopState:
 STATEMENT_HANDLERS: dict[str, Callable[[SignedStatement, CoopState], CoopState]] = {
     statements.RESIGNATION: _resign,
     statements.VERSION: versions.record_version,
+    statements.SEAT: seats.record_seat,
     statements.PROXY: proxies.record_proxy,
     statements.SUPPORT: probation.record_support,
     statements.ENDORSEMENT: _endorse,

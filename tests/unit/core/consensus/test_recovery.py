@@ -8,7 +8,7 @@ from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.state import DORMANT
 from coopnode.protocol.governance.statements import FINAL, RECONVENE
-from coopnode.protocol.p2p.items import ItemKind
+from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from tests.support.members import InMemoryCoop, sign_statement
 from tests.support.rpc import rpc
 from tests.support.voting import (
@@ -46,7 +46,7 @@ def test_two_of_three_reconvene_and_third_is_reactivated_on_return(net: InMemory
     net.run_operation("anna", rpc(CreateProposal), title="Open on Mondays?", window_ms=HOUR_MS)
     advance_time(net, 20)
     call_reconvene(net, "anna", "bert")
-    advance_time(net, MAJORITY_WAIT_S - 1)
+    advance_time(net, WAIT_S - 1)
     assert get_coop_state(net).polls == {}
     advance_time(net, 3)
     assert len(get_coop_state(net).polls) == 1
@@ -82,8 +82,9 @@ def test_seven_of_ten_reconvene_without_three_lost_tellers(net: InMemoryCoop) ->
 def test_live_tellers_void_reconvene_calls_with_a_block(net: InMemoryCoop) -> None:
     net.create_coop(*NAMES[:4])
     slot, term = get_coop_state(net).slot, get_coop_state(net).teller_epoch
-    call_reconvene(net, "anna", "bert", "cora")
+    call_reconvene(net, "anna")
     advance_time(net, 2 * WAIT_S)
+    assert len(get_sent_statements(net, RECONVENE)) == 1
     assert (get_coop_state(net).slot, get_coop_state(net).teller_epoch) == (slot + 1, term)
     assert get_dormant_ids(net) == set()
     assert_quiescent(net)
@@ -114,9 +115,9 @@ def test_calling_twice_does_not_restart_the_wait(net: InMemoryCoop) -> None:
     net.create_coop(*NAMES[:3])
     net.stop("cora")
     call_reconvene(net, "anna", "bert")
-    advance_time(net, MAJORITY_WAIT_S - 2)
+    advance_time(net, WAIT_S - 1)
     call_reconvene(net, "bert")
-    advance_time(net, 6)
+    advance_time(net, 3)
     assert len(get_dormant_ids(net)) == 1
 
 
@@ -147,10 +148,15 @@ def test_late_reconvene_call_is_left_out(net: InMemoryCoop) -> None:
     net.create_coop(*NAMES[:3])
     net.stop("cora")
     call_reconvene(net, "anna", "bert")
-    advance_time(net, MAJORITY_WAIT_S - 1)
+    advance_time(net, WAIT_S - 1)
     net.start("cora")
+
+    def is_lost(source: str, target: str, item: GossipItem) -> bool:
+        is_vote = item.kind is ItemKind.STATEMENT and statements.decode_statement(item.data).kind in CONSENSUS_KINDS
+        return item.author == net["cora"].member_id and (target == "anna" or is_vote)
+
+    net.is_lost = is_lost
     net.connect("cora", "bert")
-    net.is_lost = lambda source, target, item: target == "anna" and item.author == net["cora"].member_id
     call_reconvene(net, "cora")
     advance_time(net, 3)
     confirmers = {call.member_id for call in get_sent_statements(net, RECONVENE) if call.fields["group"]}

@@ -234,7 +234,7 @@ def test_timer_does_not_run_while_idle() -> None:
 def test_proposal_starts_the_timer() -> None:
     engine = make_engine("C")
     engine.add_proposal(make_proposal("p", 1))
-    drain_votes(engine, 0, is_pending=False)
+    assert engine.next_vote(0, is_pending=False, can_accept=lambda _: False) is None
     assert engine.next_deadline() == SLOT_TIMEOUT_MS
 
 
@@ -256,10 +256,26 @@ def test_no_accept_after_skip_and_no_skip_after_final() -> None:
     assert drain_votes(engine, 10**9) == []
 
 
-def test_skip_vote_may_follow_accept_vote() -> None:
+@pytest.mark.parametrize("dissent", ["B skip 1", "B accept 1 q"])
+def test_skip_vote_follows_accept_vote_only_after_dissent(dissent: str) -> None:
     engine = make_engine("C")
     engine.add_proposal(make_proposal("p", 1))
-    assert drain_votes(engine) + drain_votes(engine, SLOT_TIMEOUT_MS) == ["accept 1 p", "skip 1"]
+    receive_votes(engine, "A accept 1 p")
+    assert drain_votes(engine) + drain_votes(engine, MAX_SLOT_TIMEOUT_MS) == ["accept 1 p"]
+    receive_votes(engine, dissent)
+    assert drain_votes(engine, MAX_SLOT_TIMEOUT_MS) == []
+    assert drain_votes(engine, MAX_SLOT_TIMEOUT_MS + SLOT_TIMEOUT_MS) == ["skip 1"]
+
+
+def test_last_of_two_tellers_to_skip_waits_for_the_next_leader() -> None:
+    """B leads slot 1 and A slot 2."""
+    last = make_engine("B", "AB")
+    receive_votes(last, "A skip 1")
+    assert drain_votes(last) + drain_votes(last, MAX_SLOT_TIMEOUT_MS) == ["skip 1"]
+
+    first = make_engine("B", "AB")
+    receive_votes(first, "BAB skip 1")
+    assert drain_votes(first) + drain_votes(first, MAX_SLOT_TIMEOUT_MS) == ["skip 2"]
 
 
 # Parent selection

@@ -72,6 +72,7 @@ EXAMPLE_FIELDS: dict[str, dict[str, Any]] = {
     "leave": {"slot": 0, "reason": ""},
     "reactivate": {"slot": 0},
     "version": {"rules": 2},
+    "seat": {"declined": True, "standby": False},
     "support": {"newcomer": bytes(20)},
     "rename": {"slot": 0, "name": "Mill"},
     "invitation": {"nonce": bytes(16), "until_ms": 1, "uses": 1},

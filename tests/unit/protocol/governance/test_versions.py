@@ -16,6 +16,8 @@ from coopnode.protocol.governance.state_restoration import restore_state
 from coopnode.protocol.limits import MAX_POLICY_PARAMETERS
 from tests.unit.protocol.builders import CoopHarness, make_coop, make_member, raises_rejection
 
+LATER_KINDS = {statements.SEAT}
+"""The statements, and actions of the same name, that version 1 rejects."""
 LATER_FIELDS = {"ballot": {"final"}}
 """By kind of statement, the optional fields that version 1 rejects although they can be decoded."""
 
@@ -60,10 +62,10 @@ def test_version_1_is_frozen() -> None:
         {
             kind: [sorted(schema.required), sorted(set(schema.optional or {}) - LATER_FIELDS.get(kind, set()))]
             for kind, schema in statements.STATEMENT_SCHEMAS.items()
-            if not schema.allow_extra
+            if not schema.allow_extra and kind not in LATER_KINDS
         },
         {decision: rule.to_row() for decision, rule in charter.DEFAULT_RULES.items()},
-        sorted(actions.ACTION_HANDLERS),
+        sorted(actions.ACTION_HANDLERS.keys() - LATER_KINDS),
     ]
     assert hashlib.sha256(encode(rules)).hexdigest()[:16] == "106100c6a33a517a"
 

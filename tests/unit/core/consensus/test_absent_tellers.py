@@ -1,0 +1,226 @@
+"""Co-ops keep deciding through holidays, brief returns, declined seats and nodes that run only by day or by night."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from coopnode.governance.rpc_schemas import CreateProposal
+from coopnode.protocol.governance.statements import RECONVENE
+from tests.support.members import InMemoryCoop, set_initial_policy
+from tests.support.rpc import rpc
+from tests.support.voting import (
+    advance_time,
+    assert_chain_consistent,
+    cast_ballots,
+    get_coop_state,
+    get_sent_statements,
+    heal_network,
+    partition_network,
+    run_poll,
+    sync_all,
+)
+from tests.unit.core.consensus.test_recovery import NAMES, call_reconvene
+
+MINUTE_MS = 60_000
+HOUR_MS = 60 * MINUTE_MS
+PERIODS = {
+    "teller_silence_ms": 4 * MINUTE_MS,
+    "member_silence_ms": 8 * MINUTE_MS,
+    "reconvene_ms": 8 * MINUTE_MS,
+    "reconvene_majority_ms": 16 * MINUTE_MS,
+}
+"""The default periods, with about two days to the minute."""
+
+
+@pytest.fixture
+def short_periods(monkeypatch: pytest.MonkeyPatch) -> None:
+    set_initial_policy(monkeypatch, PERIODS)
+
+
+def wait_minutes(net: InMemoryCoop, minutes: int) -> None:
+    for _ in range(minutes):
+        net.clock.tick(1)
+        net.run_checks()
+
+
+def get_tellers(net: InMemoryCoop, name: str = "anna") -> set[str]:
+    state = get_coop_state(net, name)
+    return {state.names[teller][-1].name for teller in state.tellers}
+
+
+def run_briefly(net: InMemoryCoop, *names: str) -> None:
+    for name in names:
+        net.start(name)
+    sync_all(net)
+    advance_time(net, 20)
+    for name in names:
+        assert get_coop_state(net).is_active(net[name].member_id)
+        net.stop(name)
+
+
+def assert_decides(net: InMemoryCoop, by: str = "anna") -> None:
+    poll_id = run_poll(net, {by: "yes"}, by, window_ms=30_000)
+    advance_time(net, 40)
+    assert get_coop_state(net, by).outcomes[bytes.fromhex(poll_id)].result == "passed"
+    assert_chain_consistent(net)
+
+
+def set_teller(net: InMemoryCoop, name: str, *, is_willing: bool) -> None:
+    net[name].context.config = replace(net[name].context.config, teller=is_willing)
+    net.run_checks()
+
+
+@pytest.mark.parametrize("version", [1, 2])
+def test_holiday_needs_nobody_to_act_and_brief_returns_stall_nothing(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, version: int
+) -> None:
+    set_initial_policy(monkeypatch, {**PERIODS, "rules_version": version})
+    net.create_coop(*NAMES[:3])
+    net.stop("cora")
+    net.stop("anna")
+    net.start("anna")
+    net.connect("anna")
+    wait_minutes(net, 3)
+    assert get_sent_statements(net, RECONVENE) == []
+    wait_minutes(net, 18 if version == 1 else 10)
+    assert get_tellers(net) == {"anna", "bert"}
+
+    for _ in range(3):
+        run_briefly(net, "cora")
+        assert_decides(net)
+        wait_minutes(net, 10)
+
+
+@pytest.mark.usefixtures("short_periods")
+def test_return_during_the_wait_ends_it_and_cannot_start_another(net: InMemoryCoop) -> None:
+    net.create_coop(*NAMES[:3])
+    net.stop("cora")
+    net.run_operation("anna", rpc(CreateProposal), title="Open on Mondays?", window_ms=HOUR_MS)
+    wait_minutes(net, 10)
+    assert (len(get_sent_statements(net, RECONVENE)), get_coop_state(net).polls) == (2, {})
+
+    run_briefly(net, "cora")
+
+    assert len(get_coop_state(net).polls) == 1
+    assert get_coop_state(net).teller_epoch < 1_000
+    assert_decides(net)
+
+
+@pytest.mark.usefixtures("short_periods")
+def test_returners_cannot_stall_together_and_are_seated_once_they_stay(net: InMemoryCoop) -> None:
+    net.create_coop(*NAMES[:5])
+    for name in ("dora", "emil"):
+        net.stop(name)
+    wait_minutes(net, 22)
+    run_briefly(net, "dora", "emil")
+    assert len(get_tellers(net)) == 4
+    assert_decides(net)
+
+    for name in ("dora", "emil"):
+        net.start(name)
+    sync_all(net)
+    wait_minutes(net, 13)
+    assert_decides(net)
+    assert get_tellers(net) == set(NAMES[:5])
+
+
+@pytest.mark.usefixtures("short_periods")
+def test_partition_of_a_small_coop_leaves_one_chain(net: InMemoryCoop) -> None:
+    net.create_coop(*NAMES[:5])
+    partition_network(net, "abc", "de")
+    call_reconvene(net, "dora")
+    wait_minutes(net, 22)
+    assert get_tellers(net) == {"anna", "bert", "cora"}
+    assert get_tellers(net, "dora") == set(NAMES[:5])
+    heal_network(net)
+    assert len({get_coop_state(net, name).block_id for name in net.members}) == 1
+    assert_chain_consistent(net)
+
+
+def test_large_coop_waits_for_one_member_and_no_more(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    """To the others, the lost tellers look like a partition in which those go on deciding."""
+    set_initial_policy(monkeypatch, {**PERIODS, "teller_seats": 4})
+    net.create_coop(*NAMES[:9])
+    net.is_lost = lambda source, target, item: item.author != net[source].member_id  # Relaying only costs time here.
+    lost = sorted(get_tellers(net))
+    rest = [name for name in NAMES[:9] if name not in lost]
+    for name in lost:
+        net.stop(name)
+    wait_minutes(net, 6)
+    assert get_sent_statements(net, RECONVENE) == []
+
+    call_reconvene(net, rest[0])
+    wait_minutes(net, 19)
+
+    assert get_tellers(net, rest[0]) == set(rest)
+    assert_decides(net, rest[0])
+
+
+def test_operator_declines_a_seat_and_keeps_the_vote(net: InMemoryCoop) -> None:
+    net.create_coop(*NAMES[:3])
+    set_teller(net, "cora", is_willing=False)
+    assert get_tellers(net) == {"anna", "bert"}
+    assert_decides(net, "cora")
+    net.offline = {"cora"}
+    assert_decides(net)
+    net.offline = set()
+    sync_all(net)
+    set_teller(net, "cora", is_willing=True)
+    assert get_tellers(net) == {"anna", "bert", "cora"}
+
+
+@pytest.mark.parametrize("version", [1, 2])
+def test_new_member_who_declines_is_never_seated(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, version: int
+) -> None:
+    set_initial_policy(monkeypatch, {"rules_version": version})
+    net.create_coop("anna")
+    net.create_member("bert")
+    set_teller(net, "bert", is_willing=False)
+    net.join("bert", net.create_invitation("anna"))
+    sync_all(net)
+    assert get_coop_state(net).teller_epoch == 0
+    assert_decides(net, "bert")
+
+
+@pytest.mark.parametrize(
+    ("day", "night", "is_hub_a_teller"),
+    [
+        (["bert"], ["cora"], True),
+        (["bert"], ["cora"], False),
+        (["cora"], ["bert"], False),
+        (["bert", "dora"], ["cora", "emil"], True),
+    ],
+)
+def test_tellers_decide_although_they_are_never_online_together(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, day: list[str], night: list[str], *, is_hub_a_teller: bool
+) -> None:
+    set_initial_policy(monkeypatch, {"teller_silence_ms": 7 * 24 * HOUR_MS})
+    net.create_coop("anna", *day, *night)
+    set_teller(net, "anna", is_willing=is_hub_a_teller)
+    for name in (*day, *night):
+        net.stop(name)
+
+    def run_shifts_until(table: str) -> None:
+        for shift in [day, night] * 8:
+            for name in shift:
+                net.start(name)
+            sync_all(net)
+            wait_minutes(net, 6)
+            for name in shift:
+                net.stop(name)
+            net.clock.tick(12 * 60 - 6)
+            if getattr(get_coop_state(net), table):
+                return
+        pytest.fail(f"no {table} after eight days")
+
+    proposal = net.run_operation("anna", rpc(CreateProposal), title="Open on Mondays?", window_ms=48 * HOUR_MS)
+    run_shifts_until("polls")
+    cast_ballots(net, proposal["id"], anna="yes")
+    run_shifts_until("outcomes")
+
+    assert [outcome.result for outcome in get_coop_state(net).outcomes.values()] == ["passed"]
+    assert get_sent_statements(net, RECONVENE) == []
+    assert_chain_consistent(net)
