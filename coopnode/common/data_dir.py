@@ -62,6 +62,7 @@ class DataDirectory:
         self.runtime_file = path / "control.json"
         self.database_copy = path / "snapshot.db"
         self.incoming = path / "incoming"
+        self.other_copies = path / "other-copies"
         self.disk_reserve = path / "disk-reserve"
         self.tls = path / "tls"
         self.backups = path / "backups"
@@ -128,6 +129,17 @@ class DataDirectory:
             self.backup_log.mkdir(mode=0o700, exist_ok=True)
             (self.backup_log / "anchor").touch()
             (self.backup_log / "origin").write_bytes(b"" if is_copy else self._get_origin())
+            (self.backup_log / "inode").write_bytes(self._get_inode())
+
+    def is_duplicate(self) -> bool:
+        """Like `is_copy`, but false if only the files' owner or mode has changed, as some container runtimes do."""
+        try:
+            return self.is_copy() and (self.backup_log / "inode").read_bytes() != self._get_inode()
+        except OSError:
+            return False
+
+    def _get_inode(self) -> bytes:
+        return b"%d" % (self.backup_log / "anchor").stat().st_ino
 
     def _get_origin(self) -> bytes:
         """Return what no copying tool can preserve."""

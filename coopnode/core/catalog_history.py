@@ -25,6 +25,7 @@ PARENT_BYTES = 4
 """How much of an instance ID names the head from which that instance went on."""
 _FLOOR_PREFIX = "own_head_floor/"
 """Keys in `meta`, by stream: the version up to which every head counts as known, though it is not in the log."""
+_MIN_EPOCH_KEY = "min_branch_epoch"
 _DERIVED_KEY = "derived_edits"
 
 
@@ -92,8 +93,19 @@ def record_head(tx: Transaction, head: SignedHead, changes: CatalogChanges) -> N
 
 
 def is_known(tx: Transaction, head: SignedHead) -> bool:
-    """Return whether this database has signed a head of its own catalog, has merged it, or must ignore it."""
+    """Return whether this database has signed or merged a head of its own catalog."""
     return head.version <= _get_floor(tx, head.stream.number) or tx.own_heads.contains(head.head_id)
+
+
+def is_wanted(tx: Transaction, head: SignedHead) -> bool:
+    """Return whether to merge a head of our own catalog that a peer has shown."""
+    return head.version.epoch >= tx.meta.get_int(_MIN_EPOCH_KEY) and not is_known(tx, head)
+
+
+def ignore_epochs_before(tx: Transaction, epoch: int) -> None:
+    """Want no further heads of earlier epochs."""
+    if epoch > tx.meta.get_int(_MIN_EPOCH_KEY):
+        tx.meta.set_int(_MIN_EPOCH_KEY, epoch)
 
 
 def has_history(tx: Transaction) -> bool:

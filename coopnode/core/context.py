@@ -432,12 +432,18 @@ class NodeContext:
 
     def merge_branch(self, tx: Transaction, head: SignedHead, branch: BranchRecords) -> None:
         """Merge another branch of this member's catalog, and publish the result."""
-        self.publisher.merge_branch(tx, head, branch)
+        if catalog_history.is_wanted(tx, head):  # a key recovery may have overtaken the download
+            self.publisher.merge_branch(tx, head, branch)
+        self.process_pending(tx)
+
+    def notice_newer_backup(self, tx: Transaction, generation: str) -> None:
+        """Go on under a new number series, because another copy of this shop has extended the continuous backup."""
+        self.publisher.notice_newer_backup(tx, generation)
         self.process_pending(tx)
 
     def _is_other_branch(self, tx: Transaction, head: SignedHead) -> bool:
         is_own = head.stream.member_id == self.member_id and head.stream.number in OWN_STREAMS
-        return is_own and not catalog_history.is_known(tx, head)
+        return is_own and catalog_history.is_wanted(tx, head)
 
     def _load_own_statements(self, tx: Transaction) -> list[GossipItem]:
         own_statements = [

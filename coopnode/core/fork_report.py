@@ -8,8 +8,10 @@ from contextlib import contextmanager
 import msgspec
 from msgspec import Struct
 
+from coopnode.common.i18n import Message
 from coopnode.storage import Transaction
 
+OTHER_COPY_ALERT = Message("Another copy of this shop may have orders that this one lacks: run `coopnode recover`.")
 _REPORT_KEY = "fork_report"
 
 

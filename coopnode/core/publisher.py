@@ -66,6 +66,7 @@ MAX_MERGE_WAIT_MS = 20_000
 """How long publishing waits for another branch's records, which peers drop once they have our next head."""
 _KNOWN_RESTORE_KEY = "known_restore_ms"
 """Key in `meta`: when the operator last restored this node or took over. That explains any earlier branch."""
+_UNKNOWN_TIME_MS = 1
 _NOTICED_PREFIX = "noticed_branch/"
 """Keys in `meta`, followed by a head's hex ID: the heads of other branches that were noticed but are not merged."""
 
@@ -75,15 +76,12 @@ class HaltReason(Enum):
 
     DUPLICATE_NODE = "duplicate_node"
     KEY_MISMATCH = "key_mismatch"
-    OUTDATED_COPY = "outdated_copy"
 
     @property
     def label(self) -> Message:
         """The reason for the halt, as a phrase to include in messages to the operator."""
         if self is HaltReason.DUPLICATE_NODE:
             return Message("another node is running with this member's keys")
-        if self is HaltReason.OUTDATED_COPY:
-            return Message("the backup has newer data than this node")
         return Message("this node's key was replaced")
 
     @property
@@ -93,11 +91,6 @@ class HaltReason(Enum):
             return Message(
                 "Publishing has stopped: {reason}. Stop the other node, then run `coopnode recover` here.",
                 reason=self.label,
-            )
-        if self is HaltReason.OUTDATED_COPY:
-            return Message(
-                "Selling has stopped because this shop's backup has newer data than this node, so run `coopnode "
-                "recover`."
             )
         return Message("The co-op no longer accepts this node's key, so run `coopnode recover`.")
 
@@ -201,7 +194,9 @@ class CatalogPublisher:
         else:
             is_restored = mark.store_nonce != tx.meta.get("store_nonce") or latest < mark.version
         if (halted := tx.meta.get("halted")) is not None:
-            self.halt(tx, HaltReason(halted.decode()))
+            # Release 0.3 also halted for a newer backup, which another copy has written as well.
+            is_key = halted.decode() == HaltReason.KEY_MISMATCH.value
+            self.halt(tx, HaltReason.KEY_MISMATCH if is_key else HaltReason.DUPLICATE_NODE)
         if is_restored:
             self._resume_after_restore(tx)
         for head in self.get_own_heads(tx):
@@ -322,6 +317,15 @@ class CatalogPublisher:
             self._start_recovery(tx)
             self.state.may_have_voted = True
 
+    def notice_newer_backup(self, tx: Transaction, generation: str) -> None:
+        """React to a generation of the continuous backup that holds changes which this database lacks."""
+        with fork_report.edit_report(tx) as report:
+            is_first = not report.newer_backups
+            report.newer_backups = sorted({*report.newer_backups, generation})
+        if is_first and not self.state.has_recovered and self.phase is not PublisherPhase.HALTED:
+            self._start_recovery(tx)
+            self.state.may_have_voted = True
+
     def _is_from_running_copy(self, tx: Transaction, head: SignedHead) -> bool:
         """Return whether another instance signed a head while this one was online. Each counts only once."""
         keys = instance_ids.RUN_IDS_KEY, instance_ids.DUPLICATE_RUN_IDS_KEY
@@ -347,13 +351,12 @@ class CatalogPublisher:
     def ignore_replaced_keys(self, tx: Transaction) -> None:
         """Merge no further heads that an earlier key has signed, because a thief may hold that key."""
         if (key_epoch := self.keys.identity.current.epoch) and catalog_history.has_history(tx):
-            for number in OWN_STREAMS:
-                catalog_history.accept_until(tx, number, StreamVersion(key_epoch, 0))
+            catalog_history.ignore_epochs_before(tx, key_epoch)
             self._drop_known_branches(tx)
 
     def _drop_known_branches(self, tx: Transaction) -> None:
         branches = self.state.branches.items()
-        self.state.branches = {number: head for number, head in branches if not catalog_history.is_known(tx, head)}
+        self.state.branches = {number: head for number, head in branches if catalog_history.is_wanted(tx, head)}
 
     def report_data_loss(self, tx: Transaction, reporter_id: bytes, store_generation: bytes = b"") -> None:
         """Handle a peer's report that this database has lost data, starting recovery if it is credible.
@@ -398,6 +401,9 @@ class CatalogPublisher:
 
     def take_over(self, tx: Transaction) -> None:
         """Go on as this member's only node, as after a restore. Call `update_phase` next."""
+        if self.halt_reason is HaltReason.DUPLICATE_NODE:  # it may have taken orders without signing a head
+            with fork_report.edit_report(tx) as report:
+                report.other_copy_ms = report.other_copy_ms or _UNKNOWN_TIME_MS
         tx.meta.set("halted", None)
         self.state.halt_reason = None
         self.state.phase = PublisherPhase.JOINING
@@ -416,7 +422,12 @@ class CatalogPublisher:
             self.ignore_replaced_keys(tx)
         can_resume = self.halt_reason is HaltReason.KEY_MISMATCH or (is_recovery and self.halt_reason is not None)
         if can_resume:
+            self.state.halt_reason = None  # A thief's copy is not offered for merging.
             self.take_over(tx)
+        if is_recovery:
+            with fork_report.edit_report(tx) as report:
+                report.other_copy_ms = 0
+                report.newer_backups = []  # the new key starts a backup of its own
         return can_resume
 
     # Publishing

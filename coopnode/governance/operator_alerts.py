@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 
 from coopnode.common.i18n import _, format_datetime
-from coopnode.core import key_acceptance
+from coopnode.core import fork_report, key_acceptance
 from coopnode.core.consensus import block_dates
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.statement_rules import list_withdrawals
@@ -59,6 +59,7 @@ def get_alerts(tx: Transaction, context: NodeContext, *, is_public: bool = False
     if not is_public:
         alerts += (
             *_iter_key_alerts(tx, context),
+            *_iter_fork_alerts(tx),
             *_iter_version_alerts(tx, membership.roster),
             *_iter_clock_alerts(tx, context),
             *_iter_membership_alerts(tx, context),
@@ -77,8 +78,14 @@ def _iter_key_alerts(tx: Transaction, context: NodeContext) -> Iterator[Operator
     if is_key_refused(tx, context) and not (known and known.is_frozen):
         yield OperatorAlert(HaltReason.KEY_MISMATCH.description.translate(), code="key_replaced")
 
-    elif context.publisher.halt_reason is HaltReason.OUTDATED_COPY:
-        yield OperatorAlert(HaltReason.OUTDATED_COPY.description.translate(), code="outdated_copy")
+
+def _iter_fork_alerts(tx: Transaction) -> Iterator[OperatorAlert]:
+    report = fork_report.load_report(tx)
+    if report.has_other_copy:
+        yield OperatorAlert(fork_report.OTHER_COPY_ALERT.translate(), code="outdated_copy")
+    if report.has_conflicts:
+        text = _("Two copies of this shop took orders that conflict: run `coopnode recover` to see which.")
+        yield OperatorAlert(text, code="conflicting_orders")
 
 
 def _iter_version_alerts(tx: Transaction, state: CoopState) -> Iterator[OperatorAlert]:

@@ -168,7 +168,7 @@ def verify_backup(file: Path, passphrase: str | None) -> BackupInfo:
     """Extract and validate a backup in a temporary directory. Raises NodeError or StorageError."""
     with tempfile.TemporaryDirectory(prefix="coopnode-check-") as scratch:
         extracted = DataDirectory(Path(scratch))
-        info = _extract_backup(file, passphrase, extracted)
+        info = extract_backup(file, passphrase, extracted)
         open_database(extracted.database).close()  # as a restore does, which refuses an unknown schema
         return info
 
@@ -188,7 +188,7 @@ def restore_backup(
     continuous backup, up to `before_ms`.
     """
     with _replace_node(data_dir, env) as (staging, previous_path):
-        info = _extract_backup(file, passphrase, staging)
+        info = extract_backup(file, passphrase, staging)
         if before_ms is not None and before_ms < info.created_at_ms:
             raise NodeError(restore.TOO_EARLY_MESSAGE)
         if staging.config.exists() and b"postgres" in staging.config.read_bytes():
@@ -298,7 +298,8 @@ def _record_missing_period(staging: DataDirectory, since_ms: int, env: Environme
     return period_ms
 
 
-def _extract_backup(file: Path, passphrase: str | None, target: DataDirectory) -> BackupInfo:
+def extract_backup(file: Path, passphrase: str | None, target: DataDirectory) -> BackupInfo:
+    """Unpack and validate a backup file in the empty directory *target*. Raises NodeError or StorageError."""
     with file.open("rb") as raw, ExitStack() as stack:
         info, line, header = _read_header(raw)
         try:

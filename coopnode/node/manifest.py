@@ -8,9 +8,11 @@ MANIFEST = Manifest(
         "operations": ["backup", "profile", "status", "takeover"],
         "network_operations": ["coop", "https"],
         "feature_operations": ["feature"],
+        "backups.other_copy": ["other_copy"],
         "job_operations": ["job"],
         "recovery.diagnosis": ["recover"],
     },
+    providers={"offline_operations": {"other_copy.merge": "backups.other_copy:merge_offline"}},
     jobs={
         "notifications.delivery": ["alert", "email", "notification_email", "notification_webhook", "sign_in_email"],
         "http_jobs": ["webhook"],

@@ -12,7 +12,7 @@ from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import CoverageSchema, MemberSchema, ProfileSchema
 from coopnode.common import regions
 from coopnode.common.i18n import _
-from coopnode.core import fork_report, own_records
+from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.hooks import list_warnings
 from coopnode.core.rpc import mutation, query
@@ -94,7 +94,6 @@ def take_over_publishing(
     """Resume publishing from this node after another node with the same keys was detected."""
     context.require_membership()
     context.publisher.take_over(tx)
-    fork_report.clear_report(tx)
     context.process_pending(tx)
     return PublishResult(publication_status.get_publication_status(tx, context))
 

@@ -223,6 +223,32 @@ class TakeOverPublishing(RpcRequest[PublishResult], tag="takeover"):
     permission = Permission.SECURITY_WRITE
 
 
+class MergeResult(Struct, frozen=True):
+    """What merging another copy of the shop has done."""
+
+    orders: list[str]
+    """The IDs of the orders that were added or extended."""
+    conflicts: list[Message]
+    """What needs a look, such as a number that both copies have used."""
+
+
+class MergeOtherCopy(RpcRequest[MergeResult], tag="other_copy.merge"):
+    """Add the orders, invoices and catalog changes that another copy of this shop has and this one lacks."""
+
+    permission = Permission.SECURITY_WRITE
+    is_long_running = True
+    path: str = ""
+    """The copy's data directory or backup file. Empty for its branch of the continuous backup."""
+    secret: str | None = None
+    """The file's passphrase or, without a path, the recovery key."""
+
+
+class DismissOtherCopy(RpcRequest[None], tag="other_copy.dismiss"):
+    """Go on without another copy's remaining orders, and stop reporting conflicts with it."""
+
+    permission = Permission.SECURITY_WRITE
+
+
 class ProfileInput(Struct, forbid_unknown_fields=True, omit_defaults=True):
     """A member's public profile. Fields that are None are not published."""
 

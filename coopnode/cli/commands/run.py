@@ -128,6 +128,8 @@ def _prepare_start(data_dir: DataDirectory) -> str | None:
             output.print_note(notice)
         if previous := backup.update_copy(data_dir, passphrase, Environment()):
             output.print_note(f"This copy of the shop was updated from its backup. The old database is in {previous}.")
+    if data_dir.is_duplicate():  # The original may still sell, so go on as after a restore, with new numbers.
+        data_dir.high_water.unlink(missing_ok=True)
     data_dir.record_origin()
     return passphrase
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import aclosing, suppress
+from operator import attrgetter
 
 from msgspec.structs import replace
 
@@ -77,7 +78,7 @@ class BackupReplica:
 
     async def _check(self, generations: Sequence[OpenGeneration], known_sizes: Mapping[str, int]) -> None:
         listing = await self.store.list_generations()
-        for stored in () if self._has_compared else listing:
+        for stored in () if self._has_compared else sorted(listing, key=attrgetter("name"), reverse=True):
             await self._compare(stored, known_sizes)
         acknowledged, self._sizes = self._sizes, {stored.name: stored.size for stored in listing}
         self._has_compared, self.has_wrong_data = True, False

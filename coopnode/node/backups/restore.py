@@ -23,7 +23,7 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import Message
-from coopnode.core import backup_secret, catalog_merge, keystore, own_records, suspect_threads
+from coopnode.core import backup_secret, catalog_merge, fork_report, keystore, own_records, suspect_threads
 from coopnode.core.context import NodeContext
 from coopnode.core.keystore import MemberKeys
 from coopnode.core.local_coop_state import CoopMembership
@@ -162,6 +162,49 @@ async def rebuild_if_outdated(
         return None
     _finish_catching_up(rebuilt, keys, sizes)
     return result.time_ms
+
+
+async def rebuild_other_branches(context: NodeContext, seed: bytes, directory: Path) -> None:
+    """Rebuild each store's newest generation that this shop's database lacks, in a subdirectory of *directory*.
+
+    *seed* is the recovery key. Raises NodeError if there is no such generation that can be read.
+    """
+    env = context.env
+    search = BackupReader([seed], context.keys.identity, None)
+    locations = list_own_locations(context.config)
+    await _add_stores(search, [own_stores.open_store(place, context.member_id, env.now_ms) for place in locations])
+    has_rebuilt = False
+    async with _ask_known_members(search, context.data_dir, context.keys, env):
+        for number, copy in enumerate(context.database.read(_select_other_branches, search.copies)):
+            target = DataDirectory(directory / str(number))
+            reader = BackupReader([seed], context.keys.identity, None)
+            reader.copies.append(copy)
+            if await reader.rebuild(target) is None:
+                shutil.rmtree(target.path)
+            else:
+                with closing(open_database(target.database)) as database:
+                    database.write(save_state, [], reader.get_accounted_sizes())
+                has_rebuilt = True
+            search.problems += reader.problems
+    if not has_rebuilt:
+        raise NodeError(
+            Message(
+                "No backup of another copy was found, and nothing was changed. {problems} Check the recovery key, or "
+                "try again when more members' nodes are running.",
+                problems=" ".join(problem.translate() for problem in search.problems),
+            )
+        )
+
+
+def _select_other_branches(tx: Transaction, copies: Iterable[StoredCopy]) -> list[StoredCopy]:
+    known_sizes = load_state(tx).known_sizes
+    reported = fork_report.load_report(tx).newer_backups
+    newest = {
+        copy.store: copy
+        for copy in sorted(copies, key=lambda copy: (copy.stored.is_complete, copy.stored.name))
+        if copy.stored.name in reported or copy.stored.size > known_sizes.get(copy.stored.name, 0)
+    }
+    return list({(copy.stored.name, copy.stored.size): copy for copy in newest.values()}.values())
 
 
 async def _fetch_newer(

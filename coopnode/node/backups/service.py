@@ -10,13 +10,14 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from coopnode.core.publisher import HaltReason, PublisherPhase
+from coopnode.core import fork_report
+from coopnode.core.publisher import PublisherPhase
 from coopnode.core.supervision import cancel_tasks, idle
 from coopnode.node.backups import holder, status
 from coopnode.node.backups.models import BackupCopy
 from coopnode.node.backups.replica import BackupReplica, OutdatedCopyError
 from coopnode.node.backups.stores import BackupStore, MemberStore, list_own_locations, rank_holders
-from coopnode.node.backups.writer import UNLIMITED_SIZE, BackupWriter, OpenGeneration, load_state, save_state, skip_past
+from coopnode.node.backups.writer import UNLIMITED_SIZE, BackupWriter, OpenGeneration, load_state
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.addresses_and_relays import find_host
 from coopnode.p2p.peer_client import TunnelTarget
@@ -43,6 +44,8 @@ class ContinuousBackup:
         """By member ID or by the location of the operator's own storage."""
         self._generations: list[OpenGeneration] = []
         self._is_first_round = True
+        self._outdated_count = 0
+        """How often a store has shown another copy's changes."""
         self._pruned_ms = 0
         self._round: asyncio.Task[None] | None = None
 
@@ -77,17 +80,21 @@ class ContinuousBackup:
             await self._sync(replicas, 0)
             await self.run_round()
             return
-        if not candidates:
+        outdated_count = self._outdated_count
+        # A generation would retire the other copy's, which may be the only record of its orders.
+        is_paused = bool((await self._node.read(fork_report.load_report)).newer_backups)
+        if is_paused or not candidates:
             self._generations = []
             await self._writer.stop()
+            await self._sync(replicas, 0)
         else:
-            await self._back_up(replicas)
+            await self._back_up(replicas, outdated_count)
         copies = [replica.copy for replica in candidates if replica in replicas or replica.copy.problem]
         if copies != list(self._saved.values()):
             self._saved = {copy.member or copy.label: copy for copy in copies}
             await asyncio.to_thread(status.save_copies, context.data_dir, copies)
 
-    async def _back_up(self, replicas: Sequence[BackupReplica]) -> None:
+    async def _back_up(self, replicas: Sequence[BackupReplica], outdated_count: int) -> None:
         time_ms = self._context.get_confirmed_time_ms()
         is_old = not self._generations or time_ms > self._generations[-1].created_ms + DAY_MS
         if (
@@ -100,8 +107,10 @@ class ContinuousBackup:
         keeps_previous = any(
             replica.current_generation in (*previous, "") and not replica.failing_since_ms for replica in replicas
         )
-        self._generations = await self._writer.update(keeps_previous=keeps_previous)
-        await self._sync(replicas, time_ms)
+        generations = await self._writer.update(keeps_previous=keeps_previous)
+        if outdated_count == self._outdated_count:  # unless a slow store has answered meanwhile
+            self._generations = generations
+            await self._sync(replicas, time_ms)
 
     async def _sync(self, replicas: Sequence[BackupReplica], time_ms: int) -> None:
         tasks = []
@@ -117,15 +126,10 @@ class ContinuousBackup:
             await replica.sync(self._generations, time_ms, self._known_sizes)
         except OutdatedCopyError as error:
             log.warning("%s holds a newer backup than this node's data", replica.store.label)
-            self._known_sizes, self._generations = self._known_sizes | {error.args[0]: UNLIMITED_SIZE}, []
-            await self._node.write(self._halt, error.args[0])
-
-    def _halt(self, tx: Transaction, name: str) -> None:
-        """Stop selling, and prepare to start a later generation if the operator takes over."""
-        if self._context.publisher.phase is not PublisherPhase.HALTED:
-            self._context.publisher.halt(tx, HaltReason.OUTDATED_COPY)
-        save_state(tx, [], {name: UNLIMITED_SIZE})
-        skip_past(tx, name)
+            self._known_sizes = self._known_sizes | {error.args[0]: UNLIMITED_SIZE}
+            self._generations = []
+            await self._node.write(self._context.notice_newer_backup, error.args[0])
+            self._outdated_count += 1
 
     def _list_candidates(self, tx: Transaction) -> list[BackupReplica]:
         """Return the operator's own stores, then the members who could hold the backup in their ranked order."""

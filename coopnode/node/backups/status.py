@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 
 import msgspec
 
 from coopnode.common.data_dir import DataDirectory, mkdir_durably
 from coopnode.common.i18n import Message
-from coopnode.core import restore_detection, suspect_threads
+from coopnode.common.money import format_milli
+from coopnode.core import fork_report, restore_detection, suspect_threads
 from coopnode.governance.labels import format_duration
 from coopnode.node.backups.models import BackupCopy, BackupFinding, BackupReport
 from coopnode.protocol.durations import DAY_MS, HOUR_MS, MINUTE_MS
@@ -20,6 +21,8 @@ from coopnode.storage.change_log import ChangeLog
 MAX_AGE_MS = HOUR_MS
 """An older copy counts as a problem."""
 GAP_NOTICE_MS = 14 * DAY_MS
+BRANCHES_MERGED_KEY = "backup_branches_merged_ms"
+"""Key in `meta`: when the other branches of the continuous backup were last merged."""
 _MAX_LISTED_ORDERS = 50
 
 
@@ -52,13 +55,10 @@ def build_backup_report(tx: Transaction, data_dir: DataDirectory, now_ms: int) -
     period_ms = periods_ms[-1] if periods_ms else None
     if period_ms is not None and now_ms < period_ms[1] + GAP_NOTICE_MS:
         findings += (describe_missing_period(*period) for period in periods_ms if now_ms < period[1] + GAP_NOTICE_MS)
-        if places := ", ".join(copy.label for copy in copies if copy.has_unrestored_changes):
+        places = ", ".join(copy.label for copy in copies if copy.has_unrestored_changes)
+        if places and tx.meta.get_int(BRANCHES_MERGED_KEY) < period_ms[1]:
             text = Message("Changes that the restore did not get are kept by {places}.", places=places)
-            advice = Message(
-                "To get them in place of what you have done since, stop the node and run `coopnode restore --from "
-                "ADDRESS --before {time}`.",
-                time=format_before_option(period_ms[1]),
-            )
+            advice = Message("To add them, run `coopnode recover --from backup` with your recovery sheet.")
             findings.append(BackupFinding("unrestored_changes", "note", text, advice))
     findings += _describe_suspect_orders(tx, now_ms)
     return BackupReport(copies, max((copy.current_at_ms for copy in remote), default=None), findings, period_ms)
@@ -99,6 +99,33 @@ def _describe_suspect_orders(tx: Transaction, now_ms: int) -> Iterator[BackupFin
         text = Message("A thief may have changed these orders with your keys: {numbers}.", numbers=listed)
         advice = Message("Each has a warning that says what to check.")
         yield BackupFinding("suspect_orders", "note", text, advice)
+
+
+def describe_conflicts(tx: Transaction) -> Iterator[Message]:
+    """Name the orders that need a look because two copies of this shop did not know of each other."""
+    report = fork_report.load_report(tx)
+    for number, order_ids in report.duplicate_numbers.items():
+        orders = _name_orders(tx, order_ids)
+        yield Message("The number {number} was used twice, in the orders {orders}.", number=number, orders=orders)
+    for sku, product in report.oversold.items():
+        yield Message(
+            "{quantity} more of '{sku}' were sold than were in stock. Check the orders {orders}.",
+            quantity=format_milli(product.missing_milli),
+            sku=sku,
+            orders=_name_orders(tx, product.orders),
+        )
+    if report.changed_twice:
+        orders = _name_orders(tx, report.changed_twice)
+        yield Message("Both copies changed the orders {orders}. Check their history.", orders=orders)
+
+
+def _name_orders(tx: Transaction, order_ids: Iterable[str]) -> str:
+    """Name orders by number and by the start of their ID, which `coopnode order show` accepts and no two share."""
+    names = []
+    for order_id in order_ids:
+        row = tx.orders.get(bytes.fromhex(order_id), OrderSide.SELLER)
+        names.append(f"{row.number} ({order_id[:8]})" if row and row.number else order_id[:8])
+    return ", ".join(names)
 
 
 def describe_missing_period(since_ms: int, until_ms: int) -> BackupFinding:

@@ -92,6 +92,13 @@ def skip_past(tx: Transaction, name: str) -> None:
     backup_secret.save_secret(tx, secret.advance_to(parse_name(name)[1] + 1))
 
 
+def supersede_generations(tx: Transaction, names: Collection[str]) -> None:
+    """Account for another copy's generations, and have the next one of ours follow them."""
+    if names:
+        save_state(tx, [], dict.fromkeys(names, UNLIMITED_SIZE))
+        skip_past(tx, max(names))
+
+
 class BackupWriter:
     """Extends the open generations, and starts a new one when it is due."""
 

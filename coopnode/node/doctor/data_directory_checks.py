@@ -17,7 +17,7 @@ from coopnode.common import config
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
-from coopnode.core import high_water_mark, keystore
+from coopnode.core import fork_report, high_water_mark, keystore
 from coopnode.core.consensus import block_dates
 from coopnode.core.keystore import MemberKeys, WrongPassphraseError
 from coopnode.core.local_coop_state import CoopMembership
@@ -278,9 +278,10 @@ def _check_high_water_mark(data_dir: DataDirectory, tx: Transaction, keys: Membe
 
 
 def _list_stored_alerts(tx: Transaction, membership: CoopMembership | None, env: Environment) -> Iterator[CheckResult]:
-    for reason in (HaltReason.KEY_MISMATCH, HaltReason.OUTDATED_COPY):
-        if tx.meta.get("halted") == reason.value.encode():
-            yield error_result("node", str(reason.description), "")
+    if tx.meta.get("halted") == HaltReason.KEY_MISMATCH.value.encode():
+        yield error_result("node", str(HaltReason.KEY_MISMATCH.description), "")
+    if fork_report.load_report(tx).has_other_copy:
+        yield error_result("node", str(fork_report.OTHER_COPY_ALERT), "")
     if membership is not None and membership.roster.time_ms > env.now_ms() + MAX_CLOCK_SKEW_MS:
         yield error_result("clock", str(block_dates.describe_future_chain(membership.roster.time_ms, env.now_ms())), "")
 

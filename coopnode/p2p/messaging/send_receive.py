@@ -110,6 +110,8 @@ class MessageBox:
         self._displaced: list[tuple[DirectMessage, Mapping[str, Any]]] = []
         self.recovered_threads: dict[bytes, int] = {}
         """Threads with messages recovered after a restore, mapped to the local sequence number of the first."""
+        self.paused_threads: set[bytes] = set()
+        """Threads whose handlers this mailbox does not run, because they are being merged."""
 
     @property
     def can_send(self) -> bool:
@@ -207,6 +209,8 @@ class MessageBox:
 
     def dispatch(self, kind: str, thread_id: bytes, *, urgent: bool = False) -> None:
         """Run a conversation's message handler in this transaction, or queue it if a handler is already running."""
+        if thread_id in self.paused_threads:
+            return
         if (kind, thread_id) in self._pending_threads:
             self._pending_threads.remove((kind, thread_id))
         self._pending_threads.insert(0 if urgent else len(self._pending_threads), (kind, thread_id))

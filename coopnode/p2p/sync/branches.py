@@ -36,12 +36,12 @@ async def merge_from_peer(host: NodeHost, connection: PeerConnection, head: Sign
         log.debug("Cannot fetch our own catalog from %r: %s", connection, error)
     except ProtocolError as rejection:
         connection.close(rejection.reason, rejection.detail)
-    return await host.read(catalog_history.is_known, head)
+    return not await host.read(catalog_history.is_wanted, head)
 
 
 async def _download_and_merge(host: NodeHost, connection: PeerConnection, head: SignedHead) -> bytes | None:
     """Merge a branch. If the peer lacks its records, return the head of those that it has instead."""
-    if await host.read(catalog_history.is_known, head):
+    if not await host.read(catalog_history.is_wanted, head):
         return None
     download = await host.read(BranchDownload, head)
     while not download.walk.is_done:

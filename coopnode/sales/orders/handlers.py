@@ -34,6 +34,7 @@ from coopnode.sales.orders import (
     integration_events,
     loading,
     notifications,
+    numbering,
     reservations,
     seller_automation,
     treasury_reporting,
@@ -99,6 +100,7 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
             reduce_thread(mailbox.load_thread(thread_id, restored_ms, count)) for count in (recovered, MAX_INT64)
         )
         reservations.reconcile_after_restore(mailbox, thread_id, before, after)
+        numbering.report_duplicates(tx, thread_id, order)
     for side, _ in sides:
         try:
             if side is OrderSide.SELLER:

@@ -12,6 +12,7 @@ from __future__ import annotations
 import re
 from datetime import datetime, tzinfo
 
+from coopnode.core import fork_report
 from coopnode.core.publisher import NUMBER_SERIES_KEY
 from coopnode.protocol.orders.models import OrderState
 from coopnode.storage import Transaction
@@ -52,6 +53,21 @@ def advance_counters(tx: Transaction, order: OrderState) -> None:
         for year, number in (match.groups() for match in map(_NUMBER_PATTERN.search, numbers) if match):
             if tx.meta.get_int(_counter_key(series, int(year))) < int(number):
                 tx.meta.set_int(_counter_key(series, int(year)), int(number))
+
+
+def report_duplicates(tx: Transaction, thread_id: bytes, order: OrderState) -> None:
+    """Report the numbers of a recovered sale that this node has also given to something else."""
+    others = {}
+    if order.number:
+        others[order.number] = [row.thread_id for row in tx.orders.list_sales_by_number(order.number)]
+    for document in (*order.invoices, *order.credit_notes):
+        # The orders of a collective invoice share one document.
+        rows = tx.issued_invoices.list_by_number(document.number)
+        others[document.number] = [row.thread_id for row in rows if row.issued_ms != document.issued_ms]
+    for number, thread_ids in others.items():
+        if set(thread_ids) - {thread_id}:
+            with fork_report.edit_report(tx) as report:
+                report.duplicate_numbers[number] = sorted({other.hex() for other in (thread_id, *thread_ids)})
 
 
 def _counter_key(series: str, year: int) -> str:

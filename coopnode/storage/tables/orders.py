@@ -202,8 +202,12 @@ class OrderTable(Table):
 
     def get_sale_by_number(self, number: str) -> OrderRow | None:
         """Return the sale with an order number, or None unless there is exactly one."""
-        rows = self._select("number = ? AND side = 'seller' LIMIT 2", number)
+        rows = self.list_sales_by_number(number)
         return rows[0] if len(rows) == 1 else None
+
+    def list_sales_by_number(self, number: str) -> list[OrderRow]:
+        """Return a few sales with an order number. There are several only if two copies of the shop have used it."""
+        return self._select("number = ? AND side = 'seller' LIMIT 10", number)
 
     def count(self, order_filter: OrderFilter) -> int:
         """Return the number of orders that match a filter."""

@@ -20,9 +20,9 @@ from minio import Minio
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
-from coopnode.core import keystore, own_records
+from coopnode.core import fork_report, keystore, own_records
 from coopnode.core.context import NodeContext
-from coopnode.core.publisher import HaltReason, PublisherPhase
+from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.inventory.rpc_schemas import AddListing, ListInventory, RemoveListing
 from coopnode.node import backup
@@ -33,18 +33,20 @@ from coopnode.node.backups.service import ContinuousBackup
 from coopnode.node.backups.status import build_backup_report, describe_missing_period
 from coopnode.node.backups.stores import MAX_GENERATIONS, StoreError, rank_holders
 from coopnode.node.doctor.data_directory_checks import run_checks
-from coopnode.node.rpc_schemas import SnapshotDatabase
+from coopnode.node.rpc_schemas import MergeOtherCopy, SnapshotDatabase
 from coopnode.node.scheduled_backups import snapshot_database
 from coopnode.protocol.backups import format_name
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.encoding import unpack
+from coopnode.sales.orders.rpc_schemas import CreateOrder, CustomerDetails
 from coopnode.storage.engines import open_read_only
 from coopnode.storage.image_store import ImageStore
 from coopnode.storage.tables.inventory import InventoryFilter
 from tests.support.members import seeded_random_bytes
 from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until
 from tests.system.machine import find_free_port
+from tests.unit.sales.order_environment import FLOUR
 
 pytestmark = pytest.mark.on_file
 
@@ -363,8 +365,42 @@ async def test_disk_image_stops_selling(shop: BackedUpShop) -> None:
     await shop.save(b"new")
     await shop.cluster.stop("anna")
     image = await shop.cluster.start(shop.target.path.name)
-    await ContinuousBackup(image.node).run_round()
-    assert image.context.publisher.halt_reason is HaltReason.OUTDATED_COPY
+    held = {file: file.read_bytes() for file in shop.list_held()}
+    service = ContinuousBackup(image.node)
+    for _ in range(2):
+        await image.node.write(lambda tx: tx.meta.set("note", image.context.env.random_bytes(8)))
+        await service.run_round()
+    assert image.phase is PublisherPhase.READY
+    assert image.context.database.read(fork_report.load_report).newer_backups
+    assert {file: file.read_bytes() for file in shop.list_held()} == held, "the true backup is untouched"
+
+
+async def test_old_image_adds_the_sales_in_its_backup_and_then_resumes_it(shop: BackedUpShop) -> None:
+    async def sell(live: LiveNode, quantity: int) -> str:
+        request = CreateOrder(items=[("flour", quantity)], customer=CustomerDetails(name="Walk-in"))
+        return (await live.node.execute(request)).id
+
+    await shop.anna.node.execute(AddListing("flour", FLOUR, quantity_milli=10_000))
+    await shop.back_up()
+    await shop.cluster.stop("anna")
+    shutil.copytree(shop.anna.data_dir.path, shop.target.path)
+    shop.anna = await shop.cluster.start("anna")
+    lost = await sell(shop.anna, 3)
+    await ContinuousBackup(shop.anna.node).run_round()
+    await shop.cluster.stop("anna")
+    image = await shop.cluster.start(shop.target.path.name)
+    service = ContinuousBackup(image.node)
+    await service.run_round()
+    await sell(image, 2)
+    with pytest.raises(NodeError, match="No backup of another copy"):
+        await image.node.execute(MergeOtherCopy(secret=keystore.format_recovery_key(bytes(32))))
+    assert (await image.node.execute(MergeOtherCopy(secret=SHEET))).orders == [lost]
+    assert (await image.node.execute(ListInventory())).listings[0].quantity == 5
+    assert not image.context.database.read(fork_report.load_report).has_other_copy
+    held = set(shop.list_held())
+    await service.run_round()
+    assert len(set(shop.list_held()) - held) == 2, "each holder has a new generation"
+    assert not image.data_dir.other_copies.exists()
 
 
 async def test_holder_cannot_stop_the_shop_by_replaying_entries(shop: BackedUpShop) -> None:

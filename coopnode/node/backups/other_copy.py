@@ -1,0 +1,169 @@
+"""Merge another copy of this shop into this one: its orders, invoices, order links and catalog changes.
+
+The copy is a data directory, a backup file, or a branch of the continuous backup that this database does not account
+for. It is first unpacked into a scratch directory, so the source is only ever read.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.core import catalog_history, fork_report, keystore
+from coopnode.core.catalog_merge import BranchDownload
+from coopnode.core.context import NodeContext
+from coopnode.core.publisher import OWN_STREAMS
+from coopnode.core.rpc import mutation
+from coopnode.node import backup
+from coopnode.node.backups import restore, status
+from coopnode.node.backups.writer import load_state, supersede_generations
+from coopnode.node.control_client import SocketRpcClient
+from coopnode.node.rpc_schemas import DismissOtherCopy, MergeOtherCopy, MergeResult
+from coopnode.p2p.request_handlers import handle_request
+from coopnode.protocol.catalog.head import SignedHead, decode_head
+from coopnode.protocol.durations import MINUTE_MS
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.p2p.messages import TrieResponse
+from coopnode.sales.orders import merging
+from coopnode.storage import Transaction, instance_ids, open_database
+from coopnode.storage.engines import open_read_only
+from coopnode.storage.image_store import ImageStore
+
+if TYPE_CHECKING:
+    from coopnode.node.runtime import NodeRuntime
+
+
+def merge_offline(context: NodeContext, request: MergeOtherCopy) -> MergeResult:
+    """Run the operation while no node is running. Raises NodeError or StorageError."""
+    with _use_scratch(context):
+        _unpack(context, request)
+        return context.write_offline(merge_unpacked, context, request)
+
+
+async def merge_on_node(node: NodeRuntime, request: MergeOtherCopy) -> MergeResult:
+    """Run the operation on a running node, which goes on selling. Raises NodeError or StorageError."""
+    with _use_scratch(node.context):
+        await asyncio.to_thread(_unpack, node.context, request)
+        return await node.transact(request)
+
+
+@contextmanager
+def _use_scratch(context: NodeContext) -> Iterator[None]:
+    context.require_member()
+    scratch = context.data_dir.other_copies
+    with backup.backup_lock(context.data_dir):
+        shutil.rmtree(scratch, ignore_errors=True)
+        scratch.mkdir(mode=0o700)
+        try:
+            yield
+        finally:
+            shutil.rmtree(scratch, ignore_errors=True)
+
+
+def _unpack(context: NodeContext, request: MergeOtherCopy) -> None:
+    """Put a data directory for each copy into the scratch directory."""
+    if not request.path:
+        if context.config.database_url:
+            raise InvalidInputError("This shop's data is in PostgreSQL, which other members do not back up.")
+        seed = keystore.parse_recovery_key(request.secret or "")
+        asyncio.run(restore.rebuild_other_branches(context, seed, context.data_dir.other_copies))
+        return
+    if context.is_tenant:
+        raise InvalidInputError("A hosted shop cannot read its host's files. Use your recovery sheet instead.")
+    source = DataDirectory(Path(request.path))
+    target = DataDirectory(context.data_dir.other_copies / "copy")
+    target.create()
+    if source.path.is_file():
+        backup.extract_backup(source.path, request.secret, target)
+    elif not source.database.is_file():
+        raise InvalidInputError("{path} is neither a data directory nor a backup file.", path=request.path)
+    elif SocketRpcClient.find(source) is not None:
+        raise NodeError("The node in {path} is running. Stop it first: `coopnode stop`.", path=source.path)
+    else:
+        for suffix in ("", "-wal"):
+            if (file := source.path / f"{source.database.name}{suffix}").exists():
+                shutil.copyfile(file, target.path / file.name)
+        ImageStore(target.images).import_own_images(ImageStore(source.images))
+    with closing(open_database(target.database)) as database:  # migrates a copy from an earlier release
+        if not database.read(_is_same_shop, context):
+            raise InvalidInputError("{path} is not a copy of this shop. Nothing was changed.", path=request.path)
+
+
+def _is_same_shop(source: Transaction, context: NodeContext) -> bool:
+    """Every member's database holds our catalog, but only a copy of ours has had a run in common or signed it."""
+    runs = instance_ids.get_recorded_ids(source.meta, instance_ids.RUN_IDS_KEY)
+    own_runs = context.database.read(lambda tx: instance_ids.get_recorded_ids(tx.meta, instance_ids.RUN_IDS_KEY))
+    is_related = bool(runs & own_runs) or any(head.instance in runs for head in _list_heads(source, context))
+    return is_related and source.meta.get("coop_id") == context.require_membership().coop_id
+
+
+def merge_unpacked(tx: Transaction, context: NodeContext, request: MergeOtherCopy) -> MergeResult:
+    """Merge the copies in the scratch directory, all or nothing."""
+    orders: set[bytes] = set()
+    for path in sorted(context.data_dir.other_copies.iterdir()):
+        copy = DataDirectory(path)
+        ImageStore(context.data_dir.images).import_own_images(ImageStore(copy.images))
+        with open_read_only(copy.database) as source:
+            try:
+                for head in _list_heads(source, context):
+                    _merge_catalog(tx, context, source, head)
+                orders.update(merging.add_missing_orders(tx, context, source))
+            except ProtocolError as error:
+                raise NodeError("That copy is damaged: {detail}. Nothing was changed.", detail=error.detail) from error
+            _update_report(tx, context, source)
+    if not request.path:
+        tx.meta.set_int(status.BRANCHES_MERGED_KEY, context.env.now_ms())
+    context.process_pending(tx)
+    return MergeResult(sorted(order_id.hex() for order_id in orders), list(status.describe_conflicts(tx)))
+
+
+def _list_heads(source: Transaction, context: NodeContext) -> list[SignedHead]:
+    """Return the heads of our catalog whose records a database holds."""
+    states = (source.catalogs.get_stream(context.publisher.stream._replace(number=number)) for number in OWN_STREAMS)
+    return [decode_head(state.head) for state in states if state is not None and state.head is not None]
+
+
+def _merge_catalog(tx: Transaction, context: NodeContext, source: Transaction, head: SignedHead) -> None:
+    """Merge a copy's catalog as if a peer had it. The operator vouches for the copy, so an earlier key counts too."""
+    if catalog_history.is_known(tx, head):
+        return
+    context.ingest.verify_head(head)
+    download = BranchDownload(tx, head)
+    while not download.walk.is_done:
+        for request in download.walk.next_requests():
+            response = handle_request(source, request)
+            assert isinstance(response, TrieResponse)
+            download.receive(tx, request, response)
+    context.publisher.notice_other_copy(tx, head.version.rev // 1_000)
+    context.publisher.merge_branch(tx, head, download.records)
+
+
+def _update_report(tx: Transaction, context: NodeContext, source: Transaction) -> None:
+    """Stop reporting another copy if *source* is that copy, rather than an old backup."""
+    generations = load_state(source).known_sizes.keys()
+    # The continuous backup is some seconds behind the catalog.
+    covered_ms = max((head.version.rev // 1_000 + MINUTE_MS for head in _list_heads(source, context)), default=0)
+    with fork_report.edit_report(tx) as report:
+        if report.newer_backups and generations >= set(report.newer_backups):
+            supersede_generations(tx, report.newer_backups)
+            report.newer_backups = []
+        if covered_ms >= report.other_copy_ms:
+            report.other_copy_ms = 0
+
+
+def dismiss_other_copy(tx: Transaction, context: NodeContext, request: DismissOtherCopy) -> None:
+    """Stop reporting another copy and its conflicts. The continuous backup goes on, and supersedes that copy's."""
+    supersede_generations(tx, fork_report.load_report(tx).newer_backups)
+    fork_report.clear_report(tx)
+
+
+OPERATIONS = (
+    mutation(MergeOtherCopy, merge_unpacked, on_node=merge_on_node),
+    mutation(DismissOtherCopy, dismiss_other_copy),
+)

@@ -1,0 +1,119 @@
+"""Add the orders that another copy of this shop has and this one lacks.
+
+An order is a thread of signed messages, so adding one means adding its messages and handling the thread again. The
+other copy's stock has already been merged with the catalog, so its sales are recorded as deducted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+
+from coopnode.core import fork_report
+from coopnode.core.context import NodeContext
+from coopnode.p2p.messaging.send_receive import MessageBox, MessageThread
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.orders import reducer
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.orders import handlers, numbering, reservations, sending
+from coopnode.sales.orders.loading import reduce_thread
+from coopnode.storage import Transaction, order_rows
+
+_REPLAYED_PREFIX = "replayed_message/"
+"""Keys in `meta`, followed by a hex ID: another copy's messages whose position was taken, and that were dealt with."""
+
+
+def add_missing_orders(tx: Transaction, context: NodeContext, source: Transaction) -> list[bytes]:
+    """Add the orders and order events that only *source* has, and return the IDs of the orders that changed.
+
+    Idempotent. Numbers used twice and orders that both copies changed go into the `fork_report`. Raises ProtocolError
+    if a message is damaged or forged, and NodeError if this node may not sign.
+    """
+    changed = []
+    with context.publish_together(tx):
+        for thread_id in order_rows.list_threads_with_missing_messages(tx, source):
+            if _merge_order(MessageBox(tx, context), MessageBox(source, context), thread_id):
+                changed.append(thread_id)
+                MessageBox(tx, context).dispatch(ORDER_MESSAGE_KIND, thread_id)
+    tx.post_commit.has_outgoing_messages |= bool(changed)
+    return changed
+
+
+def _merge_order(mailbox: MessageBox, source: MessageBox, thread_id: bytes) -> bool:
+    """Add an order's missing messages without acting on them, and return whether there were any."""
+    tx = mailbox.tx
+    thread = source.load_thread(thread_id)
+    theirs = reduce_thread(thread)
+    if theirs is None:
+        return False
+    missing = [event.message for event in theirs.history if not _has_message(tx, event.message)]
+    if not missing:
+        return False
+    for message in missing:
+        _verify(mailbox.context, message)
+    is_new = not tx.messages.list_thread(thread_id)
+    if not _has_forked(mailbox, thread_id, theirs):
+        for message in missing:
+            order_rows.copy_message(tx, source.tx, message.message_id)
+    else:
+        with fork_report.edit_report(tx) as report:
+            report.changed_twice = sorted({*report.changed_twice, thread_id.hex()})
+        if get_party_member_id(theirs.buyer) != get_party_member_id(theirs.seller):
+            return False  # The other member's copy decides, and they send it by themselves.
+        _replay_events(mailbox, source.tx, thread_id, missing)
+    if is_new:
+        order_rows.copy_order_rows(tx, source.tx, thread_id)
+    if get_party_member_id(theirs.seller) == mailbox.context.member_id:
+        if not is_new:
+            reservations.reconcile_after_restore(mailbox, thread_id, _reduce_without(thread, missing), theirs)
+        numbering.report_duplicates(tx, thread_id, theirs)
+    return True
+
+
+def _has_message(tx: Transaction, message: DirectMessage) -> bool:
+    is_replayed = tx.meta.get(_REPLAYED_PREFIX + message.message_id.hex()) is not None
+    return is_replayed or tx.messages.get(message.message_id) is not None
+
+
+def _verify(context: NodeContext, message: DirectMessage) -> None:
+    membership = context.require_membership()
+    if (identity := membership.get_identity(message.member_id)) is not None:  # we may not know a newcomer yet
+        messages.verify_direct_message(message, membership.origin_id, identity)
+
+
+def _has_forked(mailbox: MessageBox, thread_id: bytes, theirs: OrderState) -> bool:
+    """Return whether we hold a different message at the position of one of theirs."""
+    return any(
+        mailbox.tx.messages.get_id_at(thread_id, message.author, message.number) not in (None, message.message_id)
+        for message in (event.message for event in theirs.history)
+    )
+
+
+def _replay_events(
+    mailbox: MessageBox, source: Transaction, thread_id: bytes, missing: Sequence[DirectMessage]
+) -> None:
+    """Sign the other copy's events again after ours, as far as the order still allows them."""
+    mailbox.paused_threads.add(thread_id)
+    for message in missing:
+        mailbox.tx.meta.set(_REPLAYED_PREFIX + message.message_id.hex(), b"1")
+        order = reduce_thread(mailbox.load_thread(thread_id))
+        stored = source.messages.get(message.message_id)
+        if order is None or stored is None or not handlers.should_resend(message):
+            continue
+        side = OrderSide.SELLER if message.author == order.seller else OrderSide.BUYER
+        with suppress(ProtocolError):
+            reducer.validate_event(order, side, message.body)
+            private = messages.decode_private_part(message, stored.private)
+            sending.send_event(mailbox, order, side, message.body, private or None)
+
+
+def _reduce_without(thread: MessageThread, left_out: Sequence[DirectMessage]) -> OrderState | None:
+    by_author = {
+        author: tuple(message for message in sent if message not in left_out)
+        for author, sent in thread.by_author.items()
+    }
+    return reduce_thread(MessageThread(by_author, thread.next_numbers, thread.first_message))

@@ -1,0 +1,55 @@
+"""Copy the rows that belong to an order from another database of the same shop."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+
+from coopnode.storage.database import Transaction
+
+_THREAD_TABLES = (
+    "orders",  # with the count of events that were notified, so that nobody is told twice
+    "issued_invoices",
+    "stock_reservations",
+    "price_limits",
+    "delivery_bookings",
+    "payment_emails",
+    "discount_uses",
+)
+_CHECKOUT_COLUMNS = {"guest_links": "cart_id", "email_subscriptions": "id", "buyer_checkouts": "cart_id"}
+_MESSAGE_COLUMNS = "thread, author, number, message_id, data, private, at_ms, erase_at_ms"
+
+
+def list_threads_with_missing_messages(tx: Transaction, source: Transaction) -> list[bytes]:
+    """Return the orders of which *source* has a message that *tx* lacks and has not deleted, oldest first."""
+    known = {bytes(row[0]) for row in tx.connection.execute("SELECT message_id FROM messages")}
+    sql = "SELECT thread, message_id FROM messages WHERE thread IN (SELECT thread FROM orders) ORDER BY id"
+    threads = dict.fromkeys(thread for thread, message_id in source.connection.execute(sql) if message_id not in known)
+    return [thread_id for thread_id in threads if not tx.messages.is_thread_deleted(thread_id)]
+
+
+def copy_message(tx: Transaction, source: Transaction, message_id: bytes) -> None:
+    """Copy a message with its receipts and pending deliveries. Its position in its thread must be free."""
+    row = source.connection.execute(f"SELECT {_MESSAGE_COLUMNS} FROM messages WHERE message_id = ?", (message_id,))
+    tx.connection.execute(f"INSERT INTO messages ({_MESSAGE_COLUMNS}) VALUES (?, ?, ?, ?, ?, ?, ?, ?)", row.fetchone())
+    for table in ("receipts", "outbox"):
+        _insert_missing(tx, table, _select(source, table, "message_id", message_id))
+
+
+def copy_order_rows(tx: Transaction, source: Transaction, thread_id: bytes) -> None:
+    """Copy what cannot be derived from the messages of an order that *tx* lacks, such as the guest's link."""
+    for table in _THREAD_TABLES:
+        _insert_missing(tx, table, _select(source, table, "thread", thread_id))
+    sql = "SELECT DISTINCT cart_id FROM orders WHERE thread = ? AND cart_id IS NOT NULL"
+    for (cart_id,) in source.connection.execute(sql, (thread_id,)).fetchall():
+        for table, column in _CHECKOUT_COLUMNS.items():
+            _insert_missing(tx, table, _select(source, table, column, cart_id))
+
+
+def _select(source: Transaction, table: str, column: str, value: bytes) -> sqlite3.Cursor:
+    return source.connection.execute(f"SELECT * FROM {table} WHERE {column} = ?", (value,))
+
+
+def _insert_missing(tx: Transaction, table: str, rows: Iterable[tuple[object, ...]]) -> None:
+    for row in rows:
+        tx.connection.execute(f"INSERT OR IGNORE INTO {table} VALUES ({', '.join('?' * len(row))})", row)

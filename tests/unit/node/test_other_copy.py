@@ -1,0 +1,308 @@
+"""Tests for a shop whose history has forked: an old disk image was started, or two copies have sold."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.core import fork_report
+from coopnode.core.publisher import PublisherPhase
+from coopnode.governance.members.rpc_schemas import RotateKey
+from coopnode.governance.operator_alerts import get_alerts
+from coopnode.inventory.rpc_schemas import AddListing, ListInventory, RemoveListing, SetStock
+from coopnode.node import backup
+from coopnode.node.backups import other_copy, status
+from coopnode.node.rpc_schemas import (
+    DismissOtherCopy,
+    MergeOtherCopy,
+    MergeResult,
+    SnapshotDatabase,
+    TakeOverPublishing,
+)
+from coopnode.node.scheduled_backups import snapshot_database
+from coopnode.protocol.catalog.head import StreamVersion
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.sales.cart import checkout
+from coopnode.sales.orders.buyer_automation import PriceLimit
+from coopnode.sales.orders.rpc_schemas import CreateOrder
+from tests.support.members import sign_head
+from tests.support.rpc import rpc
+from tests.unit.sales.order_environment import CUSTOMER, FLOUR, OrderEnvironment, create_environment
+
+pytestmark = pytest.mark.on_file
+
+
+@pytest.fixture
+def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    """Anna has 50 flour and 50 salt, and an image of her disk is in "image"."""
+    environment = create_environment(tmp_path)
+    environment.net.back_up("anna", "image")
+    start(environment, "anna")
+    meet_peers(environment)
+    yield environment
+    environment.net.close()
+
+
+def start(market: OrderEnvironment, name: str) -> None:
+    """Start a node that reaches nobody yet."""
+    market.net.clock.tick(5)
+    market.net.offline.add(name)
+    market.net.start(name)
+    market.net.clock.tick(5)
+
+
+def meet_peers(market: OrderEnvironment, name: str = "anna") -> None:
+    market.net.clock.tick()
+    market.net.offline.discard(name)
+    market.net.connect(name, "bert")
+    for _ in range(2):
+        market.post.publish_contacts()
+        market.post.deliver_all()
+        market.net.clock.tick(1)
+        market.post.run_maintenance()
+    market.post.deliver_all()
+
+
+def boot_image(market: OrderEnvironment) -> None:
+    """Put the image in place of anna's disk, which is kept in "lost"."""
+    market.net.back_up("anna", "lost")
+    market.net.restore("anna", "image")
+    start(market, "anna")
+
+
+def sell(market: OrderEnvironment, quantity: int, name: str = "anna") -> str:
+    """Sell flour at the counter, and return the order's ID."""
+    market.net.clock.tick()
+    order = market.net.run_operation(name, rpc(CreateOrder), items=[["flour", quantity]], customer={"name": "Walk-in"})
+    return str(order["id"])
+
+
+def act(market: OrderEnvironment, order: str, action: str, **fields: Any) -> None:
+    market.net.clock.tick()
+    market.send_event("anna", order, action, **fields)
+
+
+def get_stock(market: OrderEnvironment, name: str = "anna") -> dict[str, int]:
+    listings = market.net.run_operation(name, rpc(ListInventory))["listings"]
+    return {listing["sku"]: listing["quantity"] for listing in listings}
+
+
+def list_alerts(market: OrderEnvironment, name: str = "anna") -> set[str]:
+    context = market.net[name].context
+    return {alert.code for alert in context.database.read(get_alerts, context)}
+
+
+def merge(market: OrderEnvironment, source: str | Path, name: str = "anna", secret: str | None = None) -> MergeResult:
+    market.net.clock.tick()
+    return other_copy.merge_offline(market.net[name].context, MergeOtherCopy(str(market.net.path / source), secret))
+
+
+# An old image
+
+
+def test_both_branches_edits_and_sales_survive(market: OrderEnvironment) -> None:
+    net = market.net
+    net.run_operation("anna", rpc(AddListing), sku="rye", listing=FLOUR | {"title": "Rye"}, quantity_milli=7_000)
+    net.run_operation("anna", rpc(RemoveListing), sku="salt")
+    net.publish_listings("anna", {"oats": "lost title"})
+    sell(market, 3)
+    boot_image(market)
+    net.publish_listings("anna", {"oats": "new title", "spelt": "Spelt"})
+    sell(market, 4)
+    assert get_stock(market)["flour"] == 46
+    net.stop("anna")
+    start(market, "anna")
+    meet_peers(market)
+    titles = {"flour": "Flour 1 kg", "oats": "new title", "rye": "Rye", "spelt": "Spelt"}
+    assert net["bert"].get_titles(net["anna"]) == net["anna"].get_titles() == titles
+    assert (get_stock(market)["flour"], get_stock(market)["rye"]) == (43, 7)
+    assert list_alerts(market) == {"outdated_copy"}
+    assert net["anna"].phase is PublisherPhase.READY
+
+
+def test_count_since_the_fork_wins_over_lost_sales(market: OrderEnvironment) -> None:
+    sell(market, 3)
+    boot_image(market)
+    market.net.run_operation("anna", rpc(SetStock), sku="flour", quantity_milli=20_000)
+    sell(market, 1)
+    meet_peers(market)
+    assert get_stock(market)["flour"] == 19
+
+
+def test_product_deleted_there_and_edited_here_is_sold_out(market: OrderEnvironment) -> None:
+    market.net.run_operation("anna", rpc(RemoveListing), sku="salt")
+    boot_image(market)
+    market.net.publish_listings("anna", {"salt": "Sea salt"})
+    meet_peers(market)
+    assert get_stock(market)["salt"] == 0
+
+
+def test_oversold_stock_and_reused_numbers_are_reported_with_their_orders(market: OrderEnvironment) -> None:
+    lost = market.buy(("flour", 30))
+    act(market, lost, "invoice")
+    boot_image(market)
+    new = sell(market, 25)
+    act(market, new, "invoice")
+    meet_peers(market)
+    context = market.net["anna"].context
+    report = context.database.read(fork_report.load_report)
+    assert get_stock(market)["flour"] == 0
+    assert report.oversold == {"flour": fork_report.OversoldProduct(5_000, [new])}
+    assert report.duplicate_numbers == dict.fromkeys(["2027-00001", "27-00001"], sorted([lost, new]))
+    conflicts = context.database.read(lambda tx: list(map(str, status.describe_conflicts(tx))))
+    assert f"5 more of 'flour' were sold than were in stock. Check the orders 2027-00001 ({new[:8]})." in conflicts
+    assert list_alerts(market) == {"outdated_copy", "conflicting_orders"}
+    market.net.run_operation("anna", rpc(SetStock), sku="flour", quantity_milli=5_000)
+    assert market.view_order("anna", sell(market, 1))["number"].count("-") == 2, "a new series has begun"
+    market.net.run_operation("anna", rpc(DismissOtherCopy))
+    assert not list_alerts(market)
+
+
+def test_forked_order_converges_and_is_sold_once(tmp_path: Path) -> None:
+    market = create_environment(tmp_path, auto_accept=False)
+    order = market.buy(("flour", 3))
+    market.net.back_up("anna", "image")
+    start(market, "anna")
+    meet_peers(market)
+    act(market, order, "comment", text="Lost.")
+    boot_image(market)
+    act(market, order, "comment", text="New.")
+    meet_peers(market)
+    histories = [market.view_order(name, order)["history"] for name in ("anna", "bert")]
+    assert [event["message_id"] for event in histories[0]] == [event["message_id"] for event in histories[1]]
+    assert [event["text"] for event in histories[1] if event["action"] == "comment"] == ["Lost.", "New."]
+    assert (market.view_order("bert", order)["status"], get_stock(market)["flour"]) == ("accepted", 47)
+    market.net.close()
+
+
+def test_known_restore_sells_at_once_and_raises_no_alert(market: OrderEnvironment) -> None:
+    lost = sell(market, 3)
+    number = market.view_order("anna", lost)["number"]
+    market.net.stop("anna")
+    market.net.restore("anna", "image")
+    market.net.get_data_dir("anna").high_water.unlink()
+    market.net.offline.add("anna")
+    market.net.start("anna")
+    order = sell(market, 4)
+    act(market, order, "invoice")
+    assert market.view_order("anna", order)["number"] != number
+    assert get_stock(market)["flour"] == 46
+    meet_peers(market)
+    assert (get_stock(market)["flour"], list_alerts(market)) == (43, set())
+
+
+def test_head_signed_with_a_replaced_key_is_ignored(market: OrderEnvironment) -> None:
+    anna = market.net["anna"]
+    stolen_seed = anna.context.keys.signing_seed
+    market.net.run_operation("anna", rpc(RotateKey))
+    forged = sign_head(anna, StreamVersion(0, market.net.clock.now_us), seed=stolen_seed)
+    anna.ingest(ItemKind.HEAD, forged.signed.to_bytes())
+    assert (anna.phase, anna.context.publisher.state.branches, list_alerts(market)) == (PublisherPhase.READY, {}, set())
+
+
+# Adding the other copy's orders
+
+
+@pytest.mark.parametrize("has_met_peers", [False, True])
+def test_orders_invoices_and_links_are_added_once(market: OrderEnvironment, has_met_peers: bool) -> None:
+    anna_id = market.net["anna"].member_id
+    draft = checkout.SellerOrderDraft(anna_id, (("flour", 3),), PriceLimit(100_000, "EUR", "parcel"))
+    market.net.run_operation("anna", checkout.check_out, "the guest's token", [draft], CUSTOMER, {})
+    (lost,) = (order["id"] for order in market.list_orders("anna", side="seller")["orders"])
+    act(market, lost, "invoice")
+    before = market.view_order("anna", lost)
+    boot_image(market)
+    new = sell(market, 4)
+    if has_met_peers:
+        meet_peers(market)
+    result = merge(market, "lost")
+    assert result.orders == [lost]
+    assert list(map(str, result.conflicts)) == [
+        "The number 2027-00001 was used twice, in the orders "
+        + ", ".join(f"2027-00001 ({order[:8]})" for order in sorted([lost, new]))
+        + "."
+    ]
+    assert merge(market, "lost").orders == []
+    meet_peers(market)
+    after = market.view_order("anna", lost)
+    assert (after["history"], after["invoices"]) == (before["history"], before["invoices"])
+    cart_id = checkout.hash_access_token("the guest's token")
+    rows = market.net["anna"].context.database.read(lambda tx: tx.orders.list_by_cart(cart_id))
+    assert {row.thread_id.hex() for row in rows} == {lost}
+    assert (get_stock(market)["flour"], list_alerts(market)) == (43, {"conflicting_orders"})
+    act(market, lost, "cancel")
+    assert get_stock(market)["flour"] == 46
+
+
+def test_order_changed_on_both_copies_keeps_both_changes(market: OrderEnvironment) -> None:
+    order = sell(market, 3)
+    shutil.rmtree(market.net.path / "image")
+    market.net.back_up("anna", "image")
+    start(market, "anna")
+    act(market, order, "invoice")
+    boot_image(market)
+    act(market, order, "comment", text="Ring the bell.")
+    assert merge(market, "lost").orders == [order]
+    assert merge(market, "lost").orders == []
+    view = market.view_order("anna", order)
+    assert [event["action"] for event in view["history"]][-2:] == ["comment", "invoice"]
+    assert ([invoice["number"] for invoice in view["invoices"]], get_stock(market)["flour"]) == (["27-00001"], 47)
+    assert market.net["anna"].context.database.read(fork_report.load_report).changed_twice == [order]
+
+
+def test_backup_file_is_a_source_and_another_members_directory_is_not(market: OrderEnvironment) -> None:
+    lost = sell(market, 3)
+    context = market.net["anna"].context
+    with backup.backup_lock(context.data_dir):
+        header = context.database.read(snapshot_database, context, SnapshotDatabase())
+        file = backup.write_backup(context.data_dir, header, market.net.path, context.env, "mill stone")
+    boot_image(market)
+    market.net.stop("bert")
+    for source, error in (("bert", "not a copy of this shop"), ("nowhere", "neither a data directory")):
+        with pytest.raises(InvalidInputError, match=error):
+            merge(market, source)
+    assert merge(market, file, secret="mill stone").orders == [lost]
+    assert get_stock(market)["flour"] == 47
+
+
+# Two live copies
+
+
+def test_copies_that_are_never_online_together_find_each_other(market: OrderEnvironment) -> None:
+    market.net.offline.add("anna")
+    sell(market, 3)
+    start(market, "image")
+    other = sell(market, 4, "image")
+    market.net.offline.remove("image")
+    market.net.connect("image", "bert")
+    market.net.offline.add("image")
+    market.net.offline.remove("anna")
+    market.net.clock.tick()
+    market.net.connect("anna", "bert")
+    assert (get_stock(market)["flour"], list_alerts(market)) == (43, {"outdated_copy"})
+    market.net.offline = {"anna"}
+    market.net.connect("image", "bert")
+    assert (get_stock(market, "image")["flour"], list_alerts(market, "image")) == (43, {"outdated_copy"})
+    market.net.stop("image")
+    assert merge(market, "image").orders == [other]
+    assert get_stock(market)["flour"] == 43
+
+
+def test_survivor_of_two_running_copies_gets_the_others_orders(market: OrderEnvironment) -> None:
+    start(market, "image")
+    market.net.offline = {"anna"}
+    market.net.connect("image", "bert")
+    market.net.offline.clear()
+    other = sell(market, 4, "image")
+    assert market.net["anna"].phase is PublisherPhase.HALTED
+    market.net.stop("image")
+    market.net.run_operation("anna", rpc(TakeOverPublishing))
+    assert list_alerts(market) == {"outdated_copy"}
+    sell(market, 3)
+    assert merge(market, "image").orders == [other]
+    assert (get_stock(market)["flour"], list_alerts(market)) == (43, set())
