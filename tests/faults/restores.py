@@ -135,9 +135,39 @@ class RestoreScenario:
         if is_lost:
             shutil.rmtree(self.net.get_data_dir(name).path)
         self.restore_backup(file, name)
-        self.net.start(name)
+        before["listings"] |= self.publish_alone(name)
         self.settle(name)
         self.check_recovery(name, before)
+
+    def boot_old_image(self) -> None:
+        """Put back a copy of a member's whole disk, which shows the node no sign of the rollback."""
+        name = self.rng.choice(NAMES)
+        self.steps.append(f"image {name}")
+        self.net.back_up(name, "image")
+        self.net.start(name)
+        self.net.connect(name)
+        self.net.clock.tick()
+        self.net.publish_listings(name, {f"lost {len(self.steps)}": "published after the image"})
+        self.place_order(name)
+        before = self.capture_peer_state(name)
+        self.net.stop(name)
+        self.net.restore(name, "image")
+        shutil.rmtree(self.net.path / "image")
+        before["listings"] |= self.publish_alone(name)
+        self.settle(name)
+        self.check_recovery(name, before)
+
+    def publish_alone(self, name: str) -> dict[str, str]:
+        """Start a node, and return the listings that it has published before meeting any peer."""
+        listings = {str(self.rng.randrange(6)): f"published alone after {len(self.steps)} steps"}
+        self.net.offline.add(name)
+        self.net.start(name)
+        self.net.clock.tick()
+        self.net.publish_listings(name, listings)
+        if not listings.items() <= self.net[name].get_titles().items():
+            raise RestoreViolationError("bricked", f"{name} does not publish without a peer")
+        self.net.offline.remove(name)
+        return listings
 
     def recover_from_key(self) -> None:
         """Delete all of a member's data and recover with the recovery key."""
@@ -339,6 +369,7 @@ def run_scenario(
                         scenario.restore_random_backup,
                         scenario.restore_random_backup,
                         scenario.recover_from_key,
+                        scenario.boot_old_image,
                     ]
                 )
                 counts[incident == scenario.run_clone] += 1

@@ -15,13 +15,29 @@ from coopnode.cli.commands import backup as backup_commands
 from coopnode.cli.commands import key as key_commands
 from coopnode.cli.commands.doctor import CHECK_TIMEOUT_S
 from coopnode.cli.commands.init import check_sheet_path, print_recovery_key, sheet_option, write_recovery_sheet
-from coopnode.cli.context import PASSPHRASE_ENV_VAR, CliContext, define_command, get_key_passphrase, is_interactive
+from coopnode.cli.context import (
+    PASSPHRASE_ENV_VAR,
+    CliContext,
+    define_command,
+    get_key_passphrase,
+    is_interactive,
+    prompt_passphrase,
+)
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import Message
 from coopnode.governance.members.rpc_schemas import GetKey, JoinCoop, RecoverKeys, RewindChain
 from coopnode.node.control_client import SocketRpcClient
 from coopnode.node.recovery.rpc_schemas import AccidentCode, DiagnoseNode, NodeAccident, NodeDiagnosis
-from coopnode.node.rpc_schemas import SnapshotDatabase, TakeOverPublishing
+from coopnode.node.rpc_schemas import DismissOtherCopy, MergeOtherCopy, SnapshotDatabase, TakeOverPublishing
+
+CONTINUOUS_BACKUP = "backup"
+_WORKING_SHOP_CODES = ("outdated_copy", "conflicting_orders", "cut_off", "wrong_clock")
+_OFFERED_COPY = NodeAccident(
+    "outdated_copy",
+    Message("That copy may have orders that this shop lacks."),
+    Message("Adding them deletes no order."),
+)
 
 
 class RecoveryOptions(Struct, frozen=True):
@@ -46,27 +62,45 @@ class Remedy(Struct, frozen=True):
     "recover",
     "coopnode recover",
     "coopnode recover --yes --from https://bakery.example",
+    "coopnode recover --yes --from /mnt/old-disk/coopnode",
     "coopnode recover --from coopnode:... --member 'Mill Street Bakery' --lost-sheet",
 )
-@click.option("--from", "source", metavar="SOURCE", help="A member's address or invitation, or a backup.")
+@click.option(
+    "--from",
+    "source",
+    metavar="SOURCE",
+    help="A member's address or invitation, a backup file, another copy's directory, or 'backup' for the holders.",
+)
 @click.option("--member", metavar="NAME", help="Without a backup: recover only this membership and its products.")
 @click.option("--lost-sheet", "has_lost_sheet", is_flag=True, help="With --member: ask the members to vote on a key.")
 @sheet_option
+@click.option("--dismiss", is_flag=True, help="Stop reporting another copy's orders and the conflicts with them.")
 @click.option("--yes", is_flag=True, help="Apply the first remedy without asking for confirmation.")
 def recover(
-    state: CliContext, *, source: str | None, member: str | None, has_lost_sheet: bool, sheet: Path | None, yes: bool
+    state: CliContext,
+    *,
+    source: str | None,
+    member: str | None,
+    has_lost_sheet: bool,
+    sheet: Path | None,
+    dismiss: bool,
+    yes: bool,
 ) -> None:
     """Find out what has happened to this node, and repair it.
 
     Recognizes a lost or damaged disk, stolen keys, a second copy of the node, a wrong clock and a lost connection to
     the co-op. Nothing changes without your consent, and existing data is set aside, not deleted. Exits with code 1 if
-    an accident is left unrepaired.
+    an accident is left unrepaired. On a working shop, --from adds the orders that only another copy of it has.
     """
     options = RecoveryOptions(source, member, has_lost_sheet, sheet)
     if member is not None or has_lost_sheet:
         _recover_membership(state, options)
         return
+    if dismiss:
+        state.execute(DismissOtherCopy())
     accidents = _diagnose(state)
+    if _is_other_copy(source) and all(accident.code in _WORKING_SHOP_CODES for accident in accidents):
+        accidents = [_OFFERED_COPY, *(accident for accident in accidents if accident.code != "outdated_copy")]
     if not output.wants_json():
         output.print_lines(f"{accident.text} {accident.advice}" for accident in accidents)
     remedy = _REMEDIES.get(accidents[0].code) if accidents else None
@@ -82,6 +116,10 @@ def recover(
     _print_result(state, accidents, repairs)
     if accidents:
         raise click.exceptions.Exit(1)
+
+
+def _is_other_copy(source: str | None) -> bool:
+    return source is not None and (source == CONTINUOUS_BACKUP or os.path.exists(source))  # noqa: PTH110  # never raises
 
 
 def _diagnose(state: CliContext) -> list[NodeAccident]:
@@ -105,8 +143,12 @@ def _print_result(state: CliContext, accidents: Sequence[NodeAccident], repairs:
         output.print_line("Run `coopnode recover` again for the rest.")
     elif accidents and accidents[0].code in _REMEDIES and not is_interactive():
         output.print_line("Nothing was changed. To go ahead, add --yes.")
+    elif accidents and accidents[0].code == "conflicting_orders":
+        output.print_line("When that is done, run `coopnode recover --dismiss`.")
     elif accidents and accidents[0].code == "key_awaits_vote" and (claim := state.execute(GetKey()).claim):
         key_commands.print_rekey_instructions(claim)
+    if accidents and accidents[0].code == "outdated_copy":
+        output.print_line("If that copy took no orders, or they are gone, run `coopnode recover --dismiss`.")
 
 
 def _require_stopped(state: CliContext) -> None:
@@ -193,7 +235,26 @@ def _replace_keys(state: CliContext, options: RecoveryOptions) -> None:
 
 def _take_over(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
     state.execute(TakeOverPublishing())
-    return ["This node publishes for your shop again."]
+    done = "This node publishes for your shop again."
+    if _is_other_copy(options.source):
+        return [done, *_add_orders(state, options)]
+    return [done, "To add the orders that the other copy took, run `coopnode recover` again."]
+
+
+def _add_orders(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
+    from coopnode.node.backup import read_backup_info
+
+    question = "The other copy's data directory or backup file (or nothing, to use the continuous backup)"
+    source = options.source or _ask(question, "--from", default="") or CONTINUOUS_BACKUP
+    # The node knows who holds its backup, so a member's address means the same.
+    if source == CONTINUOUS_BACKUP or source.startswith(("http://", "https://", "coopnode:")):
+        request = MergeOtherCopy(secret=str(click.prompt("Recovery key", hide_input=True, err=True)))
+    else:
+        path = Path(source).absolute()
+        is_encrypted = path.is_file() and read_backup_info(path).is_encrypted
+        request = MergeOtherCopy(str(path), prompt_passphrase() if is_encrypted else None)
+    result = state.execute(request)
+    return [f"Added or updated {output.pluralize(len(result.orders), 'order')}.", *map(str, result.conflicts)]
 
 
 def _reconnect(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
@@ -222,7 +283,7 @@ _REMEDIES: Mapping[AccidentCode, Remedy] = {
     "no_shop": _RESTORE,
     "unreadable_keys": _RESTORE,
     "restored_elsewhere": Remedy("Is the other machine stopped, and should the shop move back here?", _restore_shop),
-    "outdated_copy": _RESTORE,
+    "outdated_copy": Remedy("Add its orders to this shop?", _add_orders),
     "damaged_data": Remedy("Repair it now?", _repair_data),
     "stolen_keys": Remedy("Replace the keys with your recovery sheet?", _replace_keys),
     "duplicate_node": Remedy("Is the other copy stopped?", _take_over),

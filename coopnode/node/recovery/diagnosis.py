@@ -7,12 +7,14 @@ from typing import TYPE_CHECKING
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.i18n import Message
+from coopnode.core import fork_report
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import HaltReason
 from coopnode.core.rpc import query
 from coopnode.governance.members import keys
 from coopnode.governance.members.rpc_schemas import GetKey
 from coopnode.governance.operator_alerts import get_chain_time_ms
+from coopnode.node.backups.status import describe_conflicts
 from coopnode.node.recovery.rpc_schemas import DiagnoseNode, NodeAccident, NodeDiagnosis
 from coopnode.p2p import peer_clocks
 from coopnode.p2p.cut_off import get_cut_off_since_ms
@@ -49,7 +51,8 @@ def diagnose_node(tx: Transaction, context: NodeContext, request: DiagnoseNode) 
     # Other members refuse a node with the wrong key, so it would also seem to be cut off or alone.
     if key_accident := _diagnose_keys(tx, context):
         return NodeDiagnosis([key_accident])
-    return NodeDiagnosis([*_diagnose_copies(context), *_diagnose_connections(tx), *_diagnose_clock(tx, context)])
+    machine = [*_diagnose_copies(context), *_diagnose_connections(tx), *_diagnose_clock(tx, context)]
+    return NodeDiagnosis([*machine, *_diagnose_orders(tx, context)])
 
 
 def _diagnose_keys(tx: Transaction, context: NodeContext) -> NodeAccident | None:
@@ -82,8 +85,17 @@ def _diagnose_copies(context: NodeContext) -> Iterator[NodeAccident]:
             Message("A second copy of this node has been running."),
             Message("Stop the other copy, and continue with this one."),
         )
-    elif context.publisher.halt_reason is HaltReason.OUTDATED_COPY:
-        yield NodeAccident("outdated_copy", Message("Your backup has newer data than this node."), _RESTORE_ADVICE)
+
+
+def _diagnose_orders(tx: Transaction, context: NodeContext) -> Iterator[NodeAccident]:
+    if fork_report.load_report(tx).has_other_copy and context.publisher.halt_reason is None:
+        yield NodeAccident(
+            "outdated_copy",
+            Message("Another copy of this shop, or its state before a rollback, may have orders that this one lacks."),
+            Message("Add them from your backup with your recovery sheet, or from that copy's files."),
+        )
+    for conflict in describe_conflicts(tx):
+        yield NodeAccident("conflicting_orders", conflict, Message("Settle this with the buyers, and then dismiss it."))
 
 
 def _diagnose_connections(tx: Transaction) -> Iterator[NodeAccident]:

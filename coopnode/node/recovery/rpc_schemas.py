@@ -19,6 +19,7 @@ AccidentCode = Literal[
     "key_awaits_vote",
     "duplicate_node",
     "outdated_copy",
+    "conflicting_orders",
     "wrong_clock",
     "future_minutes",
     "cut_off",

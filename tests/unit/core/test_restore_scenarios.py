@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
 
-from coopnode.core import publisher
+from coopnode.core import catalog_history
 from tests.faults import restores
 
 
@@ -17,17 +18,13 @@ def test_members_recover_from_old_backups_and_clones(tmp_path: Path) -> None:
     assert cloned
 
 
-def test_publishing_before_catch_up_loses_listings(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Control for the previous test."""
-    monkeypatch.setattr(publisher, "REQUIRED_SYNCED_PEERS", 0)
-    with restores.create_scenario(tmp_path, "twin") as street:
-        street.net.publish_listings("anna", {"1": "after the backup"})
-        before = street.capture_peer_state("anna")
-        street.net.stop("anna")
-        street.restore_backup(street.backups["anna"][0], "anna")
-        context = street.net.start("anna").context
-        context.write(context.publisher.update_phase, context.membership)
-        street.net.publish_listings("anna", {"2": "at once"})
-        street.settle("anna")
-        with pytest.raises(restores.RestoreViolationError, match="listings of anna"):
-            street.check_recovery("anna", before)
+@pytest.mark.parametrize("merges", [True, False], ids=["merging", "control"])
+def test_old_image_that_publishes_alone_loses_no_listing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, merges: bool
+) -> None:
+    if not merges:
+        monkeypatch.setattr(catalog_history, "is_wanted", lambda *_: False)
+    with restores.create_scenario(tmp_path, "image") as scenario:
+        expectation = nullcontext() if merges else pytest.raises(restores.RestoreViolationError, match="listings of")
+        with expectation:
+            scenario.boot_old_image()

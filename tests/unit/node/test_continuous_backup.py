@@ -39,7 +39,8 @@ from coopnode.protocol.backups import format_name
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.encoding import unpack
-from coopnode.sales.orders.rpc_schemas import CreateOrder, CustomerDetails
+from coopnode.sales.orders.rpc_schemas import CreateOrder
+from coopnode.sales.schemas import OrderItemInput
 from coopnode.storage.engines import open_read_only
 from coopnode.storage.image_store import ImageStore
 from coopnode.storage.tables.inventory import InventoryFilter
@@ -377,7 +378,7 @@ async def test_disk_image_stops_selling(shop: BackedUpShop) -> None:
 
 async def test_old_image_adds_the_sales_in_its_backup_and_then_resumes_it(shop: BackedUpShop) -> None:
     async def sell(live: LiveNode, quantity: int) -> str:
-        request = CreateOrder(items=[("flour", quantity)], customer=CustomerDetails(name="Walk-in"))
+        request = CreateOrder([OrderItemInput(sku="flour", quantity=quantity)])
         return (await live.node.execute(request)).id
 
     await shop.anna.node.execute(AddListing("flour", FLOUR, quantity_milli=10_000))
@@ -395,7 +396,7 @@ async def test_old_image_adds_the_sales_in_its_backup_and_then_resumes_it(shop: 
     with pytest.raises(NodeError, match="No backup of another copy"):
         await image.node.execute(MergeOtherCopy(secret=keystore.format_recovery_key(bytes(32))))
     assert (await image.node.execute(MergeOtherCopy(secret=SHEET))).orders == [lost]
-    assert (await image.node.execute(ListInventory())).listings[0].quantity == 5
+    assert (await image.node.execute(ListInventory())).listings[0].quantity == "5"
     assert not image.context.database.read(fork_report.load_report).has_other_copy
     held = set(shop.list_held())
     await service.run_round()

@@ -78,7 +78,9 @@ def boot_image(market: OrderEnvironment) -> None:
 def sell(market: OrderEnvironment, quantity: int, name: str = "anna") -> str:
     """Sell flour at the counter, and return the order's ID."""
     market.net.clock.tick()
-    order = market.net.run_operation(name, rpc(CreateOrder), items=[["flour", quantity]], customer={"name": "Walk-in"})
+    order = market.net.run_operation(
+        name, rpc(CreateOrder), items=[{"sku": "flour", "quantity": quantity}], customer={"name": "Walk-in"}
+    )
     return str(order["id"])
 
 
@@ -89,7 +91,7 @@ def act(market: OrderEnvironment, order: str, action: str, **fields: Any) -> Non
 
 def get_stock(market: OrderEnvironment, name: str = "anna") -> dict[str, int]:
     listings = market.net.run_operation(name, rpc(ListInventory))["listings"]
-    return {listing["sku"]: listing["quantity"] for listing in listings}
+    return {listing["sku"]: int(listing["quantity"]) for listing in listings if listing["quantity"]}
 
 
 def list_alerts(market: OrderEnvironment, name: str = "anna") -> set[str]:
@@ -144,6 +146,7 @@ def test_product_deleted_there_and_edited_here_is_sold_out(market: OrderEnvironm
 
 def test_oversold_stock_and_reused_numbers_are_reported_with_their_orders(market: OrderEnvironment) -> None:
     lost = market.buy(("flour", 30))
+    act(market, lost, "accept")
     act(market, lost, "invoice")
     boot_image(market)
     new = sell(market, 25)
@@ -153,7 +156,7 @@ def test_oversold_stock_and_reused_numbers_are_reported_with_their_orders(market
     report = context.database.read(fork_report.load_report)
     assert get_stock(market)["flour"] == 0
     assert report.oversold == {"flour": fork_report.OversoldProduct(5_000, [new])}
-    assert report.duplicate_numbers == dict.fromkeys(["2027-00001", "27-00001"], sorted([lost, new]))
+    assert report.duplicate_numbers == dict.fromkeys(["2027-00001", "INV-27-00001"], sorted([lost, new]))
     conflicts = context.database.read(lambda tx: list(map(str, status.describe_conflicts(tx))))
     assert f"5 more of 'flour' were sold than were in stock. Check the orders 2027-00001 ({new[:8]})." in conflicts
     assert list_alerts(market) == {"outdated_copy", "conflicting_orders"}
@@ -211,8 +214,9 @@ def test_head_signed_with_a_replaced_key_is_ignored(market: OrderEnvironment) ->
 @pytest.mark.parametrize("has_met_peers", [False, True])
 def test_orders_invoices_and_links_are_added_once(market: OrderEnvironment, has_met_peers: bool) -> None:
     anna_id = market.net["anna"].member_id
+    customer = {**CUSTOMER, "email": "guest@example.org"}
     draft = checkout.SellerOrderDraft(anna_id, (("flour", 3),), PriceLimit(100_000, "EUR", "parcel"))
-    market.net.run_operation("anna", checkout.check_out, "the guest's token", [draft], CUSTOMER, {})
+    market.net.run_operation("anna", checkout.check_out, "the guest's token", [draft], customer, {})
     (lost,) = (order["id"] for order in market.list_orders("anna", side="seller")["orders"])
     act(market, lost, "invoice")
     before = market.view_order("anna", lost)
@@ -251,7 +255,7 @@ def test_order_changed_on_both_copies_keeps_both_changes(market: OrderEnvironmen
     assert merge(market, "lost").orders == []
     view = market.view_order("anna", order)
     assert [event["action"] for event in view["history"]][-2:] == ["comment", "invoice"]
-    assert ([invoice["number"] for invoice in view["invoices"]], get_stock(market)["flour"]) == (["27-00001"], 47)
+    assert ([invoice["number"] for invoice in view["invoices"]], get_stock(market)["flour"]) == (["INV-27-00001"], 47)
     assert market.net["anna"].context.database.read(fork_report.load_report).changed_twice == [order]
 
 

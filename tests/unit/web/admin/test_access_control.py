@@ -130,6 +130,8 @@ ACCESS = {
     "/admin/pickup-routes/deliveries": ("OMFA", ""),
     "/admin/peers": ("OM", ""),
     "/admin/recover": ("OM", "O"),
+    "/admin/recover/add-orders": ("", "O!"),
+    "/admin/recover/dismiss": ("", "O!"),
     "/admin/recover/rewind": ("", "O!"),
     "/admin/keys": ("O", "O!"),
     "/admin/guests": ("OM", "OM"),
