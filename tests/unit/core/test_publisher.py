@@ -356,7 +356,7 @@ def test_duplicate_nodes_halt_until_one_takes_over(trio: InMemoryCoop) -> None:
     trio.clock.tick()
     trio.run_operation("copy", rpc(TakeOverPublishing))
     trio.connect("copy")
-    assert trio["copy"].phase is PublisherPhase.READY
+    assert get_phase(trio, "copy") is PublisherPhase.READY
     assert trio["cora"].get_titles(trio["copy"]) == {"flour": "of anna", "rye": "of the copy"}
     trio.offline.clear()
     trio.publish_listings("copy", {"salt": "after the takeover"})

@@ -60,7 +60,7 @@ def test_pre_upgrade_backup_holds_the_earlier_version(data_dir: DataDirectory, t
     assert back_up(data_dir) == "", "nothing is left to upgrade"
     extracted = DataDirectory(tmp_path / "taken")
     extracted.create()
-    backup._extract_backup(copy, None, extracted)
+    backup.extract_backup(copy, None, extracted)
     assert read_applied_migrations(extracted.database) == before
     assert [image.path.read_bytes() for image in ImageStore(extracted.images).iter_own_images()] == [b"image"]
 

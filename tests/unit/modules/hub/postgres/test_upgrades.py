@@ -63,7 +63,7 @@ def test_pre_upgrade_backup_has_previous_schema(tmp_path: Path, monkeypatch: pyt
     (copy,) = upgrade_backup.list_upgrade_backups(data_dir)
     database.PostgresDatabase(data_dir.database, url).close()
     assert upgrade_backup.backup_before_upgrade(data_dir, None, Environment()) == "", "no migration is pending"
-    backup._extract_backup(copy, None, restored_dir)
+    backup.extract_backup(copy, None, restored_dir)
     assert set(read_applied_migrations(restored_dir.database)) == {migration.__name__ for migration in old_migrations}
     connection = sqlite3.connect(restored_dir.database)
     assert connection.execute("SELECT value FROM meta WHERE name = 'kept'").fetchone() == (b"\x01",)
