@@ -104,6 +104,7 @@ class ConsensusEngine:
         self._may_have_failed = True
         """Whether a failed step may be on record, from this run or an earlier one."""
         self._mempool_cache: tuple[object, bool] = (None, False)
+        self._early_counts_cache: tuple[CoopState | None, int, list[Action]] = (None, 0, [])
         self._deadline_cache: tuple[CoopState | None, tuple[int, ...]] = (None, (NEVER_MS, NEVER_MS))
         self._calls_cache: tuple[object, dict[bytes, ReconveneCalls]] = (None, {})
         self.catch_up = TellerCatchUp(self._member_id)
@@ -115,6 +116,7 @@ class ConsensusEngine:
         """Drop in-memory state after a transaction rollback."""
         self._rounds, self._block_retry_ms, self._may_have_failed = None, 0, True
         self._mempool_cache = (None, False)
+        self._early_counts_cache = (None, 0, [])
         self._calls_cache = (None, {})
         self.ballot_counter.reset_cache()
         self.heartbeats.reset_cache()
@@ -298,6 +300,7 @@ class ConsensusEngine:
         self.catch_up.update(tx, ctx.roster)
         is_caught_up = self.catch_up.can_vote_in(tx, ctx.roster)
         if not is_caught_up and self._awaits_lost_statements(tx):
+            output.statements.extend(self.heartbeats.publish_heartbeat(ctx, b""))
             return False
         if is_caught_up:
             output.statements.extend(resubmit_after_key_change.resubmit_statements(tx, self.publish_statement))
@@ -353,7 +356,8 @@ class ConsensusEngine:
         is_caught_up = self.catch_up.can_vote_in(ctx.tx, ctx.roster)
         is_called_absent = False
         if calls is None or self._member_id not in calls.calls:
-            items = self.heartbeats.publish_heartbeat(ctx, b"") if is_caught_up else []
+            # A heartbeat never waits for other members: without it, their sites would say that this shop is away.
+            items = self.heartbeats.publish_heartbeat(ctx, b"")
             is_called_absent = (
                 calls is not None and calls.start_ms is not None and self._member_id in ctx.roster.tellers
             )
@@ -499,15 +503,24 @@ class ConsensusEngine:
 
     def _has_pending_actions(self, ctx: ValidationContext, rounds: ConsensusRounds) -> bool:
         """Return whether there is anything to put in a block. Cached until gossip arrives or a deadline passes."""
-        is_due = [
-            deadline_ms <= max(ctx.now_ms, rounds.parent.time_ms)
-            for deadline_ms in self._get_deadlines_ms(rounds.parent)
-        ]
+        parent = rounds.parent
+        now_ms = max(ctx.now_ms, parent.time_ms)
+        is_due = [deadline_ms <= now_ms for deadline_ms in self._get_deadlines_ms(parent)]
         silent = self._get_silent_actions(ctx, rounds)
-        cache_key = (rounds.parent.block_id, self._ingest.change_count, is_due, len(rounds.simplex.evidence), silent)
+        early_counts = self._get_early_counts(ctx)
+        evidence_count = len(rounds.simplex.evidence)
+        cache_key = (parent.block_id, self._ingest.change_count, is_due, evidence_count, silent, early_counts)
         if self._mempool_cache[0] != cache_key:
             self._mempool_cache = cache_key, bool(self._select_actions(ctx, rounds))
         return self._mempool_cache[1]
+
+    def _get_early_counts(self, ctx: ValidationContext) -> list[Action]:
+        """Return the counts of the polls whose voters all agree. Cached until a ballot or a final block arrives."""
+        roster, ballot_count, counts = self._early_counts_cache
+        if roster is not ctx.roster or ballot_count != self._ingest.ballot_count:
+            counts = list(self.ballot_counter.iter_early_counts(ctx))
+            self._early_counts_cache = ctx.roster, self._ingest.ballot_count, counts
+        return counts
 
     def _select_actions(self, ctx: ValidationContext, rounds: ConsensusRounds) -> list[Action]:
         """Return the actions (such as admissions and vote counts) to include in the next block."""
@@ -524,7 +537,7 @@ class ConsensusEngine:
             evidence,
             lambda: chain(self.ballot_counter.iter_count_actions(ctx), self.trustee_service.iter_step_actions(ctx)),
         )
-        candidates = chain(candidates, self._get_silent_actions(ctx, rounds))
+        candidates = chain(candidates, self._get_early_counts(ctx), self._get_silent_actions(ctx, rounds))
         return mempool.select_actions(state, candidates, block_context, partial(mempool.set_action_aside, ctx))
 
     def _get_silent_actions(self, ctx: ValidationContext, rounds: ConsensusRounds) -> list[Action]:

@@ -123,11 +123,13 @@ class BallotCounter:
         A poll is skipped until this node has the lists of on-time ballots from a quorum of tellers, and every ballot on
         them. Tellers that changed their list are ignored where possible, so that they cannot stall agreement.
         """
-        yield from for_each_poll(ctx, ctx.roster.polls.values(), partial(self._count_early, ctx))
-        yield from for_each_poll(ctx, list_polls_to_count(ctx), partial(self._count_poll, ctx))
+        return for_each_poll(ctx, list_polls_to_count(ctx), partial(self._count_poll, ctx))
+
+    def iter_early_counts(self, ctx: ValidationContext) -> Iterator[Action]:
+        """Yield the result to put in a block for each poll whose voters all agree."""
+        return for_each_poll(ctx, ctx.roster.polls.values(), partial(self._count_early, ctx))
 
     def _count_early(self, ctx: ValidationContext, poll: PollState) -> Iterator[Action]:
-        """Yield the count that closes a poll early, if its voters all agree."""
         if not early_closing.can_close_early(poll, ctx.roster):
             return
         ballot_box = self._load_ballot_box(ctx, poll)

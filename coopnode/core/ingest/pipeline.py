@@ -109,6 +109,8 @@ class IngestPipeline:
         self.membership: CoopMembership | None = None
         self.reconvened_state: CoopState | None = None
         """The co-op state with replacement tellers, while unresponsive ones are replaced. Set by `ConsensusEngine`."""
+        self.ballot_count = 0
+        """Number of ballots received. Each might let a poll close early."""
         self.change_count = 0
         """Number of statements received that a block could include.
 
@@ -334,6 +336,7 @@ class IngestPipeline:
             statements.INVITATION,
         )
         self.change_count += statement.kind not in statement_rules.NON_ACTION_KINDS
+        self.ballot_count += statement.kind == statements.BALLOT
         return IngestResult(
             IngestStatus.ACCEPTED,
             GossipItem(ItemKind.STATEMENT, statement.slot, data, statement.member_id),

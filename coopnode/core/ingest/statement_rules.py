@@ -30,6 +30,7 @@ OFF_CHAIN_KINDS = frozenset({statements.CONTACT, statements.COMMENT, statements.
 NON_ACTION_KINDS = frozenset(
     {
         statements.CONTACT,
+        statements.BALLOT,  # a block has only their count
         statements.COMMENT,
         statements.OUTCOME,
         statements.BLOCK,
@@ -40,7 +41,7 @@ NON_ACTION_KINDS = frozenset(
         statements.HEARTBEAT,
     }
 )
-"""Kinds of signed statement whose arrival cannot give rise to an action for the next block."""
+"""Kinds of signed statement that blocks never include, so their arrival needs no new block proposal."""
 
 
 CONSENSUS_KINDS = frozenset({statements.BLOCK, statements.ACCEPT, statements.SKIP, statements.FINAL})

@@ -125,7 +125,7 @@ def test_vote_runs_between_dates(net: InMemoryCoop, members: Members) -> None:
     details = bert.run_ok("vote", "show", poll["id"])
     assert details.count("18:00 JST (Asia/Tokyo)") == 2
     assert "1 day to vote" in details
-    assert "Voting has not started" in bert.run_failing("vote", "cast", poll["id"], "yes")
+    assert bert.run_json("vote", "cast", poll["id"], "yes")["state"] == "notice"
 
 
 def test_requested_dates_are_shown_until_the_poll_is_scheduled(net: InMemoryCoop, members: Members) -> None:

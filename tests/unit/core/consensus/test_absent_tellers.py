@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from coopnode.governance.rpc_schemas import CreateProposal
-from coopnode.protocol.governance.statements import RECONVENE
+from coopnode.protocol.governance.statements import HEARTBEAT, RECONVENE
 from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
 from tests.support.voting import (
@@ -224,3 +224,17 @@ def test_tellers_decide_although_they_are_never_online_together(
     assert [outcome.result for outcome in get_coop_state(net).outcomes.values()] == ["passed"]
     assert get_sent_statements(net, RECONVENE) == []
     assert_chain_consistent(net)
+
+
+@pytest.mark.usefixtures("short_periods")
+def test_restarted_nodes_sign_heartbeats_without_a_quorum(net: InMemoryCoop) -> None:
+    net.create_coop(*NAMES[:4])
+    for name in NAMES[:4]:
+        net.stop(name)
+    for name in ("anna", "bert"):
+        net.start(name)
+    sync_all(net)
+    net.sent.clear()
+    wait_minutes(net, 2)
+    authors = {heartbeat.member_id for heartbeat in get_sent_statements(net, HEARTBEAT)}
+    assert authors == {net["anna"].member_id, net["bert"].member_id}
