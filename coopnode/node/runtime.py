@@ -45,6 +45,7 @@ from coopnode.node.registry import get_job_kind
 from coopnode.node.scheduled_backups import BackupScheduler
 from coopnode.node.settings import SettingsService
 from coopnode.p2p import peer_clocks
+from coopnode.p2p.address_changes import AddressChangeMonitor
 from coopnode.p2p.admission import close_replaced_sessions
 from coopnode.p2p.anti_entropy import AWAITED_VISIT_INTERVAL_S, AntiEntropy
 from coopnode.p2p.ballot_confirmation import run_confirmations
@@ -164,6 +165,7 @@ class NodeRuntime:
         await self.indexer.start(self.context.tasks)
         await self._trim_replica()
         await self.reachability.start()
+        address_monitor = AddressChangeMonitor(self, self.reachability, self.cut_off_monitor)
         self._is_running = True
         tasks: tuple[tuple[str, TaskWork], ...] = (
             ("inventory", partial(run_inventory_tasks, self)),  # first, so that no order gets an expired price
@@ -192,6 +194,7 @@ class NodeRuntime:
         for name, work in tasks:
             self.start_task(name, work)
         await self.start_coop_services()
+        self.start_task("address changes", address_monitor.run)  # now that it is known which URLs are advertised
         await self.services.start()
 
     async def disconnect_peers(self) -> None:

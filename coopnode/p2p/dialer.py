@@ -51,7 +51,7 @@ MAX_BACKOFF_MS = 60_000
 POLL_INTERVAL_S = 1.0
 DIAL_TIMEOUT_S = 5.0
 BLOCKED_TTL_MS = 3_600_000
-"""How long an address rejected by the policy is skipped."""
+"""How long a URL is skipped that the policy rejects without resolving it."""
 MAX_BLOCKED_ADDRESSES = 10_000
 MAX_FAILURES = 4
 FAILURE_WINDOW_MS = 60_000
@@ -256,7 +256,8 @@ class PeerDialer:
                 async with asyncio.timeout(DIAL_TIMEOUT_S):
                     socket = await dial_channel(client, url, coop_id, ChannelService.GOSSIP, self._context.env)
             except AddressNotAllowedError as policy_error:
-                self._block_address(address, policy_error)
+                # Not blocked: a stale DNS record or a stranger's redirect may be gone in a minute.
+                self._count_rejection(address, policy_error)
                 self._record_failure(address)
                 return
             except (aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
@@ -287,9 +288,12 @@ class PeerDialer:
             return False
         return True
 
-    def _block_address(self, address: PeerAddressRow, error: AddressNotAllowedError) -> None:
+    def _count_rejection(self, address: PeerAddressRow, error: AddressNotAllowedError) -> None:
         log.debug("Not dialing %s (source: %s): %s", address.url, address.source, error)
         self.rejections[f"{address.source}: {error}"] += 1
+
+    def _block_address(self, address: PeerAddressRow, error: AddressNotAllowedError) -> None:
+        self._count_rejection(address, error)
         self._blocked[address.url, parse_address_source(address.source)] = (
             self._context.env.monotonic_ms() + BLOCKED_TTL_MS
         )

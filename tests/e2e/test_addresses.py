@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import NodeError
+from coopnode.protocol.governance.invitation import parse_invitation
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
@@ -61,6 +62,11 @@ def test_members_reconnect_after_only_reachable_member_moves(make_shop: ShopMake
     anna.stop()
     anna.write_settings(port=str(find_free_port()))
     anna.start()
+    link = wait_until(lambda: get_connectivity(anna)["address_change"], "anna to notice the move")["link"]
+    assert f"send bert, cora this link to enter on their Network page or with `coopnode coop join`: {link}" in anna.cli(
+        "status"
+    )
+    wait_until(lambda: f"no member answers at {old_url}, so ask" in bert.cli("status"), "bert to name the remedy")
     stranger = make_shop("dave").start()
     stranger.rpc("coop.create", name="Other co-op")
 
@@ -81,12 +87,32 @@ def test_members_reconnect_after_only_reachable_member_moves(make_shop: ShopMake
     assert bert.cli_json("coop", "join", invitation)["reconnected"] == [anna.url]
     wait_for_full_mesh([anna, bert])
 
+    assert [entry["member_name"] for entry in get_connectivity(anna)["address_change"]["members"]] == ["cora"]
+
     cora.stop()
-    assert f"at {anna.url}" in cora.cli("coop", "join", f"{anna.url}/members")
+    assert f"at {anna.url}" in cora.cli("coop", "join", link)
     cora.start()
     wait_for_full_mesh(shops)
+    assert get_connectivity(anna)["address_change"] is None
     cora.rpc("stock.add", sku="1", listing={"title": "Bread"})
     wait_for_sync(shops)
+
+
+def test_moved_member_tells_those_it_can_dial(make_shop: ShopMaker) -> None:
+    anna, bert = shops = [make_shop("anna"), make_shop("bert")]
+    start_all(shops)
+    create_coop(shops)
+    wait_for_sync(shops)
+    anna.stop()
+    anna.write_settings(port=str(find_free_port()))
+    anna.start()
+    bert.rpc("coop.invite")
+
+    def list_invited_urls() -> tuple[str, ...]:
+        return parse_invitation(bert.rpc("coop.invitations")["invitations"][0]["invitation"]).endpoints
+
+    wait_until(lambda: list_invited_urls() == (bert.url, anna.url), "bert to pass on the new address")
+    assert get_connectivity(anna)["address_change"] is None
 
 
 @pytest.mark.parametrize("inviter_settings", [{}, BEHIND_ROUTER], ids=["reachable", "behind_router"])

@@ -63,6 +63,7 @@ def create_coop(state: CliContext, name: str, charter: str) -> None:
     output.print_line(
         f"Charter (the co-op's voting rules): '{charter}', {CHARTERS[charter]}. Run `coopnode policy` for details."
     )
+    output.print_line("Write this node's address on your recovery sheet: the members bring your backup there.")
     output.print_line("Next: `coopnode run`, then `coopnode coop invite` for each business you want to invite.")
 
 

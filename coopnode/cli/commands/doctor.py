@@ -53,7 +53,7 @@ def _run_checks(
     """
     from coopnode.common import config as config_module
     from coopnode.common.environment import Environment
-    from coopnode.node.connectivity.findings import describe_cut_off
+    from coopnode.node.connectivity.findings import describe_stopped_cut_off
     from coopnode.node.doctor.data_directory_checks import run_checks
     from coopnode.node.doctor.models import connectivity_result, error_result, finding_result, note_result, ok_result
     from coopnode.node.doctor.network_checks import check_network
@@ -66,7 +66,7 @@ def _run_checks(
         findings.append(note_result("node", "The node is not running.", "Start it with `coopnode run`."))
         findings += report.stored_alerts
         if report.cut_off_since_ms is not None and not report.stored_alerts:
-            findings.append(connectivity_result(describe_cut_off(report.cut_off_since_ms, is_running=False)))
+            findings.append(connectivity_result(describe_stopped_cut_off(report.cut_off_since_ms)))
     else:
         try:
             status = client.execute(GetStatus())

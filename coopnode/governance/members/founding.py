@@ -17,7 +17,7 @@ from coopnode.governance.members import rpc_schemas
 from coopnode.p2p import join, reconnect
 from coopnode.p2p.address_policy import AddressKind, classify_url, filter_advertised_urls
 from coopnode.p2p.host import PeerHost
-from coopnode.p2p.messaging.addresses_and_relays import get_contact, list_public_addresses
+from coopnode.p2p.messaging.addresses_and_relays import get_contact, list_shareable_urls
 from coopnode.p2p.query_forwarding import load_invitation_urls
 from coopnode.protocol.governance import parameters, statements
 from coopnode.protocol.governance.invitation import InvitationCode, format_invitation
@@ -166,12 +166,7 @@ def list_own_urls(tx: Transaction, context: NodeContext) -> list[str]:
 
 def list_other_urls(tx: Transaction, context: NodeContext) -> list[str]:
     """Return the addresses of a few other members' nodes, best first."""
-    if context.membership is None:
-        return []
-    urls = [address.url for address in list_public_addresses(tx, context)]
-    # Until it has met the members, a newcomer knows only the addresses in its invitation.
-    urls = urls or [address.url for address in tx.peers.list_addresses() if address.member_id is None]
-    return urls[:MAX_OTHER_ADDRESSES]
+    return [] if context.membership is None else list_shareable_urls(tx, context)[:MAX_OTHER_ADDRESSES]
 
 
 def _list_endpoints(tx: Transaction, context: NodeContext, own_urls: Sequence[str] | None) -> list[str]:

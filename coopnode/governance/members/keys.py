@@ -10,7 +10,7 @@ from coopnode.core import key_acceptance, keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import labels as governance_labels
-from coopnode.governance.members import rpc_schemas
+from coopnode.governance.members import founding, rpc_schemas
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
 from coopnode.protocol.limits import EPOCHS_PER_ERA, EPOCHS_PER_KEY
@@ -79,6 +79,8 @@ def get_recovery_sheet(
         recovery_key=request.recovery_key,
         coop="" if membership is None else membership.roster.name,
         coop_id="" if membership is None else membership.coop_id.hex(),
+        own_addresses=founding.list_own_urls(tx, context),
+        addresses=founding.list_other_urls(tx, context),
     )
 
 
@@ -186,6 +188,7 @@ def recover_keys(
         recovery_key=keystore.format_recovery_key(recovery_seed),
         coop=membership.roster.name,
         coop_id=membership.coop_id.hex(),
+        addresses=founding.list_other_urls(tx, context),
         claim=_build_claim(keys.identity_log[-1]) if request.recovery_key is None else None,
     )
 

@@ -34,6 +34,8 @@ code {{ font-size: 10.5pt }}
 <dl>
 <dt>Member</dt><dd>{name}<br><code>{member}</code></dd>
 <dt>Co-op</dt><dd>{coop}</dd>
+<dt>Your address</dt><dd>{own_addresses}</dd>
+<dt>Other members' addresses</dt><dd>{addresses}</dd>
 <dt>Printed</dt><dd>{date}. Creating a new recovery key invalidates this one.</dd>
 </dl>
 <h2>Keep this sheet safe</h2>
@@ -42,11 +44,12 @@ Store it securely, away from the machine.</p>
 <h2>If you lose the machine</h2>
 <ol>
 <li>Install coopnode on another machine, run <code>coopnode run</code> and open the link that it prints.</li>
-<li>Choose “Use your recovery sheet”, and enter the key above and the address of any member's site.</li>
+<li>Choose “Use your recovery sheet”, and enter the key above and another member's address. If none answers, put the
+new machine at your own address and enter that, or ask a member for your backup as a file.</li>
 <li>Your whole shop comes back from the members who keep its encrypted backup. This sheet stays valid.</li>
 </ol>
 <p>Without a browser, run <code>coopnode restore --from ADDRESS</code>.
-It also takes your backup directory or S3 URL.</p>
+It also takes that file, your backup directory or an S3 URL.</p>
 <p>If no backup exists, run
 <code>coopnode recover --from INVITATION --member {member} --sheet new.html</code>.</p>
 <h2>If your keys may have been copied</h2>
@@ -56,15 +59,20 @@ This revokes the copied keys.</p>
 """
 
 
+_BLANK = "_" * 40
+
+
 def render_recovery_sheet(sheet: RecoverySheet, date: str) -> str:
-    """Render the printable recovery key sheet as HTML. Before joining a co-op, its name is left blank."""
+    """Render the printable sheet as HTML. Before joining a co-op, what is not known yet is left blank."""
     code = segno.make_qr(sheet.recovery_key, error="q").svg_inline(scale=4, border=4, omitsize=True, light="#fff")
-    coop_html = f"{escape(sheet.coop)}<br><code>{escape(sheet.coop_id)}</code>" if sheet.coop else "_" * 40
+    coop_html = f"{escape(sheet.coop)}<br><code>{escape(sheet.coop_id)}</code>" if sheet.coop else _BLANK
     return _TEMPLATE.format(
         name=escape(sheet.name),
         member=escape(sheet.member),
         key=escape(sheet.recovery_key),
         code=code,
         coop=coop_html,
+        own_addresses="<br>".join(map(escape, sheet.own_addresses)) or _BLANK,
+        addresses="<br>".join([*map(escape, sheet.addresses), _BLANK]),  # room for one that is learned later
         date=escape(date),
     )

@@ -361,6 +361,9 @@ class RecoverySheet(Struct):
     recovery_key: str
     coop: str = ""
     coop_id: str = ""
+    own_addresses: list[str] = []
+    addresses: list[str] = []
+    """Those of a few other members."""
 
 
 class GetRecoverySheet(RpcRequest[RecoverySheet], tag="key.recovery_sheet"):

@@ -15,6 +15,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import use_zone
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
+from coopnode.governance.members import founding
 from coopnode.governance.members.rpc_schemas import JoinCoop, RecoverySheet
 from coopnode.modules.hosting import applications
 from coopnode.modules.hosting.service import HostingService
@@ -23,6 +24,7 @@ from coopnode.modules.setup_wizard import wizard
 from coopnode.modules.setup_wizard.builder import NodeBuilder
 from coopnode.node.setup.draft import SetupDraft
 from coopnode.protocol.governance.invitation import format_invitation, parse_invitation
+from coopnode.storage import Transaction
 from coopnode.web.admin import joining
 from coopnode.web.admin.auth import Form, read_form
 from coopnode.web.admin.forms import FormErrors
@@ -152,7 +154,19 @@ def _build_sheet(context: NodeContext, draft: SetupDraft) -> RecoverySheet | Non
     if not (draft.owner and draft.shop and draft.keys):
         return None
     coop, member = context.require_membership(), draft.keys.member_keys.identity.member_id.hex()
-    return RecoverySheet(draft.shop.name, member, draft.keys.recovery_key, coop.roster.name, coop.coop_id.hex())
+    return RecoverySheet(
+        name=draft.shop.name,
+        member=member,
+        recovery_key=draft.keys.recovery_key,
+        coop=coop.roster.name,
+        coop_id=coop.coop_id.hex(),
+        addresses=context.database.read(_list_urls, context),
+    )
+
+
+def _list_urls(tx: Transaction, context: NodeContext) -> list[str]:
+    """Return the addresses of the host and of other members, where a tenant can ask for its backup."""
+    return [*founding.list_own_urls(tx, context), *founding.list_other_urls(tx, context)]
 
 
 def _get_id(request: web.Request) -> str:

@@ -25,8 +25,8 @@ from coopnode.common.setting_definitions import SettingValue
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext, open_context
 from coopnode.governance.members import founding
-from coopnode.governance.members.keys import recover_keys
-from coopnode.governance.members.rpc_schemas import CreateCoop, JoinCoop, RecoverKeys, RecoverySheet
+from coopnode.governance.members.keys import get_recovery_sheet, recover_keys
+from coopnode.governance.members.rpc_schemas import CreateCoop, GetRecoverySheet, JoinCoop, RecoverKeys, RecoverySheet
 from coopnode.node import backup, registry
 from coopnode.node.rpc_schemas import ProfileInput, SetProfile
 from coopnode.node.setup.draft import DraftKeys, SetupDraft, load_draft, save_draft
@@ -84,10 +84,10 @@ class NodeBuilder:
                 asyncio.run(founding.join_coop(context, request))
             else:
                 _execute(context, request)
-            membership = context.require_membership()
-        assert self.draft.keys is not None
-        coop = membership.roster.name, membership.coop_id.hex()
-        self._set_sheet(RecoverySheet(shop.name, context.member_id.hex(), self.draft.keys.recovery_key, *coop))
+            sheet = context.database.read(
+                get_recovery_sheet, context, GetRecoverySheet(self.ensure_keys().recovery_key)
+            )
+        self._set_sheet(sheet)
 
     def recover(self, invitation: str, member: str, recovery_key: str) -> None:
         """Prepare new keys for an existing member from their recovery sheet. Raises NodeError with the field."""
@@ -104,7 +104,7 @@ class NodeBuilder:
                     "recovery_key" if error.status == 409 else "member"
                 ) from error
         config_module.update_settings(self._staging.config, {"name": sheet.name})
-        self._set_sheet(RecoverySheet(sheet.name, sheet.member, sheet.recovery_key, sheet.coop, sheet.coop_id))
+        self._set_sheet(RecoverySheet(**{name: getattr(sheet, name) for name in RecoverySheet.__struct_fields__}))
 
     def restore(self, file: Path, passphrase: str | None) -> None:
         """Prepare the node in a backup. It keeps this machine's address. Raises NodeError with the field."""

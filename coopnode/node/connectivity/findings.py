@@ -6,7 +6,7 @@ have chosen, such as running without a public address.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 
 from coopnode.catalog.rpc_schemas import NamedMember
@@ -17,6 +17,7 @@ from coopnode.p2p.address_policy import AddressKind, classify_url
 from coopnode.protocol.limits import MIB
 from coopnode.protocol.p2p.circuits import ReservationStatus
 
+_MAX_LISTED = 6
 _REFUSAL_REASONS: dict[str, Message] = {
     ReservationStatus.DISABLED: Message("relaying is turned off there, or that node is not reachable itself"),
     ReservationStatus.NOT_ALLOWED: Message("your membership is not in good standing"),
@@ -33,7 +34,7 @@ def describe_connections(
         text = Message("The other members refuse this node because its key was replaced.")
         yield models.ConnectivityFinding("members", "key_refused", "error", text, Message("Run `coopnode key show`."))
     elif members.cut_off_since_ms is not None:
-        yield describe_cut_off(members.cut_off_since_ms, is_running=members.state != "stopped")
+        yield _describe_cut_off(members.cut_off_since_ms, members)
     elif members.state == "connecting":
         text = Message("Not connected to any other member yet; still trying.")
         yield models.ConnectivityFinding("members", "connecting", "note", text)
@@ -44,22 +45,42 @@ def describe_connections(
         yield models.ConnectivityFinding("members", "connected", "ok", text)
 
 
-def describe_cut_off(since_ms: int, *, is_running: bool) -> models.ConnectivityFinding:
-    """Describe a node that has had no connection to any member since `since_ms`."""
-    text = Message(
-        "This node has been cut off from the co-op since {time:datetime}. Stock changes and orders are not exchanged "
-        "with other members.",
-        time=since_ms,
-    )
-    advice = (
-        Message(
-            "No member's node answers. Ask the others whether their nodes are running: at least one must be reachable. "
-            "If they are, check this computer's internet connection. The node keeps trying and then catches up."
+def _describe_cut_off(since_ms: int, members: models.MemberConnections) -> models.ConnectivityFinding:
+    if members.state == "stopped":
+        return describe_stopped_cut_off(since_ms)
+    if members.tried_urls:
+        text = Message(
+            "This node has been cut off from the co-op since {time:datetime}: no member answers at {urls}, so ask one "
+            "for their address or an invitation and enter it on the Network page or with `coopnode coop join`.",
+            time=since_ms,
+            urls=_join_some(members.tried_urls),
         )
-        if is_running
-        else Message("Start the node with `coopnode run`, then check again.")
-    )
+    else:
+        text = Message(
+            "This node has been cut off from the co-op since {time:datetime}: it cannot dial any member, so ask them "
+            "to start their nodes and enter your address on their Network page or with `coopnode coop join`.",
+            time=since_ms,
+        )
+    return models.ConnectivityFinding("members", "cut_off", "error", text)
+
+
+def describe_stopped_cut_off(since_ms: int) -> models.ConnectivityFinding:
+    """Describe a node that was cut off when it stopped."""
+    text = Message("This node has been cut off from the co-op since {time:datetime}.", time=since_ms)
+    advice = Message("Start the node with `coopnode run`, then check again.")
     return models.ConnectivityFinding("members", "cut_off", "error", text, advice)
+
+
+def describe_address_change(change: models.AddressChange | None) -> Iterator[models.ConnectivityFinding]:
+    """Tell the operator whom to send the node's new address."""
+    if change is not None:
+        text = Message(
+            "Your address has changed, so send {names} this link to enter on their Network page or with `coopnode "
+            "coop join`: {link}",
+            names=_join_some(sorted(member.member_name for member in change.members)),
+            link=change.link,
+        )
+        yield models.ConnectivityFinding("members", "address_changed", "note", text)
 
 
 def describe_reachable_members(
@@ -262,6 +283,10 @@ def describe_invitation_problem(access: models.PeerAccess, url_warning: Message 
 
 def _is_loopback(url: str) -> bool:
     return classify_url(url) is AddressKind.LOOPBACK
+
+
+def _join_some(texts: Sequence[str]) -> str:
+    return ", ".join(texts[:_MAX_LISTED]) + (", …" if len(texts) > _MAX_LISTED else "")
 
 
 def _join_names(members: Iterable[NamedMember]) -> str:

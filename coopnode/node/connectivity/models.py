@@ -42,6 +42,16 @@ class MemberConnections(Struct, frozen=True):
     other_members: int
     cut_off_since_ms: int | None
     """When the last connection ended. A stopped node reports this if it was cut off when it stopped."""
+    tried_urls: list[str] = []
+    """While it is cut off, the other members' addresses that the node keeps dialing."""
+
+
+class AddressChange(Struct, frozen=True):
+    """The node's new address, while some members have not connected since it changed."""
+
+    link: str
+    """What to send to them, for `coopnode coop join`. It admits nobody."""
+    members: list[NamedMember]
 
 
 class ReachableMembers(Struct, frozen=True):
@@ -107,3 +117,5 @@ class ConnectivityReport(Struct, frozen=True):
     buyer_access: BuyerAccess | None = None
     certificate: CertificateStatus | None = None
     relay: RelayUsage | None = None
+    address_change: AddressChange | None = None
+    """Also known while the node is stopped."""

@@ -17,6 +17,7 @@ from coopnode.governance.operator_alerts import is_key_refused
 from coopnode.node.connectivity import findings
 from coopnode.node.connectivity.models import (
     LIMITED_STATES,
+    AddressChange,
     BuyerAccess,
     ConnectionState,
     ConnectivityFinding,
@@ -29,10 +30,12 @@ from coopnode.node.connectivity.models import (
     RelayUsage,
 )
 from coopnode.node.https.models import CertificateState, CertificateStatus
+from coopnode.p2p.address_changes import load_own_address
 from coopnode.p2p.address_policy import AddressKind, classify_url
 from coopnode.p2p.circuits.client import RelayClientStatus
 from coopnode.p2p.circuits.server import RelayServerStatus
 from coopnode.p2p.cut_off import count_other_members, get_cut_off_since_ms
+from coopnode.p2p.messaging.addresses_and_relays import list_dialable_addresses
 from coopnode.p2p.reachability.status import ReachabilityStatus
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.overlay import is_full_mesh
@@ -60,10 +63,16 @@ class NetworkSnapshot(Struct, frozen=True):
 
 
 def get_stored_report(tx: Transaction, context: NodeContext) -> ConnectivityReport:
-    """Return what is known without a running node: whether it was cut off when it stopped."""
+    """Return what is known without a running node: whether it was cut off or had moved when it stopped."""
     members = MemberConnections("stopped", [], count_other_members(context), get_cut_off_since_ms(tx))
+    address_change = _get_address_change(tx, context, [])
     return ConnectivityReport(
-        members, list(findings.describe_connections(members, is_key_refused=is_key_refused(tx, context)))
+        members=members,
+        findings=[
+            *findings.describe_connections(members, is_key_refused=is_key_refused(tx, context)),
+            *findings.describe_address_change(address_change),
+        ],
+        address_change=address_change,
     )
 
 
@@ -88,7 +97,8 @@ def take_snapshot(node: NodeRuntime) -> NetworkSnapshot:
 def build_report(tx: Transaction, context: NodeContext, snapshot: NetworkSnapshot) -> ConnectivityReport:
     """Interpret a snapshot and resolve the members' names."""
     catalog, server = CatalogReader(tx, context), snapshot.relay_server
-    members = _get_connections(context, snapshot, catalog)
+    members = _get_connections(tx, context, snapshot, catalog)
+    address_change = _get_address_change(tx, context, snapshot.connected)
     peer_access = _get_peer_access(context.config, snapshot, catalog)
     buyer_access = _get_buyer_access(context.config, snapshot, peer_access)
     advertised = _list_reachable_members(tx, context, peer_access)
@@ -109,6 +119,7 @@ def build_report(tx: Transaction, context: NodeContext, snapshot: NetworkSnapsho
         members=members,
         findings=[
             *findings.describe_connections(members, is_key_refused=is_key_refused(tx, context)),
+            *findings.describe_address_change(address_change),
             *(() if is_key_refused(tx, context) else findings.describe_reachable_members(reachable, members)),
             *(_add_start_time(tx, finding) for finding in findings.describe_peer_access(peer_access)),
             *(_add_start_time(tx, finding) for finding in findings.describe_buyer_access(buyer_access)),
@@ -120,6 +131,7 @@ def build_report(tx: Transaction, context: NodeContext, snapshot: NetworkSnapsho
         buyer_access=buyer_access,
         certificate=snapshot.certificate,
         relay=relay,
+        address_change=address_change,
     )
 
 
@@ -154,7 +166,22 @@ def _add_start_time(tx: Transaction, finding: ConnectivityFinding) -> Connectivi
     )
 
 
-def _get_connections(context: NodeContext, snapshot: NetworkSnapshot, catalog: CatalogReader) -> MemberConnections:
+def _get_address_change(tx: Transaction, context: NodeContext, connected: list[bytes]) -> AddressChange | None:
+    address = load_own_address(tx, context)
+    if address is None or not context.is_member:
+        return None
+    roster = context.require_roster()
+    uninformed = [
+        member_id for member_id in address.uninformed if roster.is_member(member_id) and member_id not in connected
+    ]
+    if not uninformed:
+        return None
+    return AddressChange(address.urls[0], list(map(CatalogReader(tx, context).get_named_member, uninformed)))
+
+
+def _get_connections(
+    tx: Transaction, context: NodeContext, snapshot: NetworkSnapshot, catalog: CatalogReader
+) -> MemberConnections:
     other_members = count_other_members(context)
     state: ConnectionState
     if not other_members:
@@ -164,7 +191,9 @@ def _get_connections(context: NodeContext, snapshot: NetworkSnapshot, catalog: C
     else:
         state = "connecting" if snapshot.cut_off_since_ms is None else "cut_off"
     connected = list(map(catalog.get_named_member, snapshot.connected))
-    return MemberConnections(state, connected, other_members, snapshot.cut_off_since_ms)
+    tried = list_dialable_addresses(tx, context) if state == "cut_off" else []
+    tried_urls = list(dict.fromkeys(address.url for address in tried))
+    return MemberConnections(state, connected, other_members, snapshot.cut_off_since_ms, tried_urls)
 
 
 def _get_peer_access(config: NodeConfig, snapshot: NetworkSnapshot, catalog: CatalogReader) -> PeerAccess:

@@ -65,9 +65,13 @@ def _get_direct_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddress
     return [*by_url.values(), *discovered[:MAX_MDNS_ATTEMPTS]]
 
 
-def list_public_addresses(tx: Transaction, context: NodeContext) -> list[PeerAddressRow]:
-    """Return one address for each other member that accepts connections, fit to be passed on. Best first."""
-    invitation_urls = [address.url for address in tx.peers.list_addresses() if address.is_from_invitation]
+def list_dialable_addresses(tx: Transaction, context: NodeContext) -> list[PeerAddressRow]:
+    """Return the other members' direct addresses that the address policy allows, most recently seen first.
+
+    Those from an invitation have no member until someone has answered there. mDNS addresses are left out.
+    """
+    stored = tx.peers.list_addresses()
+    invitation_urls = [address.url for address in stored if address.is_from_invitation]
     own_url = context.config.public_url or f"http://{context.config.host}"
 
     def is_allowed(address: PeerAddressRow) -> bool:
@@ -79,15 +83,29 @@ def list_public_addresses(tx: Transaction, context: NodeContext) -> list[PeerAdd
             return False
         return source is not AddressSource.MDNS and classify_url(address.url) in policy.kinds
 
-    addresses = []
+    addresses = [address for address in stored if address.member_id is None]
     for member_id in context.require_roster().current:
+        if member_id != context.member_id:
+            addresses += _get_direct_addresses(tx, member_id)
+    return sorted(filter(is_allowed, addresses), key=lambda address: -address.last_seen_ms)
+
+
+def list_shareable_urls(tx: Transaction, context: NodeContext) -> list[str]:
+    """Return one URL for each other member that accepts connections, best first."""
+    addresses = list_dialable_addresses(tx, context)
+    urls_by_member: dict[bytes, list[str]] = {}
+    for address in addresses:
+        if address.member_id is not None:
+            urls_by_member.setdefault(address.member_id, []).append(address.url)
+    shareable = []
+    for member_id, urls in urls_by_member.items():
         contact = get_contact(tx, member_id)
-        if member_id == context.member_id or (contact is not None and contact.fields.get("circuit_relays")):
-            continue
-        allowed = list(filter(is_allowed, _get_direct_addresses(tx, member_id)))
-        advertised = [address for address in allowed if contact is not None and address.url in list_endpoints(contact)]
-        addresses += (advertised or allowed)[:1]
-    return sorted(addresses, key=lambda address: -address.last_seen_ms)
+        if contact is None:
+            shareable.append(urls[0])
+        elif not contact.fields.get("circuit_relays"):
+            shareable.append(next((url for url in urls if url in list_endpoints(contact)), urls[0]))
+    # Until it has met the members, a newcomer knows only the addresses in its invitation.
+    return shareable or [address.url for address in addresses if address.member_id is None]
 
 
 def build_messaging_fields(tx: Transaction, context: NodeContext) -> dict[str, Any]:

@@ -152,6 +152,10 @@ class ReachabilityService:
         unrefuted = [url for url, check in self._checks.items() if check.verdict.is_reachable is not False]
         return list(dict.fromkeys([*unrefuted, *self._configured_urls]))
 
+    async def get_shareable_urls(self) -> list[str]:
+        """Return the URLs that the operator can send to other members, best first. None may be verified yet."""
+        return filter_advertised_urls(await self.get_invitation_urls(), self._invitation_urls)
+
     async def start(self) -> None:
         """Load the initial URLs. Call it once the HTTP server is listening, before `announce_urls` and `run`."""
         urls = self._configured_urls

@@ -8,6 +8,8 @@ from coopnode.protocol.p2p.circuits import get_direct_url, is_circuit_url
 from coopnode.storage.table import Table
 from coopnode.storage.tables.gossip_items import MAX_SEQ
 
+MAX_LEARNED_ADDRESSES = 2
+"""Per member. Dial attempts are limited, so a trail of former addresses would delay finding the current one."""
 _ADDRESSES = "SELECT url, member_id, source, seen_ms FROM peer_addresses"
 _LAST_SEQ = "coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'gossip_items'), 0)"
 
@@ -60,9 +62,12 @@ class PeerTable(Table):
         self._execute("DELETE FROM peer_addresses WHERE url = ?", (url,))
 
     def record_handshake(self, url: str, member_id: bytes, now_ms: int) -> None:
-        """Record that *member_id* authenticated at *url*."""
+        """Record that *member_id* authenticated at *url*, and delete the URLs at which they were seen longest ago."""
         self.add_address(url, member_id, "handshake")
         self._execute("UPDATE peer_addresses SET member_id = ?, seen_ms = ? WHERE url = ?", (member_id, now_ms, url))
+        learned = [row for row in self.list_member_addresses(member_id) if row.source == "handshake" and row.url != url]
+        for row in learned[MAX_LEARNED_ADDRESSES - 1 :]:
+            self.delete_address(row.url)
 
     def list_addresses(self) -> list[PeerAddressRow]:
         """Return all known peer URLs, most recently seen first."""

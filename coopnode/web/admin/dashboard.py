@@ -16,6 +16,7 @@ from coopnode.core import hooks
 from coopnode.core.context import NodeContext
 from coopnode.core.hooks import MemberTask
 from coopnode.governance.ballot_status import list_unconfirmed_ballots
+from coopnode.governance.members.rpc_schemas import JoinCoop
 from coopnode.governance.operator_alerts import get_term_end_warning
 from coopnode.governance.procedure.views import iter_pending_amendments
 from coopnode.governance.views import GovernanceView
@@ -36,16 +37,19 @@ from coopnode.storage import Transaction
 from coopnode.storage.database import is_storage_failure
 from coopnode.storage.tables.orders import OrderFilter
 from coopnode.web.admin import joining, lists, onboarding
-from coopnode.web.admin.auth import AdminAuth
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.manifest import MANIFEST
 from coopnode.web.middleware.redirects import see_other
 from coopnode.web.monitoring import peer_status
 from coopnode.web.monitoring.readiness import READINESS_KEY
 from coopnode.web.rendering import panels
+from coopnode.web.rendering.flash import flash
 
 MAX_DASHBOARD_ITEMS = 5
 """Pending items shown on the dashboard. The rest are on their own pages."""
 MAX_STATEMENT_MONTHS = 3
+_RECONNECTED = flash("reconnected", "A member answered there, and the address is saved.")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -85,7 +89,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         return await admin.render_page(request, "admin/dashboard.html", build)
 
-    async def show_health(request: web.Request) -> web.StreamResponse:
+    async def load_health(request: web.Request, _form: Form) -> PageValues:
         """Show connectivity and replication status in non-technical terms."""
         report = await connectivity.get_report(node)
         snapshot = peer_status.take_snapshot(node)
@@ -105,10 +109,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "is_hosted": bool(node.context.config.hosting_url),
             }
 
-        return await admin.render_page(request, "admin/health.html", build)
+        return build
+
+    def parse_reconnection(form: Form) -> JoinCoop:
+        """Reconnect to the co-op with another member's address or invitation."""
+        return JoinCoop(form.get("invitation", ""))
 
     yield admin.page_route("/admin", show_dashboard, Permission.ADMIN_ACCESS)
-    yield admin.page_route("/admin/health", show_health, GetStatus)
+    health = AdminPage(admin, "/admin/health", "admin/health.html", load_health)
+    yield health.route(GetStatus)
+    yield health.action("/reconnect", JoinCoop, _RECONNECTED, parse_reconnection)
 
 
 def list_tasks(tx: Transaction, context: NodeContext) -> list[MemberTask]:

@@ -60,7 +60,7 @@ async def test_every_state_is_reported_on_the_pages_and_in_the_metrics(
                 dashboard, metrics = parse_page(await admin.get("/admin")).text, (await site.get("/metrics")).text
             failed = [finding for finding in report.findings if finding.severity == "error"]
             assert [f"{finding.topic}.{finding.code}" for finding in failed] == errors, name
-            assert all(finding.advice for finding in failed), name
+            assert all(finding.advice or "`coopnode coop join`" in str(finding.text) for finding in failed), name
             assert sentence in page, name
             assert "`" not in page, name
             assert "local network" not in page, name

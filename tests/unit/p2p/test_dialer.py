@@ -281,16 +281,31 @@ async def test_circuit_urls_grant_no_access_beyond_the_relays_own_url(
 # Rate limits
 
 
-async def test_rejected_address_is_retried_hourly(harness: DialerHarness) -> None:
+async def test_name_with_forbidden_address_is_retried_every_minute(harness: DialerHarness) -> None:
+    """A dynamic DNS name may point anywhere while its node is off."""
     harness.dns[EVIL_HOST] = ["10.0.0.1"]
     harness.announce(f"http://{EVIL_HOST}:8420")
     dialer = harness.create_dialer(PUBLIC_URL)
-    for _ in range(59):
+    for _ in range(30):
         await harness.run_dialer(dialer, 60)
-    assert (harness.lookups, dialer.rejections.total()) == ([EVIL_HOST], 1)
-    await harness.run_dialer(dialer, 60)
-    await harness.run_dialer(dialer, 60)
-    assert (harness.lookups, dialer.rejections.total()) == ([EVIL_HOST] * 2, 2)
+    assert (harness.lookups, dialer.rejections.total()) == ([EVIL_HOST] * 30, 30)
+
+
+async def test_last_address_is_dialed_every_minute_after_many_moves_and_weeks(harness: DialerHarness) -> None:
+    bert_id = harness.net["bert"].member_id
+    for day in range(1, 41):
+        harness.dns[f"day{day}.example"] = []
+        harness.anna.context.write(
+            lambda tx, day=day: tx.peers.record_handshake(f"http://day{day}.example", bert_id, day)  # type: ignore[misc]
+        )
+    dialer = harness.create_dialer(PUBLIC_URL)
+    for _ in range(21):
+        await harness.run_dialer(dialer, 86_400)
+    for _minute in range(3):
+        harness.lookups.clear()
+        for _ in range(12):
+            await harness.run_dialer(dialer, 5)
+        assert set(harness.lookups) == {"day39.example", "day40.example"}
 
 
 async def test_one_dial_attempt_per_member_at_a_time(harness: DialerHarness) -> None:
