@@ -31,6 +31,7 @@ from coopnode.common.i18n import Message
 from coopnode.core import keystore, restore_detection
 from coopnode.node.archives import archive, archive_encryption
 from coopnode.node.backups import restore
+from coopnode.node.backups.rendezvous import HolderRendezvous
 from coopnode.node.backups.stores import GENERATION_MS
 from coopnode.node.rpc_schemas import BackupSource
 from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
@@ -213,17 +214,32 @@ def restore_with_recovery_key(
     key_passphrase: str | None,
     before_ms: int | None = None,
     previous_key: str = "",
+    rendezvous: HolderRendezvous | None = None,
 ) -> RestoreResult:
-    """Like `restore_backup`, from the continuous backup alone. See `restore.restore_from_sheet` for the arguments."""
+    """Like `restore_backup`, from the continuous backup alone. See `restore.restore_from_sheet` for the arguments.
+
+    The default *rendezvous* goes by the settings in *data_dir* and reports no progress.
+    """
+    rendezvous = rendezvous or HolderRendezvous(load_local_config(data_dir))
     with _replace_node(data_dir, env) as (staging, previous_path):
         result = asyncio.run(
-            restore.restore_from_sheet(source, recovery_key, staging, env, key_passphrase, before_ms, previous_key)
+            restore.restore_from_sheet(
+                source, recovery_key, staging, env, key_passphrase, before_ms, previous_key, rendezvous
+            )
         )
         assert result.time_ms is not None
         member_id = keystore.load_keys(staging.keys, key_passphrase).identity.member_id
         info = BackupInfo(config.load_config(staging.config).name, member_id.hex(), "", result.time_ms, True)
         period_ms = _record_missing_period(staging, result.time_ms, env)
     return RestoreResult(info, previous_path, False, period_ms, result.problems, result.notes)
+
+
+def load_local_config(data_dir: DataDirectory) -> config.NodeConfig:
+    """Return the settings of a directory that is about to be restored, or the defaults if they are damaged."""
+    try:
+        return config.load_config(data_dir.config)
+    except NodeError:
+        return config.NodeConfig()
 
 
 def update_copy(data_dir: DataDirectory, passphrase: str | None, env: Environment) -> Path | None:

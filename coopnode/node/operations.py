@@ -20,6 +20,7 @@ from coopnode.governance.ballot_status import list_unconfirmed_ballots
 from coopnode.governance.operator_alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
 from coopnode.node import rpc_schemas
+from coopnode.node.backups import holder
 from coopnode.node.backups.status import build_backup_report
 from coopnode.node.connectivity.report import get_stored_report
 from coopnode.node.liveness import report as liveness
@@ -131,4 +132,5 @@ OPERATIONS = (
     query(rpc_schemas.GetProfile, get_profile),
     mutation(rpc_schemas.SetProfile, set_profile),
     query(rpc_schemas.SnapshotDatabase, snapshot_database),
+    query(rpc_schemas.ExportHeldBackup, holder.find_held),
 )

@@ -335,6 +335,23 @@ class SnapshotDatabase(RpcRequest[BackupSource], tag="backup.snapshot"):
     is_long_running: ClassVar[bool] = True
 
 
+class HeldBackup(Struct):
+    """Another member's backup that this node keeps."""
+
+    member: str
+    name: str
+    size_bytes: int
+
+
+class ExportHeldBackup(RpcRequest[HeldBackup], tag="backup.export_held"):
+    """Find another member's backup, which the caller then writes to a file with `node.backups.export`."""
+
+    permission = Permission.SECURITY_WRITE
+    sensitive_action = Message("Exported a member's backup")
+    member: str
+    """A name or ID."""
+
+
 class Acknowledgment(Struct):
     """The empty result of a request that the node has accepted."""
 

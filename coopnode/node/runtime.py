@@ -159,6 +159,7 @@ class NodeRuntime:
         self.context.tasks.on_fatal_error = self._fail
         self._dialer = PeerDialer(self.context, self.gossiper, self.reachability.own_url)
         self._dialer.own_urls.add(url)
+        self._dialer.channel_listener = self.channel_listener
         self._dialer.get_banned_peers = self.peer_bans.get_active_bans
         self.peer_client.own_url = self.reachability.own_url
         anti_entropy = AntiEntropy(self.context, self.gossiper, self._dialer.visit)

@@ -151,11 +151,16 @@ def classify_ip(ip: IpAddress) -> AddressKind:
     return next((kind for kind in kinds if kind is not AddressKind.PUBLIC), AddressKind.PUBLIC)
 
 
-def find_public_ips() -> list[IpAddress]:
-    """Return the public addresses of this machine's network interfaces, IPv4 first."""
+def list_interface_ips() -> list[IpAddress]:
+    """Return the addresses of this machine's network interfaces, IPv4 first."""
     entries = (entry.ip for adapter in ifaddr.get_adapters() for entry in adapter.ips)
     ips = (ipaddress.ip_address(entry if isinstance(entry, str) else entry[0]) for entry in entries)
-    return sorted((ip for ip in ips if classify_ip(ip) is AddressKind.PUBLIC), key=lambda ip: ip.version)
+    return sorted(ips, key=lambda ip: ip.version)
+
+
+def find_public_ips() -> list[IpAddress]:
+    """Return the public addresses of this machine's network interfaces, IPv4 first."""
+    return [ip for ip in list_interface_ips() if classify_ip(ip) is AddressKind.PUBLIC]
 
 
 def _classify_unwrapped_ip(ip: IpAddress) -> AddressKind:

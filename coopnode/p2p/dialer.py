@@ -33,10 +33,11 @@ from coopnode.p2p.address_policy import (
     parse_address_source,
     resolve_host,
 )
+from coopnode.p2p.channel_offers import is_restore_possible, offer_channels
 from coopnode.p2p.circuits.addresses import list_circuit_addresses, list_endpoints
 from coopnode.p2p.gossip_service import GossipService
 from coopnode.p2p.mdns_guard import MdnsConnectionGuard
-from coopnode.p2p.secure_socket import dial_channel
+from coopnode.p2p.secure_socket import ChannelListener, dial_channel
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.channel import ChannelService
 from coopnode.protocol.p2p.circuits import get_direct_url, is_circuit_url
@@ -96,12 +97,15 @@ class PeerDialer:
         self._lookup = lookup
         self._backoffs: dict[str, DialBackoff] = {}
         self._dialing: dict[str, DialAttempt] = {}
+        self._offers: dict[str, asyncio.Task[None]] = {}
         self._blocked: dict[tuple[str, AddressSource], int] = {}
         self._failures: dict[tuple[AddressSource, bytes | None], deque[int]] = {}
         self._pinned_peers: frozenset[bytes] = frozenset()
         self._wake = asyncio.Event()
         self._has_stopped = False
         self.own_urls: set[str] = {own_url}
+        self.channel_listener: ChannelListener | None = None
+        """Serves a machine that waits for a backup at a member's address."""
         self.get_banned_peers: Callable[[], Iterable[bytes]] = tuple
         """Returns the members that must not be dialed for now."""
         self.rejections: Counter[str] = Counter()
@@ -135,7 +139,7 @@ class PeerDialer:
     async def stop(self) -> None:
         """Cancel all connection attempts and start no new ones."""
         self._has_stopped = True
-        await cancel_tasks(*(attempt.task for attempt in self._dialing.values()))
+        await cancel_tasks(*(attempt.task for attempt in self._dialing.values()), *self._offers.values())
 
     def dial_missing_peers(self) -> None:
         """Start the dial attempts that are due."""
@@ -262,6 +266,8 @@ class PeerDialer:
                 return
             except (aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
                 log.debug("Cannot connect to %s: %s", url, error)
+                if is_restore_possible(error) and not is_circuit_url(url):
+                    self._start_offers(address, policy)
                 if not is_from_mdns:  # a node announces all its interfaces, and most may be unreachable
                     self._record_failure(address)
                 return
@@ -276,6 +282,19 @@ class PeerDialer:
             self._backoffs.pop(url, None)  # the connection was stable: reset the backoff
         elif is_from_mdns:  # a series of stalled connections must leave the member time to dial us
             self._record_failure(address)
+
+    def _start_offers(self, address: PeerAddressRow, policy: AddressPolicy) -> None:
+        """Offer channels in a task of its own, so that whoever is at the address cannot hold up other attempts."""
+
+        async def offer(listener: ChannelListener) -> None:
+            async with open_client(policy, self._lookup) as client:
+                if await offer_channels(self._context, listener, client, address):
+                    self._backoffs.pop(address.url, None)  # the restored node is about to start
+
+        if self.channel_listener is not None and address.url not in self._offers and not self._has_stopped:
+            task = asyncio.create_task(offer(self.channel_listener), name=f"offer {address.url}")
+            self._offers[address.url] = task
+            task.add_done_callback(lambda _: self._offers.pop(address.url))
 
     # Failure tracking
 

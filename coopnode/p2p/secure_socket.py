@@ -146,11 +146,12 @@ async def dial_channel(
         raise
 
 
-async def connect_websocket(client: aiohttp.ClientSession, url: str) -> aiohttp.ClientWebSocketResponse:
+async def connect_websocket(
+    client: aiohttp.ClientSession, url: str, *, verifies_certificate: bool = True
+) -> aiohttp.ClientWebSocketResponse:
     """Open a WebSocket that can carry a channel's frames. Raises aiohttp.ClientError, OSError or TimeoutError."""
-    return await client.ws_connect(
-        url, max_msg_size=_MAX_WEBSOCKET_BYTES, timeout=aiohttp.ClientWSTimeout(ws_close=CLOSE_TIMEOUT_S)
-    )
+    timeout = aiohttp.ClientWSTimeout(ws_close=CLOSE_TIMEOUT_S)
+    return await client.ws_connect(url, max_msg_size=_MAX_WEBSOCKET_BYTES, timeout=timeout, ssl=verifies_certificate)
 
 
 async def accept_websocket(request: web.Request) -> web.WebSocketResponse:

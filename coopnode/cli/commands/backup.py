@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
@@ -23,7 +24,10 @@ from coopnode.cli.context import (
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.control_client import SocketRpcClient
-from coopnode.node.rpc_schemas import SnapshotDatabase
+from coopnode.node.rpc_schemas import ExportHeldBackup, SnapshotDatabase
+
+if TYPE_CHECKING:
+    from coopnode.node.backups.rendezvous import ListenAddress
 
 
 @click.command()
@@ -36,18 +40,25 @@ from coopnode.node.rpc_schemas import SnapshotDatabase
 )
 @click.option("--keep", type=click.IntRange(1), help="Keep only this many backups in the directory.")
 @click.option("--check", is_flag=True, help="Verify the backup at PATH instead of creating one.")
+@click.option("--member", metavar="NAME", help="Export the backup that this node keeps for another member instead.")
 @json_option
 @with_examples(
     "coopnode backup mill.backup",
     "coopnode backup /mnt/backups --passphrase --keep 14",
     "coopnode backup --check mill.backup",
+    "coopnode backup bakery.zip --member 'Mill Street Bakery'",
 )
 @pass_unchecked_state
-def backup(state: CliContext, *, path: Path, encrypt: bool, keep: int | None, check: bool) -> None:
+def backup(state: CliContext, *, path: Path, encrypt: bool, keep: int | None, check: bool, member: str | None) -> None:
     """Back up this node to a single file, even while it runs.
 
     PATH is a new file, or a directory in which a timestamped file is created.
     """
+    if member is not None:
+        if encrypt or check or keep is not None:
+            raise InvalidInputError("--member cannot be combined with other options.")
+        _export_held_backup(state, member, path)
+        return
     if check:
         if encrypt or keep is not None:
             raise InvalidInputError("--check cannot be combined with --passphrase or --keep.")
@@ -78,6 +89,28 @@ def backup(state: CliContext, *, path: Path, encrypt: bool, keep: int | None, ch
         )
 
 
+def _export_held_backup(state: CliContext, member: str, path: Path) -> None:
+    from coopnode.node.archives import archive
+    from coopnode.node.backups import export, holder
+
+    held = state.execute(ExportHeldBackup(member))
+    file = path / f"backup-{held.member[:8]}.zip" if path.is_dir() else path
+    archive.check_not_exists(file)
+    with archive.create_private_file(file) as stream:
+        export.write_export(holder.get_directory(state.data_dir, bytes.fromhex(held.member)).path, stream)
+    output.exit_if_json({"file": str(file), "bytes": file.stat().st_size, "removed": []})
+    output.print_line(f"Send {file} to {held.name}, who restores it with `coopnode restore FILE` and their sheet.")
+
+
+def _parse_listen_address(text: str) -> ListenAddress:
+    from coopnode.node.backups.rendezvous import LOOPBACK, ListenAddress
+
+    host, _, port = text.rpartition(":")
+    if not (port.isascii() and port.isdecimal() and 0 < int(port) < 2**16):
+        raise InvalidInputError("--listen needs an address such as 127.0.0.1:8420, not '{text}'.", text=text)
+    return ListenAddress(host.strip("[]") or LOOPBACK, int(port))
+
+
 def _verify_backup(file: Path) -> None:
     from coopnode.node import backup as node_backup
 
@@ -91,13 +124,16 @@ def _verify_backup(file: Path) -> None:
 
 
 @click.command()
-@click.argument("file", type=click.Path(path_type=Path, dir_okay=False), required=False)
+@click.argument("file", type=click.Path(path_type=Path), required=False)
 @click.argument("directory", type=click.Path(path_type=Path, file_okay=False), required=False)
 @click.option(
     "--from",
     "source",
     metavar="SOURCE",
-    help="Any member's address or invitation, or your backup directory or S3 URL. Prompts for the recovery key.",
+    help="Any member's address or invitation, your own old address, or your backup directory or S3 URL.",
+)
+@click.option(
+    "--listen", metavar="HOST:PORT", help="Where a proxy or router forwards your old address to, if not 8420."
 )
 @click.option("--before", type=click.DateTime(), metavar="TIME", help="Leave out later changes. A date or time in UTC.")
 @click.option("--previous-sheet", is_flag=True, help="Also ask for the recovery key that your current one replaced.")
@@ -114,37 +150,50 @@ def restore(
     file: Path | None,
     directory: Path | None,
     source: str | None,
+    listen: str | None,
     before: datetime | None,
     previous_sheet: bool,
 ) -> None:
     """Restore a backup into a data directory.
 
-    With --from, your recovery sheet brings back the whole shop from the members who keep its backup, and the old
-    machine's keys stop working. With a FILE, the changes made since are fetched from them too. An existing node is
-    moved aside, not deleted.
+    Your recovery sheet brings back the whole shop from the members who keep its backup, and the old machine's keys
+    stop working. If no member can be reached, run this at your old address, where they keep dialing, or give the FILE
+    that one of them has exported. A FILE from your own `coopnode backup` needs no sheet; the changes made since are
+    fetched too. An existing node is moved aside, not deleted.
     """
     from coopnode.common.environment import Environment
     from coopnode.node import backup as node_backup
+    from coopnode.node.backups import export
+    from coopnode.node.backups.rendezvous import HolderRendezvous
     from coopnode.node.backups.status import describe_missing_period
 
     target = state.data_dir if directory is None else DataDirectory(directory)
     if SocketRpcClient.find(target) is not None:
         raise NodeError("The node in {path} is running. Stop it first: `coopnode stop`.", path=target.path)
     before_ms = None if before is None else int(before.replace(tzinfo=UTC).timestamp() * 1_000)
-    if file is not None and source is None:
+    if file is not None and source is not None:
+        raise click.UsageError("Give either a backup FILE or --from.")
+    uses_sheet = file is None or file.is_dir() or export.is_export(file)
+    if file is not None and not uses_sheet:
         passphrase = prompt_passphrase() if node_backup.read_backup_info(file).is_encrypted else None
         result = node_backup.restore_backup(
             file, passphrase, target, Environment(), get_key_passphrase=get_key_passphrase, before_ms=before_ms
         )
-    elif file is None and source:
+    else:
+        rendezvous = HolderRendezvous(
+            node_backup.load_local_config(target),
+            lambda message: output.print_note(str(message)),
+            None if listen is None else _parse_listen_address(listen),
+        )
         recovery_key = str(click.prompt("Recovery key", hide_input=True, err=True))
         previous_key = str(click.prompt("Previous recovery key", hide_input=True, err=True)) if previous_sheet else ""
-        source = str(Path(source).absolute()) if os.path.isdir(source) else source  # noqa: PTH112  # never raises
+        source = source or ""
+        if file is not None or os.path.exists(source):  # noqa: PTH110  # never raises
+            source = str(Path(file or source).absolute())
+        key_passphrase = os.environ.get(PASSPHRASE_ENV_VAR)
         result = node_backup.restore_with_recovery_key(
-            source, recovery_key, target, Environment(), os.environ.get(PASSPHRASE_ENV_VAR), before_ms, previous_key
+            source, recovery_key, target, Environment(), key_passphrase, before_ms, previous_key, rendezvous
         )
-    else:
-        raise click.UsageError("Give either a backup FILE or --from.")
     problems = list(dict.fromkeys(map(str, result.problems)))
     previous_path = None if result.previous_path is None else str(result.previous_path)
     output.exit_if_json(
@@ -176,7 +225,7 @@ def restore(
         output.print_line("Your products, prices and terms go back to that time. Stock does not, so check it.")
     if result.kept_existing_keys:
         output.print_line("The existing keys are newer than those in the backup and were kept.")
-    if source:
+    if uses_sheet:
         output.print_line("Your recovery sheet stays valid. The old keys stop working once this node connects.")
         output.print_line("If the old machine was stolen, run `coopnode key rotate --recovery` after the start.")
     output.print_line()

@@ -15,7 +15,7 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.i18n import Message
 from coopnode.core.supervision import TaskSupervisor, contain_errors, idle
-from coopnode.modules.https.store import CertificateStore, RetryState, ServerCertificate
+from coopnode.modules.https.store import CertificateStore, RetryState, ServerCertificate, create_self_signed_context
 from coopnode.node.https.certificates import NodeCertificates
 from coopnode.node.https.models import CertificateError, CertificateState, CertificateStatus
 
@@ -69,6 +69,11 @@ class CertificateManager(NodeCertificates):
         from coopnode.modules.https import acme_client  # an optional dependency
 
         return acme_client.fetch_terms_url(config.acme_directory_url, env)
+
+    @staticmethod
+    def create_temporary_context() -> ssl.SSLContext:
+        """Return a server context with a new self-signed certificate."""
+        return create_self_signed_context()
 
     @property
     def ssl_context(self) -> ssl.SSLContext | None:

@@ -7,6 +7,8 @@ one. A certificate shares one file with its key, so a crash cannot leave a misma
 from __future__ import annotations
 
 import ssl
+import tempfile
+from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import quote, urlsplit
 
@@ -14,6 +16,8 @@ import msgspec
 
 from coopnode.common.data_dir import DataDirectory, fsync_path, mkdir_durably, write_durably
 from coopnode.common.i18n import Message
+
+_PLACEHOLDER_HOST = "coopnode.invalid"
 
 
 class ServerCertificate(msgspec.Struct, frozen=True):
@@ -114,6 +118,29 @@ def generate_private_key() -> bytes:
     return ec.generate_private_key(ec.SECP256R1()).private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
+
+
+def create_self_signed_context() -> ssl.SSLContext:
+    """Return a server context for clients that do not check certificates. Its key is not kept."""
+    from cryptography import x509
+    from cryptography.hazmat.primitives import hashes, serialization
+    from cryptography.hazmat.primitives.asymmetric import ec
+
+    key_pem = generate_private_key()
+    key = serialization.load_pem_private_key(key_pem, None)
+    assert isinstance(key, ec.EllipticCurvePrivateKey)
+    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, _PLACEHOLDER_HOST)])
+    certificate = x509.CertificateBuilder(
+        issuer_name=name,
+        subject_name=name,
+        public_key=key.public_key(),
+        serial_number=x509.random_serial_number(),
+        not_valid_before=datetime(2000, 1, 1, tzinfo=UTC),
+        not_valid_after=datetime(2000, 1, 2, tzinfo=UTC),
+    ).add_extension(x509.SubjectAlternativeName([x509.DNSName(_PLACEHOLDER_HOST)]), critical=False)
+    with tempfile.NamedTemporaryFile(buffering=0) as file:
+        file.write(key_pem + certificate.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM))
+        return _load_certificate(Path(file.name)).ssl_context
 
 
 def _load_certificate(path: Path) -> ServerCertificate:

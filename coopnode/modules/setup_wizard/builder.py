@@ -28,6 +28,8 @@ from coopnode.governance.members import founding
 from coopnode.governance.members.keys import get_recovery_sheet, recover_keys
 from coopnode.governance.members.rpc_schemas import CreateCoop, GetRecoverySheet, JoinCoop, RecoverKeys, RecoverySheet
 from coopnode.node import backup, registry
+from coopnode.node.backups import export, own_stores
+from coopnode.node.backups.rendezvous import HolderRendezvous
 from coopnode.node.rpc_schemas import ProfileInput, SetProfile
 from coopnode.node.setup.draft import DraftKeys, SetupDraft, load_draft, save_draft
 from coopnode.p2p import join
@@ -120,6 +122,10 @@ class NodeBuilder:
                 raise InvalidInputError(reason).for_field("backup") from error
             return self._passphrase
 
+        if export.is_export(file):
+            raise InvalidInputError("This file is from another member. Choose “Use your recovery sheet”.").for_field(
+                "backup"
+            )
         with self._prepare():
             try:
                 backup.restore_backup(
@@ -135,8 +141,10 @@ class NodeBuilder:
                 raise InvalidInputError("This file is not a complete coopnode backup.").for_field("backup") from error
             self._keep_local_settings()
 
-    def restore_from_sheet(self, source: str, recovery_key: str, previous_key: str) -> None:
-        """Prepare the whole shop from its continuous backup. Raises NodeError with the field."""
+    def restore_from_sheet(
+        self, source: str, recovery_key: str, previous_key: str, rendezvous: HolderRendezvous
+    ) -> int:
+        """Prepare the whole shop from its continuous backup, and return its port. Raises NodeError with the field."""
         with _blame("recovery_key"):
             keystore.parse_recovery_key(recovery_key)
         if previous_key:
@@ -144,16 +152,19 @@ class NodeBuilder:
                 keystore.parse_recovery_key(previous_key)
         with self._prepare(), _blame("source"):
             backup.restore_with_recovery_key(
-                source, recovery_key, self._staging, self.env, self._passphrase, previous_key=previous_key
+                source, recovery_key, self._staging, self.env, self._passphrase, None, previous_key, rendezvous
             )
-            self._keep_local_settings()
-            if source.startswith("/"):
+            # If the members have found the old port on this machine, the node must go on listening there.
+            self._keep_local_settings(keeps_address=not rendezvous.was_dialed_directly)
+            if source.startswith("/") and own_stores.is_backup_directory(Path(source)):
                 self._update_settings({"backup_directory": source})
+            return config_module.load_config(self._staging.config).port
 
-    def _keep_local_settings(self) -> None:
+    def _keep_local_settings(self, *, keeps_address: bool = True) -> None:
         local = config_module.load_config(self.data_dir.config)
         # A backup directory on the old machine is an arbitrary path on this one.
-        self._update_settings({name: getattr(local, name) for name in ("host", "port", "backup_directory")})
+        names = ("backup_directory", "host", "port") if keeps_address else ("backup_directory",)
+        self._update_settings({name: getattr(local, name) for name in names})
 
     def install(self, finish: Callable[[Transaction, NodeContext], T], public_url: str = "") -> T:
         """Run `finish` on the prepared node, move the node into the data directory and delete the draft.

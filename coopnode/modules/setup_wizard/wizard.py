@@ -11,8 +11,10 @@ import hashlib
 import hmac
 from collections.abc import Awaitable, Callable, Iterator
 from datetime import UTC, datetime
+from pathlib import Path
 
 from aiohttp import hdrs, web
+from msgspec import Struct
 
 from coopnode.accounts import passwords, users
 from coopnode.common import i18n, regions
@@ -26,6 +28,7 @@ from coopnode.core.trading_names import NAME_TAKEN
 from coopnode.governance.members.recovery_sheet import render_recovery_sheet
 from coopnode.governance.members.rpc_schemas import RecoverySheet
 from coopnode.modules.setup_wizard.builder import NodeBuilder
+from coopnode.node.backups.rendezvous import HolderRendezvous, create_forwarding_routes
 from coopnode.node.setup.draft import OwnerAccount, ShopDetails
 from coopnode.storage import Transaction
 from coopnode.web.admin import joining
@@ -40,6 +43,7 @@ from coopnode.web.services.uploads import read_upload
 
 PATH = "/setup"
 SESSION_MAX_AGE_S = 7 * 86_400
+RESTORE_POLL_INTERVAL_S = 0.1
 MAX_BACKUP_BYTES = 2**40
 MAX_ADDRESS_BYTES, MAX_EMAIL_BYTES = 500, 200
 OPEN_STEPS = {
@@ -52,6 +56,16 @@ OPEN_STEPS = {
 StepHandler = Callable[[web.Request, Form, FormErrors], Awaitable[web.Response | None]]
 
 
+class SheetRestore(Struct):
+    """A restore from the recovery sheet, which may outlast the request that started it."""
+
+    form: Form
+    rendezvous: HolderRendezvous
+    task: asyncio.Future[int]
+    """Ends with the restored node's port."""
+    progress: list[i18n.Message]
+
+
 class SetupWizard:
     """Serves the wizard. `on_installed` is called once the node is in place."""
 
@@ -60,6 +74,7 @@ class SetupWizard:
         self._on_installed = on_installed
         self._lock = asyncio.Lock()
         self._finished: Callable[[web.Request], web.Response] | None = None
+        self._sheet_restore: SheetRestore | None = None
         self._steps: dict[str, StepHandler] = {
             "account": self._save_account,
             "shop": self._save_shop,
@@ -72,6 +87,9 @@ class SetupWizard:
 
     def create_routes(self) -> Iterator[web.RouteDef]:
         """Return the routes. Every other path leads to the current step."""
+        yield from create_forwarding_routes(
+            lambda: self._sheet_restore.rendezvous.private_url if self._sheet_restore else ""
+        )
         yield web.get(PATH + "/link/{token}", self._redeem_link, allow_head=False)
         yield web.get(f"{PATH}/recovery-sheet.html", self._download_sheet)
         yield web.post(PATH + "/{step}", self._submit_step)
@@ -113,6 +131,10 @@ class SetupWizard:
         """Show a step with what was entered there before."""
         if not self._is_authorized(request):
             return self._refuse(request)
+        if self._sheet_restore is not None:
+            async with self._lock:
+                if self._sheet_restore is not None:
+                    return await self._follow_restore(request, self._sheet_restore)
         if self._finished is not None:
             return self._finished(request)
         step, draft = request.match_info.get("step", ""), self._draft
@@ -153,13 +175,13 @@ class SetupWizard:
             return self._refuse(request)
         csrf.check_origin(request, self._config.public_url)
         step = request.match_info["step"]
-        await read_posted_form(request, MAX_BACKUP_BYTES if step == "restore" else MAX_IMAGE_BYTES)
+        await read_posted_form(request, MAX_BACKUP_BYTES if step in ("restore", "sheet") else MAX_IMAGE_BYTES)
         form, errors = await read_form(request), FormErrors()
         csrf.check_csrf_token(self._get_session(request), form)
         async with self._lock:
             if not self._is_authorized(request):  # a client can hold back the body until the setup has moved
                 return self._refuse(request)
-            if self._finished is not None or step not in OPEN_STEPS[self._draft.next_step]:
+            if self._finished is not None or self._sheet_restore or step not in OPEN_STEPS[self._draft.next_step]:
                 return see_other(PATH) if self._finished is None else self._finished(request)
             with errors.catch():
                 if (response := await self._steps[step](request, form, errors)) is not None:
@@ -224,20 +246,45 @@ class SetupWizard:
         return await self._install(request, None)
 
     async def _restore_from_sheet(self, request: web.Request, form: Form, _errors: FormErrors) -> web.Response:
-        await asyncio.to_thread(
-            self._builder.restore_from_sheet,
-            form.get("source", "").strip(),
-            form.get("recovery_key", ""),
-            form.get("previous_key", "").strip(),
-        )
-        return await self._install(request, self._draft.owner)
+        progress: list[i18n.Message] = []
+        rendezvous = HolderRendezvous(self._config, progress.append)
+        rendezvous.is_forwarded = True
+
+        def restore(source: Path | str) -> int:
+            previous_key = form.get("previous_key", "").strip()
+            return self._builder.restore_from_sheet(str(source), form.get("recovery_key", ""), previous_key, rendezvous)
+
+        upload = (await read_posted_form(request)).get_file("file")
+        if isinstance(upload, web.FileField):
+            task = asyncio.ensure_future(read_upload(upload, restore))
+        else:
+            task = asyncio.ensure_future(asyncio.to_thread(restore, form.get("source", "").strip()))
+        self._sheet_restore = SheetRestore(form, rendezvous, task, progress)
+        while not task.done() and not rendezvous.private_url:
+            await asyncio.wait([task], timeout=RESTORE_POLL_INTERVAL_S)
+        return await self._follow_restore(request, self._sheet_restore)
+
+    async def _follow_restore(self, request: web.Request, restore: SheetRestore) -> web.Response:
+        """Show how far the restore has got, and at its end install the node or show the form again."""
+        if not restore.task.done():
+            return templates.render_standalone_page(request, "setup/waiting.html", {"progress": restore.progress})
+        self._sheet_restore = None
+        errors = FormErrors()
+        with errors.catch():
+            port = restore.task.result()
+            has_moved = restore.rendezvous.was_dialed_directly and port not in (0, request.url.port)
+            admin_url = str(request.url.origin().with_port(port) / "admin") if has_moved else "/admin"
+            return await self._install(request, self._draft.owner, admin_url)
+        return self._render(request, "sheet", restore.form, errors)
 
     async def _finish(self, request: web.Request, form: Form, _errors: FormErrors) -> web.Response:
         if not form.get("is_saved"):
             raise InvalidInputError("Save the recovery sheet first. It cannot be shown again.").for_field("is_saved")
         return await self._install(request, self._draft.owner)
 
-    async def _install(self, request: web.Request, owner: OwnerAccount | None) -> web.Response:
+    async def _install(
+        self, request: web.Request, owner: OwnerAccount | None, admin_url: str = "/admin"
+    ) -> web.Response:
         """Put the node in place and log this browser in as its owner. A restored node keeps its users."""
         user_agent = request.headers.get(hdrs.USER_AGENT, "")
 
@@ -249,7 +296,7 @@ class SetupWizard:
         member_id, token = await asyncio.to_thread(self._builder.install, start_session, self._get_public_url(request))
 
         def render_finished(request: web.Request) -> web.Response:
-            response = templates.render_standalone_page(request, "setup/starting.html", {})
+            response = templates.render_standalone_page(request, "setup/starting.html", {"admin_url": admin_url})
             set_session_cookie(request, response, member_id, token, self._config.public_url)
             return response
 

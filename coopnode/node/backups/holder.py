@@ -5,6 +5,8 @@ from __future__ import annotations
 import threading
 
 from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import NotFoundError
+from coopnode.common.i18n import Message
 from coopnode.core.context import NodeContext
 from coopnode.node.backups.stores import (
     GENERATION_MS,
@@ -18,6 +20,7 @@ from coopnode.node.backups.stores import (
     get_era,
     rank_holders,
 )
+from coopnode.node.rpc_schemas import ExportHeldBackup, HeldBackup
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import MAX_ENDPOINTS
@@ -34,6 +37,31 @@ _lock = threading.Lock()
 def get_directory(data_dir: DataDirectory, owner_id: bytes) -> GenerationDirectory:
     """Return where a member's backups are kept. A restore of this node leaves them in place."""
     return GenerationDirectory(data_dir.held_backups / owner_id.hex())
+
+
+def list_held(tx: Transaction, context: NodeContext) -> list[HeldBackup]:
+    """Return whose backups this node keeps, by name."""
+    names = context.get_trading_names(tx) if context.membership else None
+    held = []
+    for owner_id in _list_owners(context.data_dir):
+        size = sum(stored.size for stored in get_directory(context.data_dir, owner_id).list_generations())
+        if size and names is not None:
+            held.append(HeldBackup(owner_id.hex(), names.get_name(owner_id), size))
+    return sorted(held, key=lambda backup: backup.name.casefold())
+
+
+def find_held(tx: Transaction, context: NodeContext, request: ExportHeldBackup) -> HeldBackup:
+    """Return the backup of the member with this name or ID. Raises NotFoundError."""
+    held = list_held(tx, context)
+    text = request.member.strip().casefold()
+    matches = [backup for backup in held if text == backup.name.casefold() or backup.member.startswith(text)]
+    if len(matches) != 1:
+        raise NotFoundError(
+            "This node keeps no backup for '{member}'. It keeps those of: {names}.",
+            member=request.member,
+            names=", ".join(backup.name for backup in held) or Message("none"),
+        )
+    return matches[0]
 
 
 def build_listing(tx: Transaction, context: NodeContext, owner_id: bytes, before_ms: int) -> HolderListing:

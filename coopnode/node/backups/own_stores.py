@@ -24,6 +24,7 @@ from coopnode.protocol.backups import NAME_PATTERN
 
 T = TypeVar("T")
 _FOLDER_PREFIX = "continuous-"
+_MAX_FOLDER_DEPTH = 2
 _OBJECT_NAME = re.compile(f"({NAME_PATTERN})/([0-9]{{16}}|complete)")
 
 
@@ -50,8 +51,14 @@ class DirectoryStore:
         await self._run(lambda: self._directory.prune(self._now_ms()))
 
     async def list_folders(self) -> list[str]:
-        """Return the folders of all members that use this directory."""
-        return await self._run(lambda: [path.name for path in self._directory.path.parent.glob(f"{_FOLDER_PREFIX}*")])
+        """Return the folders with generations, whatever their names: a holder's may have been copied here."""
+        root = self._directory.path.parent
+
+        def find() -> list[str]:
+            logs = (log for depth in range(_MAX_FOLDER_DEPTH + 1) for log in root.glob("*/" * depth + "*.log"))
+            return sorted({str(log.parent.relative_to(root)) for log in logs if re.fullmatch(NAME_PATTERN, log.stem)})
+
+        return await self._run(find)
 
     async def _run(self, work: Callable[[], T]) -> T:
         try:
@@ -158,6 +165,11 @@ class S3Store:
 def open_store(location: str, member_id: bytes, now_ms: Callable[[], int]) -> BackupStore:
     """Return a member's store in a directory or at an S3 URL."""
     return _open(location, _FOLDER_PREFIX + member_id.hex(), now_ms)
+
+
+def is_backup_directory(path: Path) -> bool:
+    """Return whether a node has been backing up to *path*, which is not so for a folder from a holder."""
+    return any(path.glob(f"{_FOLDER_PREFIX}*"))
 
 
 async def list_stores(location: str, now_ms: Callable[[], int]) -> list[BackupStore]:

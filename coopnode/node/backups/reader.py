@@ -87,7 +87,7 @@ class BackupReader:
         self, access: Sequence[bytes] | FileBase, identity: MemberIdentity | None, before_ms: int | None
     ) -> None:
         """Without *identity*, any signer counts; only this member knows the key to encrypt to."""
-        self._access, self._identity, self.before_ms = access, identity, before_ms or 0
+        self._access, self.identity, self.before_ms = access, identity, before_ms or 0
         self.copies: list[StoredCopy] = []
         self._verified_sizes: dict[str, int] = {}
         """How much of each generation has been read."""
@@ -100,11 +100,9 @@ class BackupReader:
         """Return how much of each generation was read, or was left out on purpose."""
         return {copy.stored.name: UNLIMITED_SIZE for copy in self.copies} if self.before_ms else self._verified_sizes
 
-    def report(self, store: BackupStore, reason: object) -> None:
+    def report(self, place: str, reason: object) -> None:
         """Note that a store could not be used."""
-        self.problems.append(
-            Message("Could not use the backup at {place}: {reason}.", place=store.label, reason=reason)
-        )
+        self.problems.append(Message("Could not use the backup at {place}: {reason}.", place=place, reason=reason))
 
     async def rebuild(self, target: DataDirectory) -> RebuiltShop | None:
         """Fill the new directory *target*, or return None if no generation can be read. Raises OSError."""
@@ -143,7 +141,7 @@ class BackupReader:
                 return
             position = access.positions.get(name)
         for copy in copies:
-            entries = iter_entries(copy.store, copy.stored, position.offset if position else 0, self._identity)
+            entries = iter_entries(copy.store, copy.stored, position.offset if position else 0, self.identity)
             try:
                 async with aclosing(entries):
                     async for entry in entries:
@@ -157,13 +155,13 @@ class BackupReader:
                         file.write(msgpack.packb(plaintext))
                         self._verified_sizes[name] = position.offset
                 if not self.before_ms and copy.stored.size > (position.offset if position else 0):
-                    self.report(copy.store, Message("its end is cut off"))
+                    self.report(copy.store.label, Message("its end is cut off"))
             except StoreError as error:
-                self.report(copy.store, error)
+                self.report(copy.store.label, error)
             except ProtocolError as error:
                 is_other_key = error.reason is RejectionReason.DECRYPTION_FAILED
                 self.report(
-                    copy.store,
+                    copy.store.label,
                     Message("it needs your previous recovery sheet too")
                     if is_other_key
                     else Message("it is damaged or forged"),

@@ -6,47 +6,42 @@ The shop is rebuilt in a separate directory, and moved into place only if that s
 from __future__ import annotations
 
 import asyncio
-import hashlib
+import os
 import re
 import shutil
 import tempfile
-from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
-from contextlib import asynccontextmanager, closing, contextmanager
+from collections.abc import AsyncIterator, Iterable, Mapping
+from contextlib import aclosing, asynccontextmanager, closing
 from pathlib import Path
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from coopnode.common import config as config_module
-from coopnode.common.config import NodeConfig
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
-from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.errors import NodeError
 from coopnode.common.i18n import Message
 from coopnode.core import backup_secret, catalog_merge, fork_report, keystore, own_records, suspect_threads
 from coopnode.core.context import NodeContext
 from coopnode.core.keystore import MemberKeys
-from coopnode.core.local_coop_state import CoopMembership
-from coopnode.node.backups import own_stores
+from coopnode.node.backups import export, own_stores
 from coopnode.node.backups.reader import BackupReader, FileBase, StoredCopy
 from coopnode.node.backups.records import SETTINGS_FILES
+from coopnode.node.backups.rendezvous import HolderRendezvous
+from coopnode.node.backups.search import HolderSearch, SheetSearch
 from coopnode.node.backups.stores import (
     MAX_GENERATIONS,
     MAX_SEARCHED_MEMBERS,
     BackupStore,
-    MemberStore,
     StoreError,
     get_era,
     list_own_locations,
     rank_holders,
 )
 from coopnode.node.backups.writer import load_state, save_state, skip_past
-from coopnode.p2p import join
-from coopnode.p2p.peer_client import AnyListener, PeerClient, TunnelTarget
+from coopnode.p2p.peer_client import PeerClient
 from coopnode.protocol.crypto.encryption import derive_backup_secret, derive_encryption_public_key
-from coopnode.protocol.crypto.identity import MemberIdentity
-from coopnode.protocol.crypto.keys import derive_public_key
-from coopnode.protocol.limits import MAX_ENDPOINTS
 from coopnode.storage import Transaction, open_database
 from coopnode.storage.change_log import ChangeLog
 from coopnode.storage.image_store import ImageStore
@@ -71,47 +66,46 @@ async def restore_from_sheet(
     staging: DataDirectory,
     env: Environment,
     passphrase: str | None,
-    before_ms: int | None = None,
-    previous_key: str = "",
+    before_ms: int | None,
+    previous_key: str,
+    rendezvous: HolderRendezvous,
 ) -> CatchUpResult:
     """Build the shop in the empty directory *staging*, with new keys that shut out the old machine.
 
-    *source* is a member's address or invitation, a backup directory or an S3 URL. *passphrase* encrypts the new keys.
-    With *before_ms*, later changes are left out. *previous_key* opens backups from before the recovery key was
-    replaced. The recovery key stays valid. Raises NodeError or StorageError.
+    *source* is a member's address or invitation, a holder's export, a directory or an S3 URL. If it is empty or our own
+    address, the holders are awaited at *rendezvous*. *passphrase* encrypts the new keys. With *before_ms*, later
+    changes are left out. *previous_key* opens backups from before the recovery key was replaced. The recovery key stays
+    valid. Raises NodeError or StorageError.
     """
-    seed, rebuilt, keys = keystore.parse_recovery_key(recovery_key), DataDirectory(staging.path / "rebuilt"), None
+    seed = keystore.parse_recovery_key(recovery_key)
     seeds = [seed, keystore.parse_recovery_key(previous_key)] if previous_key.strip() else [seed]
+    rebuilt = DataDirectory(staging.path / "rebuilt")
+    reader = BackupReader(seeds, None, before_ms)
+    shop = None
+    keys = None
+    addresses = []
     if is_own_storage(source):
-        reader = BackupReader(seeds, None, before_ms)
-        try:
-            await _add_stores(reader, await own_stores.list_stores(source, env.now_ms))
-        except StoreError as error:
-            raise NodeError(
-                Message("Cannot read that storage: {reason}. Nothing was changed.", reason=error)
-            ) from error
-        shop, addresses = await reader.rebuild(rebuilt), []
-        if shop is not None and shop.keys is not None:  # The storage may have been disconnected long ago.
-            keys, count = _recover_from_snapshot(shop.keys, reader, seed, env), len(reader.copies)
-            async with _ask_known_members(reader, rebuilt, keys, env):
-                if len(reader.copies) > count:
-                    shop = await reader.rebuild(rebuilt)
+        async with _open_storage(source, staging, env) as stores:
+            await _add_stores(reader, stores)
+            shop = await reader.rebuild(rebuilt)
+            if shop is not None and shop.keys is not None:  # The storage may have been disconnected long ago.
+                keys = _recover_from_snapshot(shop.keys, reader, seed, env)
+                count = len(reader.copies)
+                rendezvous.report_progress(Message("Asking the members for newer changes."))
+                async with _ask_known_members(reader, rebuilt, keys, env):
+                    if len(reader.copies) > count:
+                        shop = await reader.rebuild(rebuilt)
     else:
-        with _open_visitor(staging, env) as context:
-            addresses = await join.fetch_roster(context, source)
-            if not addresses:
-                raise NodeError(
-                    Message("No member's node answered there. Try another member's address, or an invitation from one.")
-                )
-            for identity in _find_identities(context, seed):
-                keys = context.keys = keystore.recover_keys(
-                    MemberKeys(b"", b"", ()), identity, env.random_bytes, seed, None
-                )
-                reader = BackupReader(seeds, identity, before_ms)
-                async with PeerClient(context, addresses[0].url) as client:
-                    await _add_members(reader, client, context.require_membership(), {b"": addresses})
-                    if shop := await reader.rebuild(rebuilt):
-                        break
+        sheet_search = SheetSearch(seeds, before_ms, staging.path, env, rendezvous)
+        async with aclosing(sheet_search.iter_results(source)) as searches:
+            async for search in searches:
+                reader = search.reader
+                if reader.copies:
+                    rendezvous.report_progress(Message("Reading the backup."))
+                if shop := await reader.rebuild(rebuilt):
+                    keys = search.keys
+                    break
+        addresses = sheet_search.addresses
     if shop is None and before_ms and not reader.problems:
         raise NodeError(TOO_EARLY_MESSAGE)
     if shop is None or shop.keys is None or keys is None:
@@ -248,7 +242,9 @@ async def _ask_known_members(
         )
     async with PeerClient(context, config.public_url or f"http://{config.host}") as client:
         if membership is not None:
-            await _add_members(reader, client, membership, members)
+            search = HolderSearch(reader)
+            await search.ask(client, membership, members)
+            search.report_failures()
         yield
 
 
@@ -261,32 +257,28 @@ def _recover_from_snapshot(keys: MemberKeys, reader: BackupReader, seed: bytes, 
 
 
 def is_own_storage(source: str) -> bool:
-    """Return whether a source is a directory or an S3 URL rather than a member's address."""
+    """Return whether a source is a path or an S3 URL rather than a member's address."""
     return source.startswith(("/", ".")) or bool(re.match("https?://[^/]*@", source))
 
 
-@contextmanager
-def _open_visitor(staging: DataDirectory, env: Environment) -> Iterator[NodeContext]:
-    """Yield a temporary node, which can look at the co-op's public state."""
-    with tempfile.TemporaryDirectory(dir=staging.path) as path:
-        data_dir = DataDirectory(Path(path))
-        with closing(open_database(data_dir.database)) as database:
-            yield NodeContext(data_dir, keystore.generate_keys(env.random_bytes)[0], NodeConfig(), env, database)
-
-
-def _find_identities(context: NodeContext, recovery_seed: bytes) -> list[MemberIdentity]:
-    """Return the members who announce this recovery key. There are several only if one has copied its hash."""
-    membership, key_hash = context.require_membership(), hashlib.sha256(derive_public_key(recovery_seed)).digest()
-    identities = (membership.identities[member_id] for member_id in membership.roster.current)
-    if matches := [identity for identity in identities if identity.current.next_hash == key_hash]:
-        return matches
-    raise InvalidInputError(
-        Message(
-            "This recovery key belongs to no member of '{coop}'. Use your most recent recovery sheet. Nothing was "
-            "changed.",
-            coop=membership.roster.name,
-        )
-    ).for_field("recovery_key")
+@asynccontextmanager
+async def _open_storage(source: str, staging: DataDirectory, env: Environment) -> AsyncIterator[list[BackupStore]]:
+    """Yield the stores in a holder's export, a directory or a bucket. Raises NodeError."""
+    with tempfile.TemporaryDirectory(dir=staging.path) as scratch:
+        location = source
+        if await asyncio.to_thread(os.path.isfile, source):
+            await asyncio.to_thread(export.extract_export, Path(source), Path(scratch))
+            location = scratch
+        try:
+            stores = await own_stores.list_stores(location, env.now_ms)
+        except StoreError as error:
+            raise NodeError(
+                Message("Cannot read that storage: {reason}. Nothing was changed.", reason=error)
+            ) from error
+        if location != source:
+            for store in stores:
+                store.label = Path(source).name
+        yield stores
 
 
 async def _add_stores(reader: BackupReader, stores: Iterable[BackupStore]) -> None:
@@ -294,46 +286,7 @@ async def _add_stores(reader: BackupReader, stores: Iterable[BackupStore]) -> No
         try:
             reader.copies += (StoredCopy(store, stored) for stored in await store.list_generations(reader.before_ms))
         except StoreError as error:
-            reader.report(store, error)
-
-
-async def _add_members(
-    reader: BackupReader,
-    client: PeerClient,
-    membership: CoopMembership,
-    first: Mapping[bytes, Sequence[PeerAddressRow]],
-) -> None:
-    """Ask the *first* members, and then everyone whom they name. Only our own keys vouch for what they send."""
-    tried: set[tuple[bytes, str]] = set()
-    answered: set[bytes] = set()
-    failures: dict[bytes, tuple[MemberStore, StoreError]] = {}
-
-    async def ask(member: bytes, addresses: Sequence[PeerAddressRow], depth: int) -> None:
-        addresses = [address for address in addresses if (member, address.url) not in tried]
-        if not addresses:
-            return
-        tried.update((member, address.url) for address in addresses)
-        # An old backup file may know neither the member nor their latest key.
-        targets = [TunnelTarget(address, membership.coop_id, AnyListener.UNVERIFIED) for address in addresses]
-        names = membership.roster.names.get(member)
-        store = MemberStore(client, targets, names[-1].name if names else addresses[0].url)
-        try:
-            listing = await store.fetch_listing(reader.before_ms)
-        except StoreError as error:
-            failures[member] = store, error
-            return
-        answered.add(member)
-        reader.copies += (StoredCopy(store, stored) for stored in listing.generations)
-        named = [
-            (other, [PeerAddressRow(url, other, "contact", 0) for url in urls[:MAX_ENDPOINTS]])
-            for other, urls in listing.members
-            if depth
-        ]
-        await asyncio.gather(*(ask(*entry, depth - 1) for entry in named))
-
-    await asyncio.gather(*(ask(*entry, 2) for entry in first.items()))
-    for member in failures.keys() - answered:
-        reader.report(*failures[member])
+            reader.report(store.label, error)
 
 
 def _load_base(tx: Transaction, data_dir: DataDirectory) -> FileBase | None:

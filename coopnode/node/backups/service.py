@@ -22,7 +22,9 @@ from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.messaging.addresses_and_relays import find_host
 from coopnode.p2p.peer_client import TunnelTarget
 from coopnode.protocol.durations import DAY_MS, HOUR_MS
+from coopnode.protocol.p2p.circuits import build_circuit_url
 from coopnode.storage import StorageError, Transaction
+from coopnode.storage.tables.peers import PeerAddressRow
 
 log = logging.getLogger(__name__)
 
@@ -150,12 +152,19 @@ class ContinuousBackup:
         membership, host_id = context.require_membership(), find_host(tx, context)
         for member_id, addresses in rank_holders(tx, membership.roster, context.member_id, MAX_CANDIDATES).items():
             if member_id != host_id:
-                targets = [TunnelTarget(address, membership.coop_id, member_id) for address in addresses]
+                routes = [*self._list_local_circuits(member_id), *addresses]
+                targets = [TunnelTarget(address, membership.coop_id, member_id) for address in routes]
                 store = MemberStore(self._node.peer_client, targets, context.get_trading_names(tx).get_name(member_id))
                 candidates.append(replica := self._get_replica(member_id, store))
                 if replica.failing_since_ms:  # it may have moved
                     replica.store = store
         return candidates
+
+    def _list_local_circuits(self, member_id: bytes) -> list[PeerAddressRow]:
+        """Return the way to a member for whom we relay. Many routers do not let us dial our own public address."""
+        if not self._node.relay_server.has_reservation(member_id):
+            return []
+        return [PeerAddressRow(build_circuit_url(self._node.local_url, member_id), member_id, "invitation", 0)]
 
     def _get_replica(self, key: bytes | str, store: BackupStore) -> BackupReplica:
         if key not in self._replicas:

@@ -45,6 +45,11 @@ class NodeCertificates:
         """Return the URL of the authority's terms of service, or "". Blocks. Raises CertificateError."""
         return ""
 
+    @staticmethod
+    def create_temporary_context() -> ssl.SSLContext | None:
+        """Return a server context with a new self-signed certificate, or None if this node cannot serve HTTPS."""
+        return None
+
     @property
     def ssl_context(self) -> ssl.SSLContext | None:
         """The context for the next TLS handshake, or None without a certificate."""

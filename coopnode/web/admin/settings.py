@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import tempfile
 from collections.abc import Iterator
 from urllib.parse import urlsplit
 
@@ -15,12 +16,13 @@ from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.common.setting_changes import format_setting, parse_setting
 from coopnode.common.setting_definitions import SettingSection, SettingValue
+from coopnode.node.backups import export, holder
 from coopnode.node.backups.status import build_backup_report
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.address_test import run_address_test
 from coopnode.node.https.certificates import CERTIFICATES
 from coopnode.node.notifications.channels import send_test_notification
-from coopnode.node.rpc_schemas import SnapshotDatabase
+from coopnode.node.rpc_schemas import ExportHeldBackup, SnapshotDatabase
 from coopnode.node.runtime import NodeRuntime
 from coopnode.node.settings import TRIAL_MINUTES
 from coopnode.web.admin.auth import AdminAuth, Form
@@ -114,6 +116,7 @@ class SettingsPage(Struct, frozen=True):
             return {
                 "backup": await node.read(build_backup_report, node.context.data_dir, node.context.env.now_ms()),
                 "backups": await asyncio.to_thread(node.backups.list_backups),
+                "held_backups": await node.read(holder.list_held, node.context),
                 "next_backup_ms": await asyncio.to_thread(node.backups.get_next_due_ms),
             }
         return {}
@@ -179,6 +182,18 @@ def _create_backup_routes(admin: AdminAuth, path: str) -> Iterator[web.RouteDef]
             file, headers={hdrs.CONTENT_TYPE: "application/octet-stream", hdrs.CONTENT_DISPOSITION: disposition}
         )
 
+    async def export_held_backup(request: web.Request, form: Form) -> web.StreamResponse:
+        """Download another member's backup, which only their recovery sheet opens."""
+        held = await admin.execute(request, ExportHeldBackup(form.get("member", "")))
+        data_dir = admin.node.context.data_dir
+        directory = holder.get_directory(data_dir, bytes.fromhex(held.member)).path
+        file = tempfile.TemporaryFile(dir=data_dir.path)  # noqa: SIM115  # the response closes it
+        await asyncio.to_thread(export.write_export, directory, file)
+        file.seek(0)
+        disposition = f'attachment; filename="backup-{held.member[:8]}.zip"'
+        return web.Response(body=file, content_type="application/zip", headers={hdrs.CONTENT_DISPOSITION: disposition})
+
+    yield admin.form_route(f"{path}/export", export_held_backup, ExportHeldBackup)
     yield admin.form_route(f"{path}/create", back_up, SnapshotDatabase)
     yield admin.form_route(f"{path}/download", download_backup, Permission.SECURITY_WRITE, fresh=True)
 

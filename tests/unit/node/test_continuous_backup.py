@@ -191,6 +191,7 @@ async def test_failed_restores_overwrite_nothing(shop: BackedUpShop, monkeypatch
     await shop.save(b"second")
     with pytest.raises(NodeError, match="belongs to no member"):
         await shop.restore(sheet=keystore.format_recovery_key(bytes(32)))
+    monkeypatch.setattr("coopnode.node.backups.search.WAIT_S", 0)
     with pytest.raises(NodeError, match="No member's node answered"):
         await shop.restore("http://127.0.0.1:1")
     with monkeypatch.context() as patch:
