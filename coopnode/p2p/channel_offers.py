@@ -47,6 +47,8 @@ async def offer_channels(
         except Exception as error:  # the response is untrusted, and its parsers may raise anything
             log.debug("No more offers to %s: %s", address.url, type(error).__name__)
             return was_accepted
+        if not was_accepted:
+            log.info("Offering channels to %s, where a machine waits for its backup", address.url)
         was_accepted = True
         await listener.serve(websocket, ConnectionOrigin(relay_id=address.member_id or b""))
         await asyncio.sleep(PAUSE_S)

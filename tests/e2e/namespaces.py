@@ -178,6 +178,15 @@ class VirtualBridge(NetworkNamespace):
         if self.gateway is not None:
             namespace.run("ip", "route", "add", "default", "via", self.gateway)
 
+    def reassign_address(self, namespace: NetworkNamespace) -> str:
+        """Give an attached namespace a new address, and return it. Its connections break without notice."""
+        namespace.run("ip", "address", "flush", "dev", "eth0")
+        address = self.allocate_address()
+        # With the same MAC address, stale ARP entries would keep the old IP address working.
+        namespace.run("ip", "link", "set", "eth0", "address", "02:00:" + IPv4Address(address).packed.hex(":"))
+        self.assign_address(namespace, address)
+        return address
+
     def close(self) -> None:
         """Release the bridge and everything attached to it."""
         for namespace in getattr(self, "_attached", []):
@@ -244,11 +253,7 @@ class NatRouter(VirtualBridge):
 
     def change_address(self) -> None:
         """Move to a new external address. Masqueraded connections break without notice."""
-        self.run("ip", "address", "flush", "dev", "eth0")
-        self.address = self._upstream.allocate_address()
-        # With the same MAC address, stale ARP entries would keep the old IP address working.
-        self.run("ip", "link", "set", "eth0", "address", "02:00:" + IPv4Address(self.address).packed.hex(":"))
-        self._upstream.assign_address(self, self.address)
+        self.address = self._upstream.reassign_address(self)
 
     def close(self) -> None:
         """Release the router and its LAN."""

@@ -2,16 +2,27 @@
 
 from __future__ import annotations
 
-import socket
+import os
+import re
+import shutil
+import subprocess
+import sys
+import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from coopnode.common.config import update_settings
 from coopnode.common.errors import NodeError
+from coopnode.core import keystore
 from coopnode.protocol.governance.invitation import parse_invitation
+from tests.e2e.fault_proxy import ProxyNetwork
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
+from tests.e2e.test_setup import FormClient
+from tests.system.machine import find_free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 ShopMaker = Callable[..., ShopProcess]
@@ -31,11 +42,6 @@ def make_shop(tmp_path: Path) -> Iterator[ShopMaker]:
         shop.kill()
 
 
-def find_free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return int(server.getsockname()[1])
-
-
 def get_connectivity(shop: ShopProcess) -> Any:
     return shop.get_status()["connectivity"]
 
@@ -47,9 +53,46 @@ def wait_for_full_mesh(shops: list[ShopProcess]) -> None:
     wait_until(is_complete, "every member to be connected to every other")
 
 
-def start_hub_coop(make_shop: ShopMaker) -> list[ShopProcess]:
+def create_sheet(shop: ShopProcess) -> str:
+    """Give a node that has never run new keys, and return their recovery key."""
+    keys, seed = keystore.generate_keys(os.urandom)
+    keystore.save_keys(shop.home / "keys.json", keys, None, os.urandom)
+    return keystore.format_recovery_key(seed)
+
+
+def wait_for_backup(shop: ShopProcess, holder_count: int) -> None:
+    """Wait until that many members hold everything that the shop has done so far."""
+    now_ms = time.time() * 1_000
+
+    def count_current() -> int:
+        return sum(copy["current_at_ms"] > now_ms for copy in shop.get_status()["backup"]["copies"])
+
+    wait_until(lambda: count_current() == holder_count, "the holders to have the backup")
+
+
+def lose_disk(shop: ShopProcess) -> None:
+    shop.kill()
+    shutil.rmtree(shop.home)
+
+
+def restore(shop: ShopProcess, sheet: str, *args: str) -> subprocess.CompletedProcess[str]:
+    """Run `coopnode restore`, which must succeed, on the shop's machine."""
+    command = [*shop.command_prefix, sys.executable, "-m", "coopnode", "--home", str(shop.home), "restore", *args]
+    # Without a terminal, the prompt reads the key from standard input.
+    result = subprocess.run(
+        command, input=f"{sheet}\n", capture_output=True, text=True, timeout=150, start_new_session=True, check=False
+    )
+    assert result.returncode == 0, result.stderr
+    return result
+
+
+def list_skus(shop: ShopProcess) -> list[str]:
+    return [listing["sku"] for listing in shop.cli_json("stock", "list")["listings"]]
+
+
+def start_hub_coop(make_shop: ShopMaker, hub: ShopProcess | None = None) -> list[ShopProcess]:
     """Return a reachable member and two behind routers."""
-    shops = [make_shop("anna"), make_shop("bert", **BEHIND_ROUTER), make_shop("cora", **BEHIND_ROUTER)]
+    shops = [hub or make_shop("anna"), make_shop("bert", **BEHIND_ROUTER), make_shop("cora", **BEHIND_ROUTER)]
     start_all(shops)
     create_coop(shops)
     wait_for_full_mesh(shops)
@@ -137,3 +180,73 @@ def test_invitation_from_stopped_node_works_while_it_stays_off(
     wait_until(has_arrived, "the application to reach anna")
     bert.start()
     wait_until(lambda: newcomer.get_status()["is_member"], "the admission")
+
+
+def test_only_reachable_member_gets_its_backup_from_holders_behind_routers(
+    make_shop: ShopMaker, tmp_path: Path
+) -> None:
+    anna = make_shop("anna", port=find_free_port())
+    sheet = create_sheet(anna)
+    _, bert, cora = shops = start_hub_coop(make_shop, anna)
+    url = anna.url
+    assert anna.rpc("key.recovery_sheet", recovery_key=sheet)["own_addresses"] == [url]
+    anna.rpc("stock.add", sku="1", listing={"title": "Bread"})
+    wait_for_backup(anna, 2)
+    cora.stop()
+    anna.rpc("stock.add", sku="2", listing={"title": "Rolls"})
+    wait_for_backup(anna, 1)
+    bert.stop()
+    lose_disk(anna)
+
+    # From a file or a copied folder, under any name.
+    assert "keeps those of: anna" in bert.try_cli("backup", str(tmp_path / "x"), "--member", "nobody").stderr
+    bert.cli("backup", str(tmp_path / "from bert.dat"), "--member", "Anna")
+    (folder,) = (
+        path for path in (cora.home / "backups" / "held").iterdir() if path.name != bert.get_status()["member"]
+    )
+    shutil.copytree(folder, tmp_path / "stick" / "anna's things")
+    for source, skus in ((tmp_path / "from bert.dat", ["1", "2"]), (tmp_path / "stick", ["1"])):
+        restore(anna, sheet, str(source))
+        assert list_skus(anna) == skus
+        lose_disk(anna)
+
+    # At the old address. The holder with the newest copy comes last.
+    cora.start()
+    with ThreadPoolExecutor(1) as pool:
+        restoring = pool.submit(restore, anna, sheet, "--from", url)
+        wait_until(lambda: f"Offering channels to {url}" in (cora.home / "log.txt").read_text(), "cora to find anna")
+        bert.start()
+        result = restoring.result()
+    assert "bert has connected" in result.stderr
+    assert "Could not use" not in result.stdout
+    assert list_skus(anna) == ["1", "2"]
+    anna.start()
+    wait_for_full_mesh(shops)
+
+
+def test_wizard_behind_proxy_gets_backup_from_holder_behind_router(make_shop: ShopMaker, network: ProxyNetwork) -> None:
+    port = find_free_port()
+    public_url = network.add_proxy("anna", lambda: ("127.0.0.1", port))
+    anna, bert = shops = [make_shop("anna", port=port, public_url=public_url), make_shop("bert", **BEHIND_ROUTER)]
+    sheet = create_sheet(anna)
+    start_all(shops)
+    create_coop(shops)
+    anna.rpc("stock.add", sku="1", listing={"title": "Bread"})
+    wait_for_backup(anna, 1)
+    bert.stop()
+    lose_disk(anna)
+
+    anna.home.mkdir()
+    update_settings(anna.home / "config.toml", {"port": port})
+    anna.launch()
+    link = wait_until(
+        lambda: re.search(r"http://\S+/setup/link/\w+\n", (anna.home / "log.txt").read_text()), "the link"
+    )
+    browser = FormClient(link[0].strip())
+    browser.open("/setup/sheet")
+    assert "for members to connect" in browser.open("/setup/sheet", recovery_key=sheet, source=public_url)
+    bert.start()
+    wait_until(lambda: browser.shows("/setup", "Starting your shop"), "the restore")
+    wait_until((anna.home / "control.json").exists, "the node to start")
+    wait_for_full_mesh(shops)
+    assert list_skus(anna) == ["1"]

@@ -12,6 +12,15 @@ import pytest
 
 from tests.e2e.namespaces import VirtualBridge, VirtualHost, get_skip_reason
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
+from tests.e2e.test_addresses import (
+    create_sheet,
+    get_connectivity,
+    list_skus,
+    lose_disk,
+    restore,
+    wait_for_backup,
+    wait_for_full_mesh,
+)
 from tests.e2e.test_network_faults import (
     add_listing,
     assert_full_participation,
@@ -163,3 +172,53 @@ def test_hosts_behind_nat_participate_fully(start_on_hosts: StartOnHosts) -> Non
     addressed_members = {address["member"] for address in shops[0].rpc("peers")["addresses"]}
     assert addressed_members.isdisjoint(shop.rpc("status")["member"] for shop in shops[1:])
     wait_until(lambda: all(len(get_connected_peers(shop)) == 2 for shop in shops), "a circuit between the two")
+
+
+@pytest.mark.timeout(300)
+def test_coop_behind_routers_survives_its_only_reachable_members_accidents(
+    bridge: VirtualBridge, tmp_path: Path
+) -> None:
+    server = bridge.add_host()
+    server.run("ip", "route", "add", "default", "dev", "eth0")  # by which the node finds its own address
+    hub, birch, cedar = shops = [
+        ShopProcess.create(tmp_path, "ash", host="0.0.0.0", port=PORT),
+        ShopProcess.create(tmp_path, "birch", port=PORT),
+        ShopProcess.create(tmp_path, "cedar", port=PORT),
+    ]
+    hub.command_prefix = server.command_prefix
+    for shop in (birch, cedar):
+        shop.command_prefix = bridge.add_router().add_host().command_prefix
+    sheet = create_sheet(hub)
+    try:
+        start_all(shops)
+        create_coop(shops)
+        wait_for_full_mesh(shops)
+
+        # It loses its disk, and its operator has only the sheet.
+        hub.rpc("stock.add", sku="1", listing={"title": "Bread"})
+        wait_for_backup(hub, 2)
+        lose_disk(hub)
+        restore(hub, sheet)
+        assert list_skus(hub) == ["1"]
+        hub.start()
+        wait_for_full_mesh(shops)
+
+        # It is off, and a member behind a router restarts and sells at the counter.
+        hub.stop()
+        birch.stop()
+        birch.start()
+
+        # It comes back at another address.
+        address = bridge.reassign_address(server)
+        server.run("ip", "route", "add", "default", "dev", "eth0")
+        hub.start()
+        link = wait_until(lambda: get_connectivity(hub)["address_change"], "the move to be noticed")["link"]
+        assert link == f"http://{address}:{PORT}"
+        for shop in (birch, cedar):
+            shop.cli("coop", "join", link)
+        wait_for_full_mesh(shops)
+        assert get_connectivity(hub)["address_change"] is None
+        wait_for_sync(shops)
+    finally:
+        for shop in shops:
+            shop.kill()

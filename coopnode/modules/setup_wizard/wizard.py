@@ -272,10 +272,11 @@ class SetupWizard:
         errors = FormErrors()
         with errors.catch():
             port = restore.task.result()
-            has_moved = restore.rendezvous.was_dialed_directly and port not in (0, request.url.port)
-            admin_url = str(request.url.origin().with_port(port) / "admin") if has_moved else "/admin"
-            return await self._install(request, self._draft.owner, admin_url)
-        return self._render(request, "sheet", restore.form, errors)
+        if errors:
+            return self._render(request, "sheet", restore.form, errors)
+        has_moved = restore.rendezvous.was_dialed_directly and port not in (0, request.url.port)
+        admin_url = str(request.url.origin().with_port(port) / "admin") if has_moved else "/admin"
+        return await self._install(request, self._draft.owner, admin_url)
 
     async def _finish(self, request: web.Request, form: Form, _errors: FormErrors) -> web.Response:
         if not form.get("is_saved"):

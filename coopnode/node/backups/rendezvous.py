@@ -138,7 +138,8 @@ class HolderRendezvous:
         return websocket
 
     def _is_private(self, request: web.Request) -> bool:
-        return request.get_extra_info("sockname") == (LOOPBACK, urlsplit(self.private_url).port)
+        own_address: object = request.get_extra_info("sockname")
+        return own_address == (LOOPBACK, urlsplit(self.private_url).port)
 
 
 def create_forwarding_routes(get_private_url: Callable[[], str]) -> list[web.RouteDef]:
