@@ -38,6 +38,7 @@ from coopnode.storage.database import is_storage_failure
 from coopnode.storage.tables.orders import OrderFilter
 from coopnode.web.admin import joining, lists, onboarding
 from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.admin.forms import FormErrors
 from coopnode.web.admin.pages import AdminPage, PageValues
 from coopnode.web.manifest import MANIFEST
 from coopnode.web.middleware.redirects import see_other
@@ -111,14 +112,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         return build
 
-    def parse_reconnection(form: Form) -> JoinCoop:
+    async def reconnect(request: web.Request, form: Form) -> web.StreamResponse:
         """Reconnect to the co-op with another member's address or invitation."""
-        return JoinCoop(form.get("invitation", ""))
+        errors = FormErrors()
+        with errors.catch("invitation"):
+            await admin.execute(request, JoinCoop(form.get("invitation", "")))
+        return await health.render(request, form, errors) if errors else see_other(health.path, done=_RECONNECTED)
 
     yield admin.page_route("/admin", show_dashboard, Permission.ADMIN_ACCESS)
     health = AdminPage(admin, "/admin/health", "admin/health.html", load_health)
     yield health.route(GetStatus)
-    yield health.action("/reconnect", JoinCoop, _RECONNECTED, parse_reconnection)
+    yield health.form("/reconnect", reconnect, JoinCoop)
 
 
 def list_tasks(tx: Transaction, context: NodeContext) -> list[MemberTask]:

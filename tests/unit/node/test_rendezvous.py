@@ -1,0 +1,124 @@
+"""A restore that waits at the old address: who may dial it, what they learn, and what holders give away."""
+
+from __future__ import annotations
+
+import asyncio
+import zipfile
+from pathlib import Path
+
+import aiohttp
+import pytest
+
+from coopnode.common.config import NodeConfig
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.environment import Environment
+from coopnode.common.errors import NodeError
+from coopnode.common.i18n import Message
+from coopnode.governance.members.rpc_schemas import CreateCoop
+from coopnode.node import backup
+from coopnode.node.backups import search
+from coopnode.node.backups.rendezvous import HolderRendezvous
+from coopnode.node.backups.stores import MemberStore, StoreError
+from coopnode.p2p.peer_client import AnyListener, PeerClient, TunnelTarget
+from coopnode.protocol.backups import format_name
+from tests.support.network import LiveNode, wait_until
+from tests.system.machine import find_free_port
+from tests.unit.node import test_continuous_backup
+from tests.unit.node.test_continuous_backup import SHEET, BackedUpShop
+
+pytestmark = pytest.mark.on_file
+shop = test_continuous_backup.shop
+_patient_rounds = test_continuous_backup._patient_rounds
+
+
+async def keep_dialing(live: LiveNode, url: str) -> None:
+    await live.node.write(lambda tx: tx.peers.add_invitation_url(url))
+    live.node.dial_now()
+
+
+def start_restore(shop: BackedUpShop, url: str, progress: list[Message]) -> asyncio.Future[backup.RestoreResult]:
+    rendezvous = HolderRendezvous(NodeConfig(port=0), progress.append)
+    return asyncio.ensure_future(
+        asyncio.to_thread(
+            backup.restore_with_recovery_key, url, SHEET, shop.target, Environment(), None, rendezvous=rendezvous
+        )
+    )
+
+
+async def test_https_address_needs_no_certificate_and_another_coop_cannot_interfere(shop: BackedUpShop) -> None:
+    await shop.save(b"kept")
+    await shop.cluster.stop("anna")
+    stranger = await shop.cluster.start("dave")
+    await stranger.node.execute(CreateCoop("South"))
+    url = f"https://localhost:{find_free_port()}"
+    progress: list[Message] = []
+    restoring = start_restore(shop, url, progress)
+    await wait_until(lambda: progress)
+
+    await keep_dialing(stranger, url)
+    await wait_until(lambda: "does not know this recovery key" in str(progress[-1]))
+    for name in ("bert", "cora"):
+        await keep_dialing(shop.cluster[name], url)
+
+    assert (await restoring).problems == []
+    assert shop.get_restored_note() == b"kept"
+
+
+async def test_deadline_uses_the_copies_so_far_and_names_the_absent(
+    shop: BackedUpShop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await shop.save(b"kept")
+    url = shop.anna.node.url
+    for name in ("anna", "cora"):
+        await shop.cluster.stop(name)
+    progress: list[Message] = []
+    skipped_ms = 0
+    clock = Environment().monotonic_ms
+    env = Environment(monotonic_ms=lambda: clock() + skipped_ms)
+    searches: list[search.HolderSearch] = []
+    ask = search.HolderSearch.ask
+    monkeypatch.setattr(search.HolderSearch, "ask", lambda self, *args: searches.append(self) or ask(self, *args))  # type: ignore[func-returns-value]
+    rendezvous = HolderRendezvous(NodeConfig(port=0), progress.append)
+    restoring = asyncio.ensure_future(
+        asyncio.to_thread(backup.restore_with_recovery_key, url, SHEET, shop.target, env, None, rendezvous=rendezvous)
+    )
+    await wait_until(lambda: searches and searches[0].answered)
+    assert not restoring.done()
+
+    skipped_ms = search.WAIT_S * 1_000
+    assert list(map(str, (await restoring).problems)) == ["Could not use the backup at cora: it does not answer."]
+    assert shop.get_restored_note() == b"kept"
+
+
+async def test_stranger_at_the_address_gets_no_backup_and_visitors_get_nothing(shop: BackedUpShop) -> None:
+    await shop.save(b"kept")
+    url = shop.anna.node.url
+    for name in ("anna", "cora"):
+        await shop.cluster.stop(name)
+    stranger = await shop.cluster.start("dave")
+    rendezvous = HolderRendezvous(NodeConfig(port=0))
+    async with rendezvous.listen([url]), PeerClient(stranger.context) as client, aiohttp.ClientSession() as visitor:
+        offer = await rendezvous.offers.get()
+        store = MemberStore(client, [TunnelTarget(offer.address, offer.coop_id, AnyListener.UNVERIFIED)], "bert")
+        with pytest.raises(StoreError, match="does not accept this key"):
+            await store.fetch_listing()
+        circuit_path = offer.address.url.removeprefix(rendezvous.private_url)
+        for path, status in (("/", 404), ("/gossip/v1", 409), (f"{circuit_path}/gossip/v1", 404)):
+            async with visitor.get(url + path) as response:
+                assert response.status == status
+    stored = shop.cluster["bert"].context.database.read(lambda tx: tx.peers.list_addresses())
+    assert url in [address.url for address in stored]
+
+
+@pytest.mark.parametrize("fault", ["other_archive", "truncated", "bomb"])
+def test_bad_export_changes_nothing(tmp_path: Path, fault: str) -> None:
+    file = tmp_path / "export"
+    name = "../notes.txt" if fault == "other_archive" else f"{format_name(0, 1, bytes(4))}.log"
+    with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED if fault == "bomb" else zipfile.ZIP_STORED) as archive:
+        archive.writestr(name, bytes(100_000))
+    if fault == "truncated":
+        file.write_bytes(file.read_bytes()[:50_000])
+    target = DataDirectory(tmp_path / "node")
+    with pytest.raises(NodeError, match="not a complete backup file"):
+        backup.restore_with_recovery_key(str(file), SHEET, target, Environment(), None)
+    assert not target.exists()
