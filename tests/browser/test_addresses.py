@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import pytest
 from playwright.async_api import Browser, expect
 
-from tests.browser.page_checks import check_page
+from tests.browser.page_checks import DESKTOP, PHONE, check_layout, check_page
 from tests.browser.test_tutorial import Person
 from tests.e2e import test_addresses
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all
@@ -23,7 +24,8 @@ make_shop = test_addresses.make_shop
 async def log_in(browser: Browser, shop: ShopProcess) -> Person:
     person = Person(await (await browser.new_context()).new_page())
     link = (await asyncio.to_thread(shop.cli_json, "login"))["urls"][0]
-    await person.open(shop.url + link[link.index("/admin") :])
+    await person.open(shop.url + urlsplit(link).path)
+    await person.click("Log in on this browser")
     return person
 
 
@@ -92,6 +94,8 @@ async def test_wizard_shows_that_it_waits_for_holders(browser: Browser, make_sho
         await expect(owner.page.get_by_role("status")).to_contain_text("for members to connect to your old address")
         # The page reloads itself, which would interrupt the checks.
         await owner.page.route("**/setup", lambda route: route.fulfill(status=204))
-        await check_page(owner.page, "address-waiting")
+        for name, viewport in (("phone", PHONE), ("desktop", DESKTOP)):
+            await owner.page.set_viewport_size(viewport)
+            await check_layout(owner.page, f"address-waiting-{name}")
     finally:
         new_machine.kill()

@@ -207,6 +207,9 @@ def test_coop_behind_routers_survives_its_only_reachable_members_accidents(
         hub.stop()
         birch.stop()
         birch.start()
+        birch.rpc("stock.add", sku="2", listing={"title": "Butter", "price_minor": 250, "currency": "EUR"})
+        sale = birch.cli_json("order", "create", "2=1", "--paid", "--handed-over")
+        assert [order["id"] for order in birch.cli_json("order", "list", "--status", "paid")["orders"]] == [sale["id"]]
 
         # It comes back at another address.
         address = bridge.reassign_address(server)
