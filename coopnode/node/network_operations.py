@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from coopnode.common.errors import NodeError
+from coopnode.common.i18n import Message
 from coopnode.core.rpc import node_operation
 from coopnode.governance.members import founding
-from coopnode.governance.members.rpc_schemas import JoinCoop, JoinResult
+from coopnode.governance.members.rpc_schemas import JoinCoop, JoinResult, ReconnectToCoop
 from coopnode.node.https.models import CertificateStatus
 from coopnode.node.rpc_schemas import RenewCertificate
 from coopnode.node.runtime import NodeRuntime
@@ -17,11 +19,18 @@ async def _join_coop(node: NodeRuntime, request: JoinCoop) -> JoinResult:
     return result
 
 
+async def _reconnect(node: NodeRuntime, request: ReconnectToCoop) -> JoinResult:
+    if not node.context.is_member:
+        raise NodeError(Message("This node is not a member of a co-op."))
+    return await _join_coop(node, JoinCoop(request.invitation))
+
+
 async def _renew_certificate(node: NodeRuntime, request: RenewCertificate) -> CertificateStatus:
     return await node.certificates.renew(force=request.force)
 
 
 OPERATIONS = (
     node_operation(JoinCoop, _join_coop),
+    node_operation(ReconnectToCoop, _reconnect),
     node_operation(RenewCertificate, _renew_certificate),
 )

@@ -122,6 +122,16 @@ class JoinCoop(RpcRequest[JoinResult], tag="coop.join"):
     """Whether to apply without voting rights."""
 
 
+class ReconnectToCoop(RpcRequest[JoinResult], tag="coop.reconnect"):
+    """Do what `JoinCoop` does for a member. This changes no membership, so it needs no right to vote."""
+
+    permission = Permission.SETTINGS_WRITE
+    is_long_running = True
+
+    invitation: str
+    """Any invitation of the co-op, or a member's address."""
+
+
 class CoopView(Struct):
     """The co-op's identity, policy and members."""
 

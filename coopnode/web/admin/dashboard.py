@@ -16,7 +16,7 @@ from coopnode.core import hooks
 from coopnode.core.context import NodeContext
 from coopnode.core.hooks import MemberTask
 from coopnode.governance.ballot_status import list_unconfirmed_ballots
-from coopnode.governance.members.rpc_schemas import JoinCoop
+from coopnode.governance.members.rpc_schemas import ReconnectToCoop
 from coopnode.governance.operator_alerts import get_term_end_warning
 from coopnode.governance.procedure.views import iter_pending_amendments
 from coopnode.governance.views import GovernanceView
@@ -116,13 +116,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Reconnect to the co-op with another member's address or invitation."""
         errors = FormErrors()
         with errors.catch("invitation"):
-            await admin.execute(request, JoinCoop(form.get("invitation", "")))
+            await admin.execute(request, ReconnectToCoop(form.get("invitation", "")))
         return await health.render(request, form, errors) if errors else see_other(health.path, done=_RECONNECTED)
 
     yield admin.page_route("/admin", show_dashboard, Permission.ADMIN_ACCESS)
     health = AdminPage(admin, "/admin/health", "admin/health.html", load_health)
     yield health.route(GetStatus)
-    yield health.form("/reconnect", reconnect, JoinCoop)
+    yield health.form("/reconnect", reconnect, ReconnectToCoop)
 
 
 def list_tasks(tx: Transaction, context: NodeContext) -> list[MemberTask]:
