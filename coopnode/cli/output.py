@@ -235,6 +235,12 @@ def print_findings(findings: Iterable[ConnectivityFinding | LivenessFinding | Ba
         click.secho(line, fg="red" if finding.severity == "error" else None)
 
 
+def print_liveness(findings: Iterable[LivenessFinding]) -> None:
+    """Print why decisions wait, without the details that `coopnode coop tellers` adds. Errors are red."""
+    for finding in findings:
+        click.secho(sanitize_text(str(finding.text)), fg="red" if finding.severity == "error" else None)
+
+
 def print_publication_status(status: PublicationStatus) -> None:
     """Print to standard error whether this member's catalog changes are waiting to be published, and why."""
     reason = f": {status.reason}." if status.reason else "."

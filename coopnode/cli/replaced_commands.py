@@ -6,6 +6,10 @@ from collections.abc import Mapping, Sequence
 
 REPLACED_COMMANDS: Mapping[str, str] = {
     "publish": "A node now publishes its changes at once, without waiting for other members.",
+    "coop accept-reconvening": "Use `coopnode coop continue`.",
+    "coop reconvene": "Use `coopnode coop continue`.",
+    "coop successor create": "Use `coopnode coop continue`.",
+    "coop successor join": "Use `coopnode coop continue INVITATION`.",
     "coop rewind": "Use `coopnode recover`.",
     "doctor --repair": "Use `coopnode recover`.",
     "key recover": "Use `coopnode recover` with --from and --member.",

@@ -143,11 +143,9 @@ def _iter_clock_alerts(tx: Transaction, context: NodeContext) -> Iterator[Operat
     block = block_dates.get_postponed(tx)
     if block is not None and block.needs_consent:
         text = _(
-            "{names} reconvened the co-op without you, dated {time}, and by this computer's clock skipped the waiting "
-            "period. This node has not applied that. If their clock was ahead, they can undo it with `coopnode "
-            "recover`. To follow them, run `coopnode coop accept-reconvening`; to part ways, found a successor co-op.",
+            "{names} went on without you and seem to have skipped the waiting period: decide whether to follow them "
+            "with `coopnode coop continue`.",
             names=join_names(block.signers),
-            time=format_datetime(block.time_ms),
         )
         yield OperatorAlert(text, code="doubtful_reconvening")
     elif block is not None and context.member_id not in block.signers:
@@ -265,9 +263,8 @@ def get_term_end_warning(state: CoopState, now_ms: int) -> str | None:
     if not until_ms or now_ms < until_ms - TERM_WARNING_MS or any(map(_is_teller_election, state.polls.values())):
         return None
     return _(
-        "The elected tellers' term ends on {moment}. Unless an election is held before then, the "
-        "longest-standing members take over: `coopnode vote propose 'Our tellers' --elect tellers --candidate "
-        "NAME ...`.",
+        "The term of the members who were elected to record decisions ends on {moment}: propose an election with "
+        "`coopnode vote propose 'Our tellers' --elect tellers --candidate NAME ...`.",
         moment=format_datetime(until_ms),
     )
 

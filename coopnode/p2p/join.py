@@ -308,8 +308,8 @@ def _parse_invitation(context: NodeContext, text: str) -> InvitationCode:
     code, membership = decode_invitation(text), context.membership
     if membership is not None and (context.is_member or membership.coop_id != code.coop_id):
         raise NodeError(
-            "This node already belongs to the co-op '{name}'. To move to its successor, use `coopnode coop successor "
-            "join`.",
+            "This node already belongs to the co-op '{name}'. To move to its successor, use `coopnode coop continue "
+            "INVITATION`.",
             name=membership.roster.name,
         )
     return code

@@ -33,7 +33,7 @@ async def reconnect(context: NodeContext, text: str, host: PeerHost | None = Non
     if join.is_invitation(text) and join.decode_invitation(text).coop_id != membership.coop_id:
         raise InvalidInputError(
             "This invitation is from another co-op, and this node already belongs to the co-op '{name}'. To move to "
-            "its successor, use `coopnode coop successor join`.",
+            "its successor, use `coopnode coop continue INVITATION`.",
             name=membership.roster.name,
         )
     # A relay is a member too, and knows the way to those behind it.

@@ -11,6 +11,7 @@ from msgspec.structs import asdict
 
 from coopnode.cli import output
 from coopnode.cli.command_index import add_module_commands
+from coopnode.cli.commands.coop_continue import continue_coop
 from coopnode.cli.context import CliContext, add_command, json_option, pass_state, with_examples
 from coopnode.cli.operations import add_operation
 from coopnode.governance import parsing as governance_parsing
@@ -126,7 +127,7 @@ def _print_joined(result: rpc_schemas.JoinResult) -> None:
 
 
 def _print_coop(result: rpc_schemas.CoopView) -> None:
-    output.print_line(f"{result.coop} ({result.coop_id}), latest block {result.block}")
+    output.print_line(f"{result.coop} ({result.coop_id})")
     output.print_members(result.members)
 
 
@@ -170,7 +171,11 @@ def _format_roster_row(entry: MembershipSchema) -> tuple[str, ...]:
 
 @add_command(coop, "tellers")
 def show_tellers(state: CliContext) -> None:
-    """Show the tellers, who is missing, and other office holders."""
+    """Show the tellers, who is missing, and other office holders.
+
+    Tellers are the members whose nodes record decisions. To decline, run `coopnode config set teller false`; you keep
+    your vote. Under rules version 1, that does not give up a seat which you already hold.
+    """
     result, liveness = state.execute(rpc_schemas.GetTellers()), state.execute(GetStatus()).liveness
     output.exit_if_json({**msgspec.to_builtins(result), "liveness": liveness})
     missing = set() if liveness.tellers is None else {teller.member for teller in liveness.tellers.missing}
@@ -188,9 +193,14 @@ def show_tellers(state: CliContext) -> None:
     output.print_line(
         f"A decision is final once {result.quorum:,} of {len(result.tellers):,} tellers have signed it: {text}."
     )
-    if liveness.tellers is not None and liveness.tellers.unready:
-        names = ", ".join(member.member_name for member in liveness.tellers.unready)
-        output.print_line(f"Cannot be tellers until their nodes run: {names}.")
+    if (tellers := liveness.tellers) is not None:
+        for label, members in (
+            ("Cannot be tellers until their nodes run", tellers.unready),
+            ("On standby after an absence, which an election of tellers ends", tellers.standby),
+            ("Declined to be tellers", tellers.declined),
+        ):
+            if members:
+                output.print_line(f"{label}: {', '.join(member.member_name for member in members)}.")
     output.print_findings(liveness.findings)
     if result.elected_until_ms:
         output.print_line(f"The elected tellers serve until {output.format_time(result.elected_until_ms)}.")
@@ -273,37 +283,7 @@ def leave_coop(state: CliContext, reason: str, *, yes: bool) -> None:
     )
 
 
-@add_command(coop, "reconvene")
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-def reconvene(state: CliContext, *, yes: bool) -> None:
-    """Call on the members to replace unresponsive tellers.
-
-    Tellers are the members whose nodes count votes and record decisions. If too many are offline, decisions stall, and
-    the co-op can reconvene: continue without them. The tellers get time to return: by default 14 days if more than two
-    thirds of the members call, and 30 days if more than half do, or exactly half with the longest-standing member.
-    """
-    if not yes:
-        click.confirm(
-            "Continue without the unresponsive tellers? Members who do not join the call "
-            "lose their vote until their node is back",
-            abort=True,
-            err=True,
-        )
-    state.execute_and_broadcast(rpc_schemas.CallToReconvene())
-    liveness = state.execute(GetStatus()).liveness
-    output.exit_if_json(liveness.reconvene)
-    from coopnode.node.liveness import findings
-
-    assert liveness.reconvene is not None
-    if not liveness.reconvene.callers:
-        output.print_line("The tellers have responded with a new block, so there is no need to reconvene.")
-        return
-    output.print_line(
-        f"You have called to reconvene. Keep this node running. {findings.describe_rule(liveness.reconvene)}"
-    )
-    output.print_findings(liveness.findings)
-
-
+coop.add_command(continue_coop)
 add_operation(coop, rpc_schemas.JoinCoop, _print_joined, "coopnode:...", "https://bakery.example")
 add_operation(coop, rpc_schemas.ListApplications, _print_applications)
 add_operation(coop, rpc_schemas.ReactivateMembership, _REACTIVATED, broadcast=True)
@@ -311,6 +291,5 @@ add_operation(coop, rpc_schemas.SupportMember, "You support giving {member} a vo
 add_operation(
     coop, rpc_schemas.ObjectToMember, "The members will decide: `coopnode vote list`.", "'Hill Farm'", broadcast=True
 )
-add_operation(coop, rpc_schemas.AcceptReconvening, "This node will apply those minutes once their date has come.")
 add_operation(coop, ResignOffice, "{result.text}", "", "treasurer", broadcast=True)
 add_operation(coop, rpc_schemas.GetCoop, _print_coop)

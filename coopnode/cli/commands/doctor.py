@@ -55,7 +55,7 @@ def _run_checks(
     from coopnode.common.environment import Environment
     from coopnode.node.connectivity.findings import describe_stopped_cut_off
     from coopnode.node.doctor.data_directory_checks import run_checks
-    from coopnode.node.doctor.models import connectivity_result, error_result, finding_result, note_result, ok_result
+    from coopnode.node.doctor.models import connectivity_result, error_result, liveness_result, note_result, ok_result
     from coopnode.node.doctor.network_checks import check_network
 
     env, client = Environment(), SocketRpcClient.find(data_dir)
@@ -81,7 +81,7 @@ def _run_checks(
             findings += [error_result("tasks", text, "") for text in status.runtime.stalled_tasks]
             findings += [note_result("node", text) for text in status.runtime.warnings]
             findings += map(connectivity_result, status.connectivity.findings)
-            findings += [finding_result("decisions", finding) for finding in status.liveness.findings]
+            findings += map(liveness_result, status.liveness.findings)
     try:
         config = config_module.load_config(data_dir.config)
     except NodeError:

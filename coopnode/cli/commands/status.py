@@ -63,7 +63,9 @@ def _print_status(node: NodeStatus) -> None:
         counts = [output.pluralize(entry.listings, "product") for entry in node.members if entry.member == node.member]
         output.print_line("Published: " + ", ".join([*counts, f"catalog revision {version.rev}"]))
     _print_replication(node.replication)
-    output.print_findings([*node.connectivity.findings, *node.liveness.findings, *node.backup.findings])
+    output.print_findings(node.connectivity.findings)
+    output.print_liveness(node.liveness.findings)
+    output.print_findings(node.backup.findings)
     if runtime is not None:
         output.print_lines((*runtime.stalled_tasks, *runtime.warnings))
         print_transfers(runtime.transfers)
@@ -216,7 +218,7 @@ def build_status_rows(status: NodeStatus, previous: NodeMetrics | None, elapsed_
         ("Listings", f"{database.listings:,}{missing}; search index {index}"),
         ("Orders", f"{database.orders_awaiting_action:,} need your action"),
         ("Outbox", outbox),
-        ("Votes", f"{database.open_polls} open{votes}; latest block {database.finalized_slot}"),
+        ("Votes", f"{database.open_polls} open{votes}"),
         (
             "Disk",
             f"{output.format_size(process.free_bytes)} free, database {output.format_size(process.database_bytes)}",

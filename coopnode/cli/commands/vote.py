@@ -105,7 +105,7 @@ def show_vote(state: CliContext, proposal: str | None) -> None:
     output.print_line()
     vote_output.print_poll_status(result)
     if not result.is_final and (liveness := state.execute(GetStatus()).liveness).stall:
-        output.print_findings(liveness.findings)
+        output.print_liveness(liveness.findings)
     vote_output.print_procedure(result)
     for number, option in enumerate(() if result.procedure.candidates else result.options, 1):
         output.print_line(f"  {number}  {option}")

@@ -6,7 +6,7 @@ protocol/spec/consensus.md §9.9.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 
 from msgspec import Struct
@@ -36,6 +36,23 @@ class MemberHeartbeat(Struct, frozen=True):
     """Its date, or its arrival if that is earlier. Nodes that received it at different times thus agree."""
     group: bytes
     """The group with which the member is prepared to reconvene; normally empty."""
+
+
+def find_silent_members(ctx: ValidationContext, member_ids: Iterable[bytes]) -> set[bytes]:
+    """Return those of these members who are silent for `teller_silence_ms`. Unlike the monitor, it only reads."""
+    state = ctx.roster
+    if ctx.now_ms < ctx.tx.meta.get_int(LISTENING_SINCE_KEY) + presence.get_heartbeat_interval_ms(state):
+        return set()
+    latest_ms = ctx.now_ms - presence.get_silence_ms(state, is_dormant=False)
+    silent = set()
+    for member_id in member_ids:
+        heard_ms = presence.get_recorded_presence_ms(state.members[member_id])
+        data = ctx.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statements.compute_slot(HEARTBEAT, member_id))
+        if data is not None:
+            heard_ms = max(heard_ms, statements.decode_statement(data).fields["updated_at_ms"])
+        if heard_ms <= latest_ms:
+            silent.add(member_id)
+    return silent
 
 
 class HeartbeatMonitor:

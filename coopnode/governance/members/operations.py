@@ -130,8 +130,8 @@ def call_to_reconvene(tx: Transaction, context: NodeContext, request: CallToReco
     if context.member_id not in context.require_roster().members.teller_candidates:
         raise NodeError(
             Message(
-                "You cannot call to reconvene: only voting members whose node was running before the stall can. "
-                "Keep your node running; it rejoins once the others have reconvened."
+                "Only a voting member whose node was running before can ask to go on. Ask one of them, and keep this "
+                "node running."
             )
         )
     if not context.consensus.has_standing_call(tx):  # A new call would restart the waiting period.
@@ -179,7 +179,7 @@ def rewind_chain(tx: Transaction, context: NodeContext, request: RewindChain) ->
     if context.require_membership().genesis.time_ms > now_ms + MAX_BLOCK_AGE_MS:
         raise NodeError(
             "By this computer's clock, the co-op has not been founded yet. If the clock is right, continue with "
-            "`coopnode coop successor create`."
+            "`coopnode coop continue --successor`."
         )
     if not block_dates.discard_future(tx, now_ms):
         raise NodeError("No minutes on this node are dated more than a day ahead. Nothing was changed.")

@@ -10,9 +10,11 @@ MODULE = Module(
     __name__,
     operations={"operations": ["coop"]},
     admin_routes={"admin": ["/admin/successor"]},
+    entry_panels=["continuation"],
     providers={
         "coop_command": {"successor": "cli:successor"},
         "handover": {"succession": "handover:complete_handover"},
         "offline_operations": {"coop.successor.join": "operations:join_offline"},
+        "successor_move": {"succession": "cli:move_to_successor"},
     },
 )

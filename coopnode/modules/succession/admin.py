@@ -1,4 +1,4 @@
-"""The admin page for founding or joining a successor co-op, and for downloading the predecessor's records."""
+"""Founding or joining a successor from the forms on /admin/continue, and the page with the predecessor's records."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         elif (await liveness.get_report(node)).offers_successor:
             await admin.execute(request, CreateSuccessor(form.get("name", "")))
         else:
-            raise NodeError("The co-op can still decide or reconvene, so it needs no successor.")
+            raise NodeError("Enough members remain, so the co-op needs no successor.")
         if shutdown := request.config_dict.get(SHUTDOWN_KEY):
             shutdown.restart()
         return see_other(PATH)

@@ -1,10 +1,11 @@
-"""The `coopnode coop successor` commands: continue a co-op that can no longer decide anything."""
+"""The part of `coopnode coop continue` that moves to a successor, and `coopnode coop successor export`."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
 import click
+from msgspec.structs import asdict
 
 from coopnode.cli import output
 from coopnode.cli.commands.run import restart_node
@@ -13,7 +14,6 @@ from coopnode.common.errors import NodeError
 from coopnode.governance.members.rpc_schemas import CreateInvitation, GetCoop
 from coopnode.modules.succession import rpc_schemas
 from coopnode.node.control_client import SocketRpcClient
-from coopnode.node.rpc_schemas import GetStatus
 
 MAX_INVITATION_USES = 100
 CONSEQUENCES = (
@@ -21,34 +21,24 @@ CONSEQUENCES = (
     "votes, offices, confirmations of membership criteria and the treasury's balance are not carried over. This cannot "
     "be undone."
 )
-yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 
 
 @click.group()
-@with_examples("coopnode coop successor create", "coopnode coop successor join coopnode:...")
+@with_examples("coopnode coop successor export old-coop")
 def successor() -> None:
-    """Continue as a new co-op if too few members remain.
-
-    One remaining member creates the successor, and each of the others joins it.
-    """
+    """Get the records of a co-op that you have left for its successor."""
 
 
-@add_command(successor, "create", "coopnode coop successor create")
-@click.option("--name", default="", help="Name of the successor. By default, it keeps the name.")
-@click.option("--force", is_flag=True, help="Continue even if the co-op might still recover.")
-@yes_option
-def create_successor(state: CliContext, *, name: str, force: bool, yes: bool) -> None:
-    """Leave this co-op and found its successor.
+def move_to_successor(state: CliContext, *, invitation: str | None, name: str, yes: bool) -> None:
+    """Join the successor that `invitation` names, or else found one and print an invitation for the others."""
+    if invitation is None:
+        _create_successor(state, name, yes=yes)
+    else:
+        _join_successor(state, invitation, yes=yes)
 
-    The successor has the same charter and policy. Prints an invitation for the other remaining members.
-    """
+
+def _create_successor(state: CliContext, name: str, *, yes: bool) -> None:
     coop = state.execute(GetCoop())
-    if not force and not state.execute(GetStatus()).liveness.offers_successor:
-        raise NodeError(
-            "As far as this node can tell, '{name}' can still decide or reconvene; see `coopnode status` while the "
-            "node is running. To leave it for a successor anyway, add --force.",
-            name=coop.coop,
-        )
     if not yes:
         click.confirm(f"{CONSEQUENCES}\nLeave '{coop.coop}' and found its successor?", abort=True, err=True)
     result = state.execute(rpc_schemas.CreateSuccessor(name))
@@ -57,22 +47,18 @@ def create_successor(state: CliContext, *, name: str, force: bool, yes: bool) ->
         output.print_note(f"Founded '{result.coop}' with ID {result.coop_id}.")
         _report_admission_change(result)
     invitation = state.execute(CreateInvitation(uses=min(len(coop.members), MAX_INVITATION_USES), days=30)).invitation
-    output.exit_if_json({"coop": result.coop, "coop_id": result.coop_id, "invitation": invitation})
+    output.exit_if_json({"step": "successor", "coop": result.coop, "coop_id": result.coop_id, "invitation": invitation})
     output.print_note("Each remaining member runs this within 30 days, while your node is running:")
-    output.print_line(f"coopnode coop successor join {invitation}")
+    output.print_line(f"coopnode coop continue {invitation}")
 
 
-@add_command(successor, "join", "coopnode coop successor join coopnode:...")
-@click.argument("invitation")
-@yes_option
-def join_successor(state: CliContext, invitation: str, *, yes: bool) -> None:
-    """Leave this co-op for the successor in INVITATION."""
+def _join_successor(state: CliContext, invitation: str, *, yes: bool) -> None:
     if not yes:
         coop = state.execute(GetCoop())
         click.confirm(f"{CONSEQUENCES}\nLeave '{coop.coop}' and join its successor?", abort=True, err=True)
     result = state.execute(rpc_schemas.JoinSuccessor(invitation))
     _complete_move(state)
-    output.exit_if_json(result)
+    output.exit_if_json({"step": "successor", **asdict(result)})
     output.print_line(f"Applied to '{result.coop}', founded by {result.founder_name}, with ID {result.coop_id}.")
     output.print_line("Keep the node running. `coopnode status` shows when you have been admitted.")
 

@@ -43,9 +43,14 @@ def note_result(component: str, message: str, advice: str = "") -> CheckResult:
     return CheckResult(component, CheckStatus.NOTE, message, advice)
 
 
-def finding_result(component: str, finding: ConnectivityFinding | LivenessFinding | BackupFinding) -> CheckResult:
+def finding_result(component: str, finding: ConnectivityFinding | BackupFinding) -> CheckResult:
     """Return a finding of one of the node's reports as a result."""
     return CheckResult(component, CheckStatus(finding.severity), str(finding.text), str(finding.advice or ""))
+
+
+def liveness_result(finding: LivenessFinding) -> CheckResult:
+    """Return a finding about decisions as a result. Its text already says what to do."""
+    return CheckResult("decisions", CheckStatus(finding.severity), str(finding.text), "")
 
 
 def connectivity_result(finding: ConnectivityFinding) -> CheckResult:

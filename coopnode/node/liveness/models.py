@@ -13,6 +13,9 @@ from coopnode.node.connectivity.models import Severity
 Remedy = Literal["wait", "reconvene", "return", "connect", "diagnose"]
 """What ends a stall: the end of the reconvene period, more calls, the return of a missing member (too few remain to
 reconvene), reconnecting this node, or finding out why tellers that all respond do not agree."""
+ContinuationStep = Literal["none", "call", "wait", "follow", "contact", "successor"]
+"""What a member can do about absent ones: nothing is needed, call to reconvene, wait for the calls, consent to a
+reconvening, contact them (too few are left, but they may be back), or move to a successor co-op."""
 AdmissionObstacle = Literal["vote", "attestations", "invitation", "tellers"]
 
 
@@ -23,7 +26,9 @@ class LivenessFinding(Struct, frozen=True):
     """A stable identifier, such as `stalled`."""
     severity: Severity
     text: Message
+    """One sentence that names the members concerned and an action."""
     advice: Message
+    """The background, shown only under details."""
 
 
 class TellerAvailability(Struct, frozen=True):
@@ -37,6 +42,9 @@ class TellerAvailability(Struct, frozen=True):
     """How long a teller must be silent to be replaced automatically, which takes a quorum of the others."""
     unready: list[NamedMember]
     """Voting members who cannot be tellers, because their node is not known to run."""
+    standby: list[NamedMember]
+    """Members who are back from an absence, and are tellers only where the others can do without them."""
+    declined: list[NamedMember]
 
     @property
     def spare(self) -> int:
@@ -53,15 +61,17 @@ class ReconveneProgress(Struct, frozen=True):
     wait_ms: int
     """How long the tellers have to return once a majority has called."""
     supermajority_calls: int
-    """More than two thirds."""
+    """More than two thirds, or two of three since rules version 2."""
     supermajority_wait_ms: int
     """How long the tellers have to return once that many have called."""
     tie_breaker: NamedMember | None
     """The longest-standing member, if the number of members is even. A half that includes them is a majority."""
     resumes_at_ms: int | None
     """When the callers take over. Set once there are enough calls."""
+    is_overdue: bool
+    """Whether that time has passed, so that some callers must be offline."""
     can_call: bool
-    """Whether this member is a teller candidate and has not called yet."""
+    """Whether this member is a teller candidate and has no call that still counts."""
 
 
 class DecisionStall(Struct, frozen=True):
@@ -75,6 +85,14 @@ class DecisionStall(Struct, frozen=True):
     """Whether those are a majority. If not, only the return of a member or a successor co-op helps."""
 
 
+class Continuation(Struct, frozen=True):
+    """How this member can go on without absent ones."""
+
+    step: ContinuationStep
+    text: Message
+    """The situation, and what the step would do."""
+
+
 class LivenessReport(Struct, frozen=True):
     """Whether the co-op can record decisions. Only `findings` is set for an applicant, and nothing for an outsider."""
 
@@ -83,8 +101,9 @@ class LivenessReport(Struct, frozen=True):
     tellers: TellerAvailability | None = None
     reconvene: ReconveneProgress | None = None
     stall: DecisionStall | None = None
+    continuation: Continuation | None = None
 
     @property
     def offers_successor(self) -> bool:
-        """Whether too few members remain to reconvene, so that they can only continue as a successor co-op."""
-        return self.stall is not None and not self.stall.can_reconvene
+        """Whether the members that this node sides with can only continue as a successor co-op."""
+        return self.continuation is not None and self.continuation.step in ("contact", "successor", "follow")

@@ -12,7 +12,9 @@ from typing import TYPE_CHECKING
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import NamedMember
-from coopnode.core.consensus import mempool
+from coopnode.core.consensus import block_dates, mempool
+from coopnode.core.consensus.engine import RECOVERY_REVISION_KEY
+from coopnode.core.consensus.heartbeats import find_silent_members
 from coopnode.core.consensus.statement_pruning import iter_included_statements
 from coopnode.core.consensus.tally import list_polls_to_count
 from coopnode.core.consensus.teller_replacement import ReconveneCalls, load_calls
@@ -21,7 +23,7 @@ from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import get_object_id
 from coopnode.core.ingest.statement_rules import ValidationContext, get_ballot_list_time_ms
 from coopnode.governance.operator_alerts import is_key_refused
-from coopnode.node.liveness import findings, models
+from coopnode.node.liveness import continuation, findings, models
 from coopnode.p2p import peer_clocks
 from coopnode.p2p.join import load_application
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -90,13 +92,15 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
         missing=_name_members(tx, context, missing.intersection(state.tellers)),
         silence_ms=presence.get_silence_ms(state, is_dormant=False),
         unready=_name_members(tx, context, set(state.active) - candidates),
+        standby=_name_members(tx, context, state.standby_candidates),
+        declined=_name_members(tx, context, candidates - state.standby_candidates - state.regular_candidates),
     )
     if since_ms is not None:
         remaining = candidates - missing
         can_reconvene = get_rule(state).is_majority(remaining)
         remedy = _choose_remedy(tellers, reconvene, can_reconvene=can_reconvene, is_connected=bool(connected))
         stall = models.DecisionStall(since_ms, remedy, len(remaining), can_reconvene)
-    summary = list(findings.describe_liveness(tellers, reconvene, stall))
+    summary = list(findings.describe_liveness(tellers, reconvene, stall, _name_members(tx, context, state.tellers)))
     if restored := {
         statement.member_id for statement in ctx.iter_statements(statements.RETURN.encode(), statements.RETURN)
     }:
@@ -105,14 +109,51 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
         summary.append(findings.describe_wrong_clocks(_name_members(tx, context, clocks.lead_minutes)))
     if connected is None and due_ms is not None and _is_overdue(ctx, due_ms):
         summary.insert(0, findings.describe_unconfirmed_stall(due_ms))
-    return models.LivenessReport(summary, tellers, reconvene, stall)
+    # Only a node that is connected to the tellers can rule out that they are lost.
+    sees_quorum = connected is not None and (
+        is_full_mesh(len(state.current)) or len({context.member_id, *connected} & set(state.tellers)) >= tellers.quorum
+    )
+    is_waiting = stall is not None or tellers.spare < 0 or bool(reconvene.callers) or not sees_quorum
+    plan = _plan_continuation(ctx, context, reconvene, missing, is_waiting=is_waiting, is_connected=bool(connected))
+    return models.LivenessReport(summary, tellers, reconvene, stall, plan)
+
+
+def _plan_continuation(
+    ctx: ValidationContext,
+    context: NodeContext,
+    reconvene: models.ReconveneProgress,
+    missing: set[bytes],
+    *,
+    is_waiting: bool,
+    is_connected: bool,
+) -> models.Continuation:
+    """Return how to go on without the `missing` members, if decisions wait or may be waiting."""
+    postponed = block_dates.get_postponed(ctx.tx)
+    if postponed is not None and postponed.needs_consent:
+        return continuation.plan_following(_name_members(ctx.tx, context, postponed.signers), postponed.time_ms)
+    if not is_waiting or ctx.roster.tellers == (context.member_id,):
+        return continuation.plan_nothing()
+    rule = get_rule(ctx.roster)
+    missing_members = _name_members(ctx.tx, context, missing)
+    remaining = rule.electorate - missing
+    if rule.is_majority(remaining):
+        return continuation.plan_reconvening(missing_members, reconvene, len(remaining))
+    # To a node that is cut off, everybody seems to be gone.
+    are_gone = is_connected and not rule.is_majority(rule.electorate - find_silent_members(ctx, missing))
+    return continuation.plan_successor(missing_members, are_gone=are_gone)
 
 
 def describe_calls(
     tx: Transaction, context: NodeContext, calls: ReconveneCalls | None, missing: Collection[bytes] = ()
 ) -> models.ReconveneProgress:
     """Return how far the members' calls to reconvene have come. `missing` are the members that seem to be offline."""
-    rule, callers = get_rule(context.require_roster()), () if calls is None else calls.calls
+    rule = get_rule(context.require_roster())
+    callers = {} if calls is None else calls.calls
+    start_ms = None if calls is None else calls.start_ms
+    own_call = callers.get(context.member_id)
+    # A restored teller signs for the new tellers only if it has called since.
+    restored_ms = tx.meta.get_int(RECOVERY_REVISION_KEY) // 1_000
+    has_called = own_call is not None and own_call.fields["updated_at_ms"] >= restored_ms
     return models.ReconveneProgress(
         callers=_name_members(tx, context, callers),
         required_calls=rule.get_majority_size(has_senior=rule.senior in callers or rule.senior not in missing),
@@ -120,8 +161,9 @@ def describe_calls(
         supermajority_calls=rule.supermajority_size,
         supermajority_wait_ms=rule.wait_ms,
         tie_breaker=None if len(rule.electorate) % 2 else _name_members(tx, context, [rule.senior])[0],
-        resumes_at_ms=None if calls is None else calls.start_ms,
-        can_call=context.member_id in rule.electorate and context.member_id not in callers,
+        resumes_at_ms=start_ms,
+        is_overdue=start_ms is not None and start_ms + MIN_STALL_MS <= context.env.now_ms(),
+        can_call=context.member_id in rule.electorate and not has_called,
     )
 
 
@@ -140,7 +182,10 @@ def _find_stall(
             # No block can be made, so there is no point in waiting for one. A call shows that a member needs one.
             return due_ms or (None if calls is None else min(calls.received_ms.values())), missing
     else:
-        missing = find_skipped_tellers(ctx) - {own_id, *connected}
+        missing = find_skipped_tellers(ctx) | find_silent_members(ctx, state.tellers)
+        if len(set(state.tellers) - missing) < quorum_size(len(state.tellers)):
+            missing |= find_silent_members(ctx, state.members.teller_candidates)  # Whether a majority remains.
+        missing -= {own_id, *connected}
     if due_ms is None or not _is_overdue(ctx, due_ms):
         return None, missing
     silent = find_silent_tellers(ctx) - {own_id}

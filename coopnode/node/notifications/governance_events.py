@@ -142,11 +142,11 @@ def iter_reconvene_notices(tx: Transaction, context: NodeContext, url: str) -> I
     # Named after the finalized block, so that a member who calls again and again causes only one notice.
     notification_id = f"{membership.roster.block_id.hex()}.{kind}"
     finding = findings.describe_calls(report.describe_calls(tx, context, calls))
-    subject = _("{coop}: members are calling to reconvene.", coop=membership.roster.name)
+    subject = _("{coop}: members want to go on without those who are offline.", coop=membership.roster.name)
     body = {
         "id": notification_id,
         "kind": kind,
-        "text": f"{subject} {finding.text.translate()} {finding.advice.translate()} {url}/admin",
+        "text": f"{membership.roster.name}: {finding.text.translate()} {url}/admin/continue",
         **describe_sender(context),
     }
     yield OutgoingNotification(notification_id, body, subject)

@@ -17,7 +17,7 @@ from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.governance import ballot_status, rpc_schemas
 from coopnode.governance import parsing as governance_parsing
-from coopnode.governance.members.rpc_schemas import CallToReconvene, ListApplications
+from coopnode.governance.members.rpc_schemas import ListApplications
 from coopnode.governance.parsing import BallotChoice
 from coopnode.governance.procedure import operations
 from coopnode.governance.procedure import rpc_schemas as procedure_schemas
@@ -43,7 +43,6 @@ from coopnode.web.rendering.headers import download_response
 
 ABSTAIN = "abstain"
 _COMMENTED = flash("commented", "Published to all members.")
-_RECONVENE_CALLED = flash("reconvene_called", "You have called to reconvene. Keep your node running.")
 PROPOSAL_PATH = "/admin/votes/{proposal:[0-9a-f]+}"
 
 
@@ -147,7 +146,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         admin, f"{path}/second", rpc_schemas.SecondProposal, to, flash("seconded", "You seconded the proposal.")
     )
     yield operation_route(admin, f"{path}/outcome", rpc_schemas.ConcludeProposal, to, _COMMENTED)
-    yield operation_route(admin, "/admin/reconvene", CallToReconvene, "/admin", _RECONVENE_CALLED)
     page = AdminPage(admin, "/admin/propose", "admin/new_proposal.html", load)
     yield page.route(rpc_schemas.CreateProposal)
     yield page.form("", submit_proposal, rpc_schemas.CreateProposal)

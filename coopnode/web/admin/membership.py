@@ -78,7 +78,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         }
         return lambda tx, catalog: {
             **values,
-            "postponed": block_dates.get_postponed(tx),
             "own_badges": catalog.list_badges(node.context.member_id),
         }
 
@@ -102,7 +101,6 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     yield page.button("/reactivate", rpc_schemas.ReactivateMembership, AWAITING_BLOCK)
     yield page.button("/support", rpc_schemas.SupportMember, AWAITING_BLOCK)
     yield page.button("/object", rpc_schemas.ObjectToMember, AWAITING_BLOCK)
-    yield page.button("/accept-reconvening", rpc_schemas.AcceptReconvening)
     yield page.action("/leave", rpc_schemas.LeaveCoop, AWAITING_BLOCK, parse_leaving)
     yield from _create_invitation_routes(admin)
 

@@ -221,6 +221,11 @@ def render_message(message: i18n.Message) -> Markup:
     return Markup(message.translate(_HtmlMessageFormatter()))  # noqa: S704
 
 
+def remove_commands(html: Markup) -> Markup:
+    """Remove the commands in parentheses from a rendered message, for a page that offers a link or button instead."""
+    return Markup(re.sub(r" \(<code>[^<]*</code>\)", "", html))  # noqa: S704
+
+
 def render_inline_code(text: str) -> Markup:
     """Escape a text and render the parts between backticks, such as commands, as `<code>` elements."""
     return Markup(re.sub(r"`([^`]+)`", r"<code>\1</code>", str(escape(text))))  # noqa: S704
@@ -422,6 +427,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "number": format_number,
     "measure_unit": unit_prices.get_measure_unit,
     "message": render_message,
+    "without_commands": remove_commands,
     "opening_hours": opening_hours.format_opening_hours,
     "order_status": order_descriptions.get_status_label,
     "percent": format_percent,
