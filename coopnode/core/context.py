@@ -664,7 +664,7 @@ class NodeContext:
                 )
             if self.member_id in self.require_membership().roster.members:
                 raise NodeError("This member has left the co-op or was expelled. Readmission requires a vote.")
-            raise NodeError("This node is not a member: the tellers have not finalized a block that admits it.")
+            raise NodeError("This node is not a member: the co-op has not recorded its admission.")
         if self.publisher.halt_reason is not None:
             raise NodeError(self.publisher.halt_reason.description)
 

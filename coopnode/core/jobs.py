@@ -84,11 +84,11 @@ def _import_again(tx: Transaction, context: NodeContext, job: JobRow) -> None:
 
 
 def _refuse_discard(*_: object) -> None:
-    raise NodeError("A final block cannot be discarded. Upgrade coopnode, or report the error in the node's log.")
+    raise NodeError("Final minutes cannot be discarded. Upgrade coopnode, or report the error in the node's log.")
 
 
 JOB_KINDS = (
     JobKind(GOSSIP_JOB, Message("Store an update from a member"), in_transaction(_ingest_again)),
-    JobKind(CONSENSUS_JOB, Message("Agree on the next block"), in_transaction(_restart_consensus)),
-    JobKind(BLOCK_JOB, Message("Apply a final block"), in_transaction(_import_again), discard=_refuse_discard),
+    JobKind(CONSENSUS_JOB, Message("Record the next decisions"), in_transaction(_restart_consensus)),
+    JobKind(BLOCK_JOB, Message("Apply new minutes"), in_transaction(_import_again), discard=_refuse_discard),
 )

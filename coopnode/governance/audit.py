@@ -60,14 +60,14 @@ class AuditReport:
     def text(self) -> str:
         """A one-sentence summary of what was and was not verified."""
         parts = [
-            f"{_pluralize(self.block_count, 'block')} verified, including signatures",
+            f"{self.block_count:,} {'entry' if self.block_count == 1 else 'entries'} verified, including signatures",
             f"{_pluralize(self.recounted, 'count')} recomputed",
         ]
         if self.unverified:
             parts.append(f"{_pluralize(len(self.unverified), 'count')} accepted as signed: ballots unavailable")
         if self.missing_messages:
             polls = _pluralize(len(self.missing_messages), "secret poll")
-            parts.append(f"key and totals of {polls} accepted as signed: trustee messages unavailable")
+            parts.append(f"key and totals of {polls} accepted as signed: their messages are unavailable")
         if self.interim_counts:
             counts = _pluralize(self.interim_counts, "count")
             parts.append(f"{counts} before closing accepted as signed: ballots have changed since")

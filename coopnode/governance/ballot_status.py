@@ -6,6 +6,8 @@ still have arrived.
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from coopnode.common.i18n import _
 from coopnode.core.consensus import own_ballots
 from coopnode.core.consensus.own_ballots import OwnBallot
@@ -17,7 +19,6 @@ from coopnode.protocol.governance import early_closing, statements
 from coopnode.protocol.governance.actions.poll_lifecycle import decode_voter_bitmap
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots.progress import SecretStep
-from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction
@@ -48,7 +49,7 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
         if last_cast is None:
             return _build_status("not_cast", _("The final count includes no ballot from you."))
         text = _(
-            "Your ballot did not count: the final count in block {block} of the minutes omits it.", block=summary.slot
+            "Your ballot did not count: the final count in entry {block} of the minutes omits it.", block=summary.slot
         )
         return _build_status("not_counted", text, last_cast)
     if poll is not None and poll.secret is not None and poll.secret.step is SecretStep.DECRYPT:
@@ -64,7 +65,7 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
         if is_open and own_ballots.load_ballot(tx, poll_id):
             text = _("Your earlier ballot is void, because your key or the vote has changed. Please vote again.")
         return _build_status("not_cast", text, can_vote=is_open, can_close_early=can_close_early)
-    stage, text = _describe_delivery(ballot, context.require_roster(), is_open=is_open)
+    stage, text = _describe_delivery(ballot, context.require_roster(), governance.get_member_name, is_open=is_open)
     return _build_status(stage, text, ballot.statement, can_vote=is_open, can_close_early=can_close_early)
 
 
@@ -76,24 +77,26 @@ def list_unconfirmed_ballots(tx: Transaction, context: NodeContext) -> list[Unco
     for poll_id, ballot in own_ballots.get_pending_ballots(tx, context.member_id).items():
         poll = state.polls.get(poll_id)
         if poll is not None and not ballot.is_delivered(state):
-            _stage, text = _describe_delivery(ballot, state, is_open=now_ms < poll.closes_at_ms)
+            _stage, text = _describe_delivery(
+                ballot, state, context.get_trading_names(tx).get_name, is_open=now_ms < poll.closes_at_ms
+            )
             warnings.append(UnconfirmedBallot(poll_id.hex(), poll.proposal.fields["title"], text))
     return warnings
 
 
-def _describe_delivery(ballot: OwnBallot, state: CoopState, *, is_open: bool) -> tuple[BallotStage, str]:
+def _describe_delivery(
+    ballot: OwnBallot, state: CoopState, get_name: Callable[[bytes], str], *, is_open: bool
+) -> tuple[BallotStage, str]:
     if ballot.is_delivered(state):
         if is_open:
-            return "delivered", _("Your ballot has reached the tellers. You can change it until the poll closes.")
-        return "delivered", _("Your ballot has reached the tellers and awaits the final count.")
-    warning = _(
-        "Your ballot may not count: too few tellers have confirmed it ({confirmed} of {tellers}; {needed} needed).",
-        confirmed=len(ballot.get_holders(state)),
-        tellers=len(state.tellers),
-        needed=quorum_size(len(state.tellers)),
-    )
-    advice = _("Keep your node running and online. It keeps trying.") if is_open else _("The final count will tell.")
-    return "unconfirmed", f"{warning} {advice}"
+            return "delivered", _("Your ballot has been received. You can change it until the poll closes.")
+        return "delivered", _("Your ballot has been received and awaits the final count.")
+    missing = ", ".join(sorted(map(get_name, set(state.tellers) - ballot.get_holders(state))))
+    if is_open:
+        text = _("Your ballot has not reached {names} yet and may not count: keep your node online.", names=missing)
+    else:
+        text = _("Your ballot has not reached {names} and may not count: check the final count.", names=missing)
+    return "unconfirmed", text
 
 
 def _describe_decrypting(tx: Transaction, poll: PollState, member_id: bytes) -> BallotStatus:
@@ -121,7 +124,7 @@ def _describe_counted(
     """Describe a voter's ballot in a final count. The block names the voters, but not which ballots counted."""
     if counted is None and last_cast is not None and "earlier" in last_cast.fields:
         text = _(
-            "One of your ballots is included in the final count in block {block} of the minutes. You changed your "
+            "One of your ballots is included in the final count in entry {block} of the minutes. You changed your "
             "vote; run `coopnode minutes verify` to fetch the counted ballots and see which one.",
             block=slot,
         )
@@ -129,20 +132,20 @@ def _describe_counted(
     if counted is not None and last_cast is not None and counted.order < last_cast.order:
         if "election" in counted.fields:
             text = _(
-                "Your last change did not count. The final count in block {block} of the minutes includes an earlier "
+                "Your last change did not count. The final count in entry {block} of the minutes includes an earlier "
                 "ballot of yours.",
                 block=slot,
             )
             return _build_status("counted_earlier", text, counted, block=slot)
         fields = governance.get_fields(governance.require_proposal(counted.fields["proposal"]))
         text = _(
-            "Your last change did not count. The final count in block {block} of the minutes includes your earlier "
+            "Your last change did not count. The final count in entry {block} of the minutes includes your earlier "
             "ballot: {choice}.",
             block=slot,
             choice=labels.format_choice(counted.fields["choice"], fields),
         )
         return _build_status("counted_earlier", text, counted, block=slot)
-    text = _("Your ballot is included in the final count in block {block} of the minutes.", block=slot)
+    text = _("Your ballot is included in the final count in entry {block} of the minutes.", block=slot)
     return _build_status("counted", text, counted or last_cast, block=slot)
 
 

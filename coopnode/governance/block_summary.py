@@ -158,7 +158,7 @@ def _iter_tallies(
             yield _summarize_count(action, poll, count, after, load_ballots)
         elif "sum" in action:
             text = make_phrase(
-                "{title}: voting has closed, and the trustees decrypt the totals.", title=_quote_title(poll)
+                "{title}: voting has closed, and the totals are being decrypted.", title=_quote_title(poll)
             )
             yield BlockChange("trustees", text, poll)
         elif phrase := describe_trustee_action(action, poll, after.polls.get(poll.poll_id)):
@@ -230,7 +230,9 @@ def _iter_ended_polls(before: CoopState, after: CoopState) -> Iterator[BlockChan
     for poll_id, outcome in after.outcomes.items():
         poll = before.polls.get(poll_id)
         if poll and outcome.result is PollResult.NO_QUORUM and poll.secret and poll.secret.is_generating_key:
-            text = make_phrase("{title} lapsed: too few tellers remain for a secret ballot.", title=_quote_title(poll))
+            text = make_phrase(
+                "{title} lapsed: too few members remain to make the key for a secret ballot.", title=_quote_title(poll)
+            )
             yield BlockChange("ended", text, poll)
         if poll_id in before.outcomes or outcome.result not in (PollResult.PASSED, PollResult.VOID):
             continue
@@ -282,10 +284,11 @@ def _iter_membership_changes(before: CoopState, after: CoopState) -> Iterator[Bl
                 yield BlockChange(
                     "member", phrase, member_change=0 if index else entry.is_current - previous.is_current
                 )
+            if entry.status == previous.status and (entry.ready_ms is None) != (previous.ready_ms is None):
+                yield BlockChange("tellers", _describe_readiness(entry))
             if entry.fault_slot != previous.fault_slot:
                 text = make_phrase(
-                    "{member} certified two conflicting versions of the minutes and cannot be a teller until "
-                    "re-elected.",
+                    "{member} certified two conflicting versions of the minutes.",
                     member=member_id,
                 )
                 yield BlockChange("fault", text)
@@ -307,6 +310,12 @@ def _iter_renamings(before: CoopState, after: CoopState) -> Iterator[BlockChange
             yield BlockChange("member", text)
 
 
+def _describe_readiness(entry: MemberEntry) -> Phrase:
+    if entry.ready_ms is None:
+        return make_phrase("{member} cannot be a teller until their node runs again.", member=entry.member_id)
+    return make_phrase("{member} runs a node and can be a teller.", member=entry.member_id)
+
+
 def _describe_member_change(previous: MemberEntry, entry: MemberEntry) -> Iterator[Phrase]:
     member_id = entry.member_id
     if entry.status != previous.status:
@@ -323,10 +332,6 @@ def _describe_member_change(previous: MemberEntry, entry: MemberEntry) -> Iterat
             LEFT: make_phrase("{member} leaves the co-op.", member=member_id),
             EXPELLED: make_phrase("{member} is expelled.", member=member_id),
         }[entry.status]
-    elif entry.ready_ms is not None and previous.ready_ms is None:
-        yield make_phrase("{member} runs a node and can be a teller.", member=member_id)
-    elif entry.ready_ms is None and previous.ready_ms is not None:
-        yield make_phrase("{member} cannot be a teller until their node runs again.", member=member_id)
     if entry.suspended_until_ms > previous.suspended_until_ms:
         yield make_phrase(
             "{member} is suspended until {time:datetime}.", member=member_id, time=entry.suspended_until_ms
@@ -398,7 +403,7 @@ def describe_trustee_action(action: Action, before: PollState, after: PollState 
     title, secret = labels.quote_text(before.proposal.fields["title"]), before.require_secret()
     if "keys" in action:
         return make_phrase(
-            "{title}: the key for the secret ballots is ready. It takes {threshold} of these trustees to decrypt: "
+            "{title}: the key for the secret ballots is ready. It takes {threshold} of these members to decrypt: "
             "{members}. Voting is from {opens:datetime} to {closes:datetime}.",
             title=title,
             threshold=secret.threshold,
@@ -408,7 +413,7 @@ def describe_trustee_action(action: Action, before: PollState, after: PollState 
         )
     if "faulty" in action:
         return make_phrase(
-            "{title}: the trustee {member} sent a false message and is excluded. A new key is made.",
+            "{title}: {member} sent a false message and is excluded. A new key is made.",
             title=title,
             member=action["faulty"],
         )
@@ -418,13 +423,13 @@ def describe_trustee_action(action: Action, before: PollState, after: PollState 
     silent = labels.join_members([member for member in secret.trustees if member not in answered])
     if secret.step is SecretStep.DECRYPT:
         return make_phrase(
-            "{title}: too few trustees decrypted the totals in time (missing: {members}). The ballots are void, and "
+            "{title}: too few members decrypted the totals in time (missing: {members}). The ballots are void, and "
             "the vote is held again with a new key.",
             title=title,
             members=silent,
         )
     return make_phrase(
-        "{title}: a new key is made without the trustees who missed the deadline: {members}.",
+        "{title}: a new key is made without the members who missed the deadline: {members}.",
         title=title,
         members=silent,
     )

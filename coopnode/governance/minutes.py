@@ -105,7 +105,7 @@ def _iter_reconvening(certificate: FinalityCertificate, block: Block) -> Iterato
     index = block_validation.find_reconvene_index(certificate)
     if index is not None and block in certificate.blocks[index : index + 1]:
         text = labels.make_phrase(
-            "The co-op reconvenes because too few tellers responded. Called by {members}.",
+            "{members} went on without the members who were offline.",
             members=labels.join_members(sorted({call.member_id for call in certificate.calls})),
         )
         yield BlockChange("reconvened", text)

@@ -8,7 +8,12 @@ from html import escape
 from coopnode.common.i18n import format_datetime
 from coopnode.common.safe_text import sanitize_text
 from coopnode.governance.rpc_schemas import MinutesView
-from coopnode.governance.schemas import MinutesBlockSchema, MinutesEntrySchema, WordingChangeSchema
+from coopnode.governance.schemas import (
+    TECHNICAL_ENTRY_KINDS,
+    MinutesBlockSchema,
+    MinutesEntrySchema,
+    WordingChangeSchema,
+)
 
 PRINT_CSS = """
 body { font: 11pt/1.4 Georgia, serif; max-width: 42em; margin: 2em auto; padding: 0 1em; }
@@ -22,8 +27,8 @@ blockquote { margin: .3em 0; padding-left: .8em; border-left: 2px solid #999; ov
 def describe_extent(result: MinutesView) -> str:
     """Say whether the minutes are complete or an excerpt."""
     if result.is_complete:
-        return f"Complete up to block {result.blocks[-1].block}, the latest that this node has."
-    return f"Excerpt: {len(result.blocks):,} of {result.total:,} {'block' if result.total == 1 else 'blocks'}."
+        return f"Complete up to entry {result.blocks[-1].block}, the latest that this node has."
+    return f"Excerpt: {len(result.blocks):,} of {result.total:,} {'entry' if result.total == 1 else 'entries'}."
 
 
 def list_wording_lines(entry: MinutesEntrySchema) -> list[str]:
@@ -46,13 +51,23 @@ def list_change_lines(change: WordingChangeSchema) -> list[str]:
 
 def format_title(block: MinutesBlockSchema) -> str:
     """Return a block's heading, with its time in UTC."""
-    name = "Charter" if block.leader is None else f"Block {block.block}"
+    name = "Charter" if block.leader is None else f"Entry {block.block}"
     return f"{name}, {format_datetime(block.time_ms)}"
 
 
 def format_signers(block: MinutesBlockSchema) -> str:
     """Say who proposed and who signed a block; empty for the genesis."""
     return f"Proposed by {block.leader_name}, signed by {', '.join(block.signed_by)}." if block.leader else ""
+
+
+def list_decisions(block: MinutesBlockSchema) -> list[MinutesEntrySchema]:
+    """Return the entries of a block that concern every member."""
+    return [entry for entry in block.entries if entry.kind not in TECHNICAL_ENTRY_KINDS]
+
+
+def list_details(block: MinutesBlockSchema) -> list[str]:
+    """Return the text of the other entries."""
+    return [entry.text for entry in block.entries if entry.kind in TECHNICAL_ENTRY_KINDS]
 
 
 def iter_notes(entry: MinutesEntrySchema) -> Iterator[tuple[str, int | None]]:
@@ -62,7 +77,7 @@ def iter_notes(entry: MinutesEntrySchema) -> Iterator[tuple[str, int | None]]:
             yield f"{title}: {', '.join(names)}.", None
     for later in entry.superseded_by:
         label = "Superseded" if entry.standing == "superseded" else "Partly superseded"
-        yield f"{label} by '{later.title}' in block {later.block}.", later.block
+        yield f"{label} by '{later.title}' in entry {later.block}.", later.block
     if entry.standing == "expired":
         yield "It has since expired.", None
 
@@ -88,13 +103,14 @@ def render_html(result: MinutesView, *, closing_note: str = "") -> str:
             f"<li>{clean(entry.text)}{render_wording(entry)}"
             + "".join(render_note(text, block_number) for text, block_number in iter_notes(entry))
             + "</li>"
-            for entry in block.entries
+            for entry in list_decisions(block)
         ]
         items_html = "\n".join(entries or ["<li>No decisions.</li>"])
-        parts.append(
-            f'<h2 id="block-{block.block}">{clean(format_title(block))}</h2>\n<p '
-            f'class="names">{clean(format_signers(block))}</p>\n<ul>\n{items_html}\n</ul>'
-        )
+        parts.append(f'<h2 id="block-{block.block}">{clean(format_title(block))}</h2>\n<ul>\n{items_html}\n</ul>')
+        if block.leader:
+            parts.append(f'<p class="names">{clean(format_signers(block))}</p>')
+        if details := list_details(block):
+            parts.append(f'<details class="names"><summary>Details</summary>{clean(" ".join(details))}</details>')
     if closing_note:
         parts.append(f"<h2>End of these minutes</h2>\n<p>{clean(closing_note)}</p>")
     title = clean(f"Minutes of {result.coop}")

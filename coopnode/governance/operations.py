@@ -214,7 +214,7 @@ def get_minutes(tx: Transaction, context: NodeContext, request: rpc_schemas.GetM
         blocks = [block for block in blocks if block.slot == request.block]
         if not blocks:
             raise NotFoundError(
-                "The minutes have no block {block}. Run `coopnode minutes` to see the latest blocks.",
+                "The minutes have no entry {block}. Run `coopnode minutes` to see the latest ones.",
                 block=request.block,
             )
     matching = [block for block in blocks if block.slot >= request.since_block and block.time_ms >= request.since_ms]

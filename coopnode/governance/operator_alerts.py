@@ -143,7 +143,7 @@ def _iter_clock_alerts(tx: Transaction, context: NodeContext) -> Iterator[Operat
     block = block_dates.get_postponed(tx)
     if block is not None and block.needs_consent:
         text = _(
-            "{names} went on without you and seem to have skipped the waiting period: decide whether to follow them "
+            "{names} went on without you, apparently skipping the waiting period: decide whether to follow them "
             "with `coopnode coop continue`.",
             names=join_names(block.signers),
         )

@@ -72,7 +72,7 @@ class PublicGovernanceView:
         """Return one block of the minutes with the full list of voters. Raises NotFoundError."""
         block = next((candidate for candidate in self.governance.chain.blocks if str(candidate.slot) == slot), None)
         if block is None:
-            raise NotFoundError("The minutes have no block with this number. Some numbers are skipped.")
+            raise NotFoundError("The minutes have no entry with this number. Some numbers are skipped.")
         return self._serialize_block(block)
 
     def get_policy(self, name: str) -> schemas.PolicyHistoryResponse:

@@ -228,6 +228,10 @@ class WordingChangeSchema(ApiResponse, frozen=True, kw_only=True):
     after: str
 
 
+TECHNICAL_ENTRY_KINDS = frozenset({"tellers", "seat", "returned", "version"})
+"""The entries about how decisions are recorded. Pages and commands show them only under details."""
+
+
 class MinutesEntrySchema(ApiResponse, frozen=True, kw_only=True, omit_defaults=True):
     """One entry in the co-op's minutes, such as a decision or an admission."""
 

@@ -47,10 +47,10 @@ def serialize_secrecy(
     waiting_text = ""
     if secret.step in TRUSTEE_STEPS and state.polls.get(poll.poll_id) is poll:
         waiting_for, waiting_text = _describe_waiting(tx, poll, state, get_name)
-    text = _("This vote is secret. The tellers make its key together, and their nodes decrypt only the totals.")
+    text = _("This vote is secret. Several members make its key together, and their nodes decrypt only the totals.")
     if secret.trustees:
         text = _(
-            "This vote is secret. It takes {threshold} of its {count} trustees ({names}) to decrypt, and their nodes "
+            "This vote is secret. It takes {threshold} of {count} members ({names}) to decrypt, and their nodes "
             "decrypt only the totals.",
             threshold=secret.threshold,
             count=len(secret.trustees),
@@ -75,7 +75,7 @@ def serialize_secrecy(
 def _iter_limits() -> Iterator[str]:
     yield _("Who has voted is not secret.")
     yield _("A unanimous result reveals every vote.")
-    yield _("More than half of the trustees could read ballots if they conspired.")
+    yield _("More than half of those members could read ballots if they conspired.")
     yield _("A voter can prove their vote to someone else, so this does not prevent pressure or vote buying.")
     yield _("Whoever runs your node, such as a host, could see your choice when you enter it.")
 
@@ -89,7 +89,8 @@ def _explain_open_ballots(poll: PollState, state: CoopState) -> str:
     if not secrecy.has_secret_form(poll) and secrecy.is_large_enough(state, len(poll.voters)):
         return _("This vote is not secret: its voting method needs open ballots.")
     return _(
-        "This vote is not secret: that takes at least {tellers} tellers and {voters} voters when it is proposed.",
+        "This vote is not secret: that takes at least {voters} voters, and {tellers} members who help to record "
+        "decisions, when it is proposed.",
         tellers=MIN_TRUSTEES,
         voters=secrecy.MIN_SECRET_VOTERS,
     )
@@ -115,7 +116,7 @@ def _describe_waiting(
             Message("If too few respond by {time:datetime}, the vote is held again.", time=deadline_ms).translate()
         )
     elif secret.step is SecretStep.KEYS and len(answered) < required:
-        parts.append(_("At least {count} tellers must take part. The vote never becomes open.", count=required))
+        parts.append(_("At least {count} of them must take part. The vote never becomes open.", count=required))
     elif names:
         parts.append(Message("After {time:datetime}, the others continue without them.", time=deadline_ms).translate())
     if liars := _sort_names(messages.keys() - answered, get_name):
@@ -127,12 +128,12 @@ def _describe_step(poll: PollState, answered_count: int) -> str:
     secret = poll.require_secret()
     if secret.step is SecretStep.DECRYPT:
         return _(
-            "The trustees are decrypting the totals: {count} of the {threshold} needed have responded.",
+            "The totals are being decrypted: {count} of the {threshold} members needed have responded.",
             count=min(answered_count, secret.threshold),
             threshold=secret.threshold,
         )
     return _(
-        "The trustees are making the key for this vote (step {step} of 4). Voting opens when it is ready and lasts its "
+        "The key for this vote is being made (step {step} of 4). Voting opens when it is ready and lasts its "
         "full period.",
         step=TRUSTEE_STEPS.index(secret.step) + 1,
     )
@@ -149,7 +150,7 @@ def export_poll(tx: Transaction, poll: PollState, coop_id: bytes) -> SecretPollE
     ballots = load_counted_ballots(tx, poll)
     if ballots is None or any(None in messages for messages in steps):
         raise NodeError(
-            "This node lacks some ballots or trustee messages of this vote. Try again while it is running and other "
+            "This node lacks some ballots or decryption messages of this vote. Try again while it is running and other "
             "members are online."
         )
     keys, commitments, dealings, confirmations, decryptions = (

@@ -190,7 +190,7 @@ async def test_member_proposes_and_votes(page: Page, shop: RunningNode, peer_nod
     context, poll_id = shop.node.context, bytes.fromhex(poll["id"])
     await wait_until(lambda: context.database.read(get_ballot_status, context, poll_id).stage == "delivered")
     await page.reload()
-    await expect(page.get_by_text("Your ballot has reached the tellers.")).to_be_visible()
+    await expect(page.get_by_text("Your ballot has been received.")).to_be_visible()
 
 
 async def all_page_paths(shop: RunningNode) -> dict[str, str]:
@@ -251,6 +251,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "admin-branding": "/admin/branding",
         "admin-brands": "/admin/brands",
         "admin-membership": "/admin/membership",
+        "admin-continue": "/admin/continue",
         "admin-keys": "/admin/keys",
         "admin-recover": "/admin/recover",
         "admin-peers": "/admin/peers",

@@ -42,13 +42,17 @@ def test_majority_continues_after_a_restart(start_shop: StartShop, size: int, re
     poll = survivors[0].rpc("vote.propose", title="Carry on?", window_ms=3_600_000)["id"]
     survivors[-1].stop()
     survivors[-1].start()
-    for shop in survivors:
-        assert "Decisions resume 10 seconds after" in " ".join(shop.cli("coop", "reconvene", "--yes").split())
+    # One member acts, once their node has seen the others again.
+    wait_until(lambda: survivors[0].rpc("status")["liveness"]["continuation"]["step"] == "call", "a way to go on")
+    assert survivors[0].cli_json("coop", "continue", "--yes")["step"] == "call"
     wait_for_proposal_state(survivors, poll, "open")
     wait_for_tellers(survivors[0], *survivors)
 
     start_all(lost)
-    wait_for_tellers(survivors[0], *shops)
+    wait_until(lambda: {entry["status"] for entry in survivors[0].rpc("coop.roster")["members"]} == {"active"}, "votes")
+    for shop in lost:
+        shop.kill()
+    open_proposal(survivors[0], survivors, window_ms=3_600_000)
 
 
 def test_five_outlive_two_members_who_go_silent_in_turn(start_shop: StartShop) -> None:

@@ -54,7 +54,7 @@ def test_five_nodes_agree_on_catalogs_and_tally(start_shop: StartShop, tmp_path:
     for shop, choice in zip(shops, ("yes", "yes", "no", "abstain", "yes"), strict=True):
         shop.cli("vote", "cast", proposal, choice)
     shops[2].cli("vote", "cast", proposal, "yes")  # Replaces the earlier ballot.
-    wait_until(lambda: "has reached the tellers" in shops[2].cli("vote", "show", proposal), "the tellers to confirm")
+    wait_until(lambda: "has been received" in shops[2].cli("vote", "show", proposal), "the tellers to confirm")
     for shop in shops:
         tally = wait_until(
             lambda shop=shop: (

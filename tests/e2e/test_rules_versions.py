@@ -131,8 +131,8 @@ def test_member_left_behind_drops_a_leaver_and_founds_a_successor(shops: list[Sh
     wait_for_versions(bert, anna=NEXT_RULES)
     bert.cli("minutes", "verify")
 
-    invitation = bert.cli_json("coop", "successor", "create", "--yes", "--force")["invitation"]
-    anna.cli("coop", "successor", "join", invitation, "--yes")
+    invitation = bert.cli_json("coop", "continue", "--successor", "--yes")["invitation"]
+    anna.cli("coop", "continue", invitation, "--yes")
     wait_for_versions(bert, anna=NEXT_RULES)
     hold_vote(bert, [anna, bert], "Open on Sundays?")
     assert bert.rpc("status")["alerts"] == []

@@ -51,7 +51,7 @@ def test_secret_votes_survive_a_killed_and_a_lying_trustee(shops: list[ShopProce
     assert wait_for_state(survivors, fee, "enacted")["tally"]["chosen"] == [45]
     view = wait_for_state(survivors, election, "enacted")
     assert (view["tally"]["chosen"], view["tally"]["rounds"][0][3], view["ballots"]) == (["anna"], [4, 1], [])
-    assert "the trustee fred sent a false message and is excluded" in " ".join(anna.cli("minutes").split())
+    assert "fred sent a false message and is excluded" in " ".join(anna.cli("minutes").split())
 
     # Gina has none of the ballots or decryptions, so her node fetches them for the export and the audit.
     gina.start()

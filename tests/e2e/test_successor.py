@@ -55,20 +55,22 @@ async def test_remaining_members_continue_with_their_catalogs_orders_and_minutes
     wait_for_order_sync(bert, anna, continued_order)
     wait_for_order_sync(cora, anna, abandoned_order)
     pass_proposal(shops, title="Paint the warehouse")
-    assert "--force" in anna.try_cli("coop", "successor", "create", "--yes").stderr
+    assert anna.cli_json("coop", "continue", "--yes")["step"] == "none"
 
     for shop in (cora, *others):
         shop.kill()
     anna.cli("vote", "propose", "Anything")
-    wait_until(lambda: "coop successor create" in anna.try_cli("status").stdout, "a successor to be offered", 180)
-    successor = anna.cli_json("coop", "successor", "create", "--yes")
+    wait_until(lambda: anna.rpc("status")["liveness"]["continuation"]["step"] == "contact", "too few to be left", 180)
+    assert "--successor" in anna.try_cli("coop", "continue", "--yes").stdout
+    successor = anna.cli_json("coop", "continue", "--successor", "--yes")
 
     page = await browser.new_page()
     page.set_default_timeout(60_000)
     await page.goto(bert.cli_json("login")["urls"][0])
     if await page.get_by_role("button", name="Log in").count():
         await page.get_by_role("button", name="Log in").click()
-    await page.get_by_role("link", name="Continue as a successor").click(timeout=180_000)
+    await page.locator('a[href="/admin/continue"]').first.click(timeout=180_000)
+    await page.get_by_text("Continue as a successor").click()
     form = page.locator("form", has=page.get_by_label("Invitation"))
     await form.get_by_label("Invitation").fill(successor["invitation"])
     await form.get_by_label(re.compile("I want to leave")).check()

@@ -62,7 +62,7 @@ def rotate_key(state: CliContext, *, recovery: bool, sheet: Path | None) -> None
         key_state = _wait_for_acceptance(client, ACCEPTANCE_TIMEOUT_S if recovery and client.is_running else 0)
     has_failed = recovery and key_state != "valid"
     output.exit_if_json({**msgspec.to_builtins(result), "state": key_state}, has_failed=has_failed)
-    output.print_line(f"New key, from epoch {result.epoch}: {result.key}")
+    output.print_line(f"New key: {result.key}")
     output.print_line(KEY_STATE_MESSAGES[key_state])
     if recovery:
         output.print_line(_AFTER_RECOVERY)
@@ -143,7 +143,7 @@ KEY_STATE_MESSAGES = {
 
 def _print_key(result: rpc_schemas.KeyStatus) -> None:
     output.print_line(f"Member: {result.member}")
-    output.print_line(f"Key: {result.key}, valid from epoch {result.epoch}")
+    output.print_line(f"Key: {result.key}")
     output.print_line(KEY_STATE_MESSAGES[result.state])
     if result.claim is not None:
         print_rekey_instructions(result.claim)

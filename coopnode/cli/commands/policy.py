@@ -60,7 +60,7 @@ def _print_parameter(parameter: PolicyParameterView, *, history: bool) -> None:
     elif parameter.choices:
         output.print_line(f"Allowed values: {', '.join(parameter.choices)}.")
     output.print_line(
-        f"In effect since {output.format_time(parameter.since_ms)}, block {parameter.block}."
+        f"In effect since {output.format_time(parameter.since_ms)}, minutes entry {parameter.block}."
         if parameter.since_ms is not None
         else "It has its default value."
     )

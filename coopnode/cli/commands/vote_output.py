@@ -31,7 +31,7 @@ def print_procedure(proposal: ProposalView) -> None:
 
     procedure, short_id = proposal.procedure, proposal.id[:SHORT_ID_LENGTH]
     output.print_lines(procedure.notes)
-    amendments = [(f"Block {adopted.block}: {adopted.text}", adopted.changes) for adopted in procedure.adopted]
+    amendments = [(f"Minutes entry {adopted.block}: {adopted.text}", adopted.changes) for adopted in procedure.adopted]
     for pending in procedure.pending:
         command = f" To support it: coopnode vote endorse {pending.id[:SHORT_ID_LENGTH]}" if pending.can_endorse else ""
         amendments.append((f"Amendment moved by {pending.author_name}. {pending.support}{command}", pending.changes))
@@ -68,13 +68,17 @@ def print_poll_status(proposal: ProposalView) -> None:
             if time_ms:
                 output.print_line(f"Requested {label} of voting: {format_deadline(proposal, time_ms)}.")
     for later in proposal.superseded_by:
-        output.print_line(f"  '{later.title}' (block {later.block}): coopnode vote show {later.id[:SHORT_ID_LENGTH]}")
+        output.print_line(
+            f"  '{later.title}' (minutes entry {later.block}): coopnode vote show {later.id[:SHORT_ID_LENGTH]}"
+        )
     if proposal.rule and proposal.state in ("proposed", "notice", "open"):
         output.print_line(f"Voting rule: {proposal.rule.text}.")
     last_count, tally = proposal.last_count, proposal.tally
     if last_count:
         label = "Earlier count" if proposal.state in ("open", "counting") else "Final count"
-        output.print_line(f"{label} in block {last_count.block}: {last_count.tally.text}. {last_count.tally.turnout}.")
+        output.print_line(
+            f"{label} in minutes entry {last_count.block}: {last_count.tally.text}. {last_count.tally.turnout}."
+        )
     if tally and proposal.state in ("open", "counting"):
         text = f"Provisional count by this node: {tally.text}. {tally.turnout}." if tally.text else f"{tally.turnout}."
         if tally.text and tally.conflicting_ballots:
@@ -120,25 +124,26 @@ def describe_stage(proposal: ProposalView) -> str:
         case "open":
             return f"Open until {format_deadline(proposal, proposal.closes_ms)}."
         case "counting":
-            return f"Closed since {format_deadline(proposal, proposal.closes_ms)}; the tellers are counting."
+            return f"Closed since {format_deadline(proposal, proposal.closes_ms)}; the ballots are being counted."
         case "passed":
             return f"Passed; takes effect on {format_deadline(proposal, proposal.enact_ms)}."
         case "enacted" if proposal.superseded_by:
-            return f"Passed; took effect in block {proposal.block}. Partly superseded by:"
+            return f"Passed; took effect in minutes entry {proposal.block}. Partly superseded by:"
         case "superseded":
-            return f"Passed; took effect in block {proposal.block}. Superseded by:"
+            return f"Passed; took effect in minutes entry {proposal.block}. Superseded by:"
         case "expired":
             earlier = " Before that, it was partly superseded by:" if proposal.superseded_by else ""
-            return f"Passed; took effect in block {proposal.block} and has since expired.{earlier}"
+            return f"Passed; took effect in minutes entry {proposal.block} and has since expired.{earlier}"
         case "void" if proposal.superseded_by:
-            return f"Passed but did not take effect (block {proposal.block}). Overturned by:"
+            return f"Passed but did not take effect (minutes entry {proposal.block}). Overturned by:"
         case "enacted":
-            return f"Passed; in effect since block {proposal.block}."
+            return f"Passed; in effect since minutes entry {proposal.block}."
         case "rejected":
-            return f"Not passed (block {proposal.block})."
+            return f"Not passed (minutes entry {proposal.block})."
         case "withdrawn":
             return "Withdrawn by the proposer before voting opened."
         case "no_quorum":
-            return f"Not passed: the quorum was missed twice (block {proposal.block})."
+            return f"Not passed: the quorum was missed twice (minutes entry {proposal.block})."
         case _:
-            return f"Passed but did not take effect: it was overturned or no longer possible (block {proposal.block})."
+            reason = "it was overturned or no longer possible"
+            return f"Passed but did not take effect: {reason} (minutes entry {proposal.block})."

@@ -170,13 +170,15 @@ def resign_office(
     """Resign from an elected office."""
     state, offices = context.require_roster(), list_own_offices(context)
     if not offices:
-        raise NodeError("You hold no elected office. A teller by seniority has no seat to resign from.")
+        raise NodeError(
+            "You hold no elected office. To stop helping to record decisions, turn off the setting `teller`."
+        )
     office = request.office or (next(iter(offices)) if len(offices) == 1 else "")
     if office not in offices:
         raise InvalidInputError("Name one of the offices that you hold: {offices}.", offices=", ".join(offices))
     text = _("Your resignation ({office}) takes effect once it is recorded, usually within seconds.", office=office)
     if office == effects.TELLERS_OFFICE and context.member_id in state.without_elected(context.member_id).tellers:
-        text += " " + _("Seats without an elected teller go by seniority, so your node still serves as a teller.")
+        text += " " + _("Your node still helps to record decisions, unless you turn that off in the settings.")
     _publish(tx, context, statements.RESIGNATION, office=office, until_ms=offices[office])
     return rpc_schemas.ResignationResult(office, text)
 

@@ -74,7 +74,7 @@ def plan_successor(missing: list[NamedMember], *, are_gone: bool) -> Continuatio
     """Return the plan for too few members to reconvene. Unless the missing `are_gone`, a successor could split them."""
     if are_gone:
         text = Message(
-            "Too few members remain to go on without {names}, who have been away for long. One of you can found a "
+            "Too few members remain to go on without {names} after their long absence. One of you can found a "
             "successor co-op, which the others join.",
             names=join_names(missing),
         )

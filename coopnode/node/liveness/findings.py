@@ -37,8 +37,8 @@ def _describe_stall(
 ) -> models.LivenessFinding:
     if stall.remedy == "diagnose":
         text = Message(
-            "Decisions have been waiting since {time:datetime} although {names} seem to be online: ask them to run "
-            "`coopnode doctor`.",
+            "Decisions have been waiting since {time:datetime} although no node seems to be offline: ask {names} to "
+            "run `coopnode doctor`.",
             time=stall.since_ms,
             names=join_names(all_tellers),
         )
@@ -81,11 +81,11 @@ def describe_calls(reconvene: models.ReconveneProgress) -> models.LivenessFindin
     """Describe the calls to reconvene. There must be at least one."""
     names = join_names(reconvene.callers)
     if reconvene.is_overdue:
-        text = Message(
-            "{names} are due to go on without the other members: ask them all to be online together.", names=names
-        )
+        text = Message("Going on without the other members is overdue: ask {names} to be online together.", names=names)
     elif reconvene.resumes_at_ms is None:
-        text = Message("{names} asked to go on without the members who are offline: keep your node running.", names=names)
+        text = Message(
+            "{names} asked to go on without the members who are offline: keep your node running.", names=names
+        )
     else:
         text = Message(
             "{names} will go on without the members who are still offline on {time:datetime}: keep your node running.",

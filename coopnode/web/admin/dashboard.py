@@ -156,7 +156,7 @@ def _iter_base_tasks(tx: Transaction, context: NodeContext) -> Iterator[MemberTa
     if roster.members[member_id].status == "dormant":
         yield MemberTask(_("Restore my voting rights"), 1, "/admin/membership", "governance:vote")
     if get_term_end_warning(roster, context.env.now_ms()):
-        yield MemberTask(_("The tellers' term ends soon. Propose an election."), 1, "/admin/propose", "governance:vote")
+        yield MemberTask(_("A term of office ends soon. Propose an election."), 1, "/admin/propose", "governance:vote")
     for poll in roster.polls.values():
         title, path = poll.proposal.fields["title"], f"/votes/{poll.poll_id.hex()}"
         if context.env.now_ms() < poll.opens_at_ms:

@@ -12,7 +12,6 @@ from coopnode.common.confusables import clean_name
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import Message
 from coopnode.common.qr import render_qr_svg
-from coopnode.core.consensus import block_dates
 from coopnode.governance.members import founding, rpc_schemas
 from coopnode.governance.parsing import parse_duration
 from coopnode.node.connectivity import report as connectivity

@@ -230,12 +230,12 @@ class ProposalForms:
         return ProposalForm(
             "elect",
             _("Election"),
-            _("Fills an office for a fixed term. Tellers are the members who sign the minutes."),
+            _("Fills an office for a fixed term."),
             _("Our board for the next two years"),
             charter.ELECTION,
             parse,
             (
-                ProposalField("office", _("Office"), _("For example board, treasurer or tellers")),
+                ProposalField("office", _("Office"), _("For example board or treasurer")),
                 ProposalField("candidates", _("Candidates"), choices=self._member_choices(ACTIVE), multiple=True),
                 ProposalField("term", _("Term"), choices=terms),
                 *_voting_method_fields(""),
@@ -477,7 +477,7 @@ def _voting_method_fields(default: str = "approval") -> tuple[ProposalField, Pro
     if not default:
         labels[""] = _("Approval if the vote is secret, otherwise ranked")
     methods = tuple(sorted(labels.items(), key=lambda choice: choice[0] != default))
-    seats_hint = _("Leave empty for one, or for the required number of tellers")
+    seats_hint = _("Leave empty for the usual number")
     return (
         ProposalField("method", _("Voting method"), choices=methods, is_required=bool(default)),
         ProposalField("seats", _("Number of winners"), seats_hint, is_required=False),

@@ -301,11 +301,11 @@ def format_policy_name(policy: PolicyParameterSchema) -> str:
         "wait_ms": _("Waiting period before new members can vote"),
         "poll_extension_ms": _("Extra voting time after a last-minute change of result"),
         "dormant_ms": _("Period of inactivity before a member becomes dormant"),
-        "teller_seats": _("Number of tellers"),
-        "teller_silence_ms": _("How long a node can be offline before its member cannot be a teller"),
+        "teller_seats": _("Number of members who record decisions"),
+        "teller_silence_ms": _("How long a node can be offline before decisions are recorded without it"),
         "member_silence_ms": _("How long a node can be offline before its member becomes dormant"),
-        "reconvene_majority_ms": _("How long a majority waits for offline tellers before replacing them"),
-        "reconvene_ms": _("How long the co-op waits for offline tellers before replacing them"),
+        "reconvene_majority_ms": _("How long a majority waits for absent members before going on"),
+        "reconvene_ms": _("How long the co-op waits for absent members before going on"),
         "ballot_grace_ms": _("Grace period for ballots after closing"),
     }
     fallback = _(policy.description) if policy.description else policy.name.removeprefix(CRITERION_PREFIX)

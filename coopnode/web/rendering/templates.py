@@ -30,6 +30,7 @@ from coopnode.common.money import format_money
 from coopnode.common.permissions import Permission
 from coopnode.common.schemas import Json
 from coopnode.governance.operator_alerts import get_alerts
+from coopnode.governance.schemas import TECHNICAL_ENTRY_KINDS
 from coopnode.node import audit_descriptions
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog.replica_modes import ReplicaMode
@@ -163,6 +164,7 @@ def _create_jinja_environment() -> jinja2.Environment:
         jinja_env.filters.update(module.FILTERS)
     jinja_env.tests["quota"] = lambda name: name.startswith("quota_")
     jinja_env.tests["has_image"] = filters.get_image_path
+    jinja_env.tests["technical_entry"] = TECHNICAL_ENTRY_KINDS.__contains__
     jinja_env.tests["installed"] = lambda name: name in get_modules()
     jinja_env.tests["web"] = lambda text: text.startswith(("https://", "http://"))
     jinja_env.globals.update(

@@ -109,15 +109,13 @@ def test_rewind_asks_first_and_keeps_no_file_if_refused(
     assert list(net.get_data_dir("anna").backups.iterdir()) == []
 
 
-def test_reactivate_and_reconvene(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
+def test_reactivate_and_continue(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
     anna, *_ = members.values()
     assert "not dormant" in anna.run_failing("coop", "reactivate")
-    assert anna.invoke("coop", "reconvene", stdin="\n").exit_code == 1
-    output = anna.run_ok("coop", "reconvene", "--yes")
-    assert "resume 10 seconds after the number of calls reaches 2, or 5 seconds after it reaches 3" in " ".join(
-        output.split()
-    )
-    assert "1 of the 2 required" in output
+    assert anna.invoke("coop", "continue", stdin="\n").exit_code == 1
+    assert "Either join" in anna.run_failing("coop", "continue", "coopnode:x", "--successor")
+    result = anna.run_json("coop", "continue", "--yes")
+    assert (result["step"], [caller["member_name"] for caller in result["reconvene"]["callers"]]) == ("call", ["anna"])
 
 
 def test_policy_shows_values_and_history(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
@@ -148,23 +146,25 @@ def test_minutes_as_text_json_and_html(net: InMemoryCoop, members: dict[str, Net
     run_poll(net, {"anna": "yes", "bert": "yes"}, title="<b>Open</b> on Mondays?")
     output = anna.run_ok("minutes")
     assert output.startswith(
-        "Minutes of North\nComplete up to block 6, the latest that this node has.\n\n"
+        "Minutes of North\nComplete up to entry 6, the latest that this node has.\n\n"
         "Charter, 15 Jan 2027, 08:00 UTC\n  The co-op is founded by anna.\n"
     )
     assert "  '<b>Open</b> on Mondays?': 2 yes, 0 no. 2 of 3 voted;" in output
     assert "    Voted: anna, bert.\n    Did not vote: carl.\n" in output
-    assert anna.run_ok("minutes", "--block", "6").count("\nBlock ") == 1
-    assert "The minutes have no block 99" in anna.run_failing("minutes", "--block", "99")
+    assert anna.run_ok("minutes", "--block", "6").count("\nEntry ") == 1
+    assert "teller" not in output
+    assert "The tellers are now anna, bert, carl." in anna.run_ok("minutes", "--details")
+    assert "The minutes have no entry 99" in anna.run_failing("minutes", "--block", "99")
     last = anna.invoke("minutes", "--limit", "1")
     assert last.stdout.count("UTC\n") == 1
-    assert "Excerpt: 1 of 7 blocks." in last.stdout
+    assert "Excerpt: 1 of 7 entries." in last.stdout
     assert [block["block"] for block in anna.run_json("minutes", "--since", "5")["blocks"]] == [5, 6]
     assert anna.run_json("minutes", "--since", "2027-01-16")["blocks"] == []
     assert len(anna.run_json("minutes", "--since", "2027-01-15")["blocks"]) == 7
     assert "is not a valid date" in anna.run_failing("minutes", "--since", "2027-02-30")
     assert "use 20s" in anna.run_failing("minutes", "--since", "yesterday")
     path = anna.work_dir / "minutes.html"
-    assert "7 blocks" in anna.invoke("minutes", "--html", str(path)).stderr
+    assert "Wrote the minutes" in anna.invoke("minutes", "--html", str(path)).stderr
     text = path.read_text("utf-8")
     assert "&lt;b&gt;Open&lt;/b&gt;" in text
     assert "<b>" not in text
@@ -191,7 +191,7 @@ def test_exported_minutes_are_complete_or_say_that_they_are_not(
     for selection in (("--limit", "1"), ("--since", str(last_block)), ("--block", "4")):
         anna.run_ok("minutes", *selection, "--html", str(path))
         for text in (anna.run_ok("minutes", *selection), path.read_text("utf-8")):
-            assert f"Excerpt: 1 of {view['total']} blocks." in text
+            assert f"Excerpt: 1 of {view['total']} entries." in text
         assert anna.run_json("minutes", *selection)["is_complete"] is False
 
 
@@ -201,7 +201,7 @@ def test_minutes_verify_reports_checks_and_detects_corruption(
 ) -> None:
     anna = members["anna"]
     run_poll(net, YES)
-    expected = "6 blocks verified, including signatures; 1 count recomputed; no faults found.\n"
+    expected = "6 entries verified, including signatures; 1 count recomputed; no faults found.\n"
     assert anna.run_ok("minutes", "verify") == expected
     assert anna.run_json("minutes", "verify")["is_valid"] is True
     with closing(sqlite3.connect(net["anna"].context.data_dir.database)) as db, db:
@@ -211,5 +211,5 @@ def test_minutes_verify_reports_checks_and_detects_corruption(
         db.execute("UPDATE blocks SET data = ? WHERE slot = 3", (corrupted,))
     result = anna.invoke("minutes", "verify")
     assert result.exit_code == 1
-    assert "Block 3 is invalid: " in result.stdout
+    assert "Entry 3 is invalid: " in result.stdout
     assert anna.invoke("minutes", "verify", "--json").exit_code == 1

@@ -39,7 +39,7 @@ def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunne
     bert.run_ok("vote", "cast", poll, "no", "--reason", "Tired")
     output = bert.run_ok("vote", "cast", poll, "yes", "--reason", "Rested")
     assert output.startswith("Your ballot on 'Open on Mondays?': yes.\nAll members can see it, including non-voting")
-    assert "\nYour ballot may not count: too few tellers" in output
+    assert "\nYour ballot has not reached " in output
     carl.run_ok("vote", "cast", poll, "abstain")
     dora.run_ok("vote", "comment", poll, "Who has the key?")
     details = dora.run_ok("vote", "show", poll)
@@ -54,9 +54,9 @@ def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunne
     advance_time(net, 15)
     details = bert.run_ok("vote", "show", poll)
     block = anna.run_json("vote", "show", poll)["block"]
-    assert f"Passed; in effect since block {block}." in details
-    assert f"Final count in block {block}: 1 yes, 0 no, 1 abstained." in details
-    assert f"Your ballot is included in the final count in block {block} of the minutes." in details
+    assert f"Passed; in effect since minutes entry {block}." in details
+    assert f"Final count in minutes entry {block}: 1 yes, 0 no, 1 abstained." in details
+    assert f"Your ballot is included in the final count in entry {block} of the minutes." in details
     assert "Provisional" not in details
     assert "The final count includes no ballot from you." in dora.run_ok("vote", "show", poll)
     anna.run_ok("vote", "conclude", poll, "From May on.")
@@ -97,10 +97,10 @@ def test_fee_is_set_by_median(net: InMemoryCoop, members: dict[str, NetworkCliRu
     anna.run_ok("vote", "cast", later, "yes")
     advance_time(net)
     block, details = anna.run_json("vote", "show", later)["block"], bert.run_ok("vote", "show", poll)
-    assert f"Superseded by:\n  'Lower fee' (block {block}): coopnode vote show {later}\n" in details
+    assert f"Superseded by:\n  'Lower fee' (minutes entry {block}): coopnode vote show {later}\n" in details
     assert "in effect" not in details
     assert f"superseded by {later}" in bert.run_ok("vote", "list", "--all")
-    note = f"Superseded by 'Lower fee' in block {block}."
+    note = f"Superseded by 'Lower fee' in entry {block}."
     assert f"  Took effect: 'Our fee'.\n    {note}\n" in bert.run_ok("minutes")
     path = bert.work_dir / "minutes.html"
     bert.run_ok("minutes", "--html", str(path))

@@ -187,7 +187,7 @@ def test_elected_teller_resigns(net: InMemoryCoop, members: Members) -> None:
     anna.run_ok("vote", "cast", propose(anna, "Tellers", "--elect", "tellers", "--candidate", "anna"), "anna")
     wait(net, 7)
     assert get_coop_state(net).elected == (net["anna"].member_id,)
-    assert "still serves as a teller" in anna.run_ok("coop", "resign", "tellers")
+    assert "still helps to record decisions" in anna.run_ok("coop", "resign", "tellers")
     assert get_coop_state(net, "bert").elected == ()
 
 

@@ -54,7 +54,7 @@ def test_valid_chain_has_no_faults(three_members: InMemoryCoop) -> None:
         [],
         [],
     )
-    assert report.text == "8 blocks verified, including signatures; 2 counts recomputed; no faults found."
+    assert report.text == "8 entries verified, including signatures; 2 counts recomputed; no faults found."
     assert report.to_result().is_valid
 
 

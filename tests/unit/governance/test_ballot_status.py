@@ -1,4 +1,4 @@
-"""A voter is told whether their ballot has reached the tellers and whether it counted."""
+"""A voter is told whether their ballot has been received and whether it counted."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
 
 FOUR = ("anna", "bert", "carl", "dora")
-WARNING = "Your ballot may not count: too few tellers have confirmed it"
+WARNING = "Your ballot has not reached"
 
 
 def get_status(net: InMemoryCoop, name: str, poll: str) -> dict[str, Any]:
@@ -47,12 +47,12 @@ def test_only_a_quorum_of_tellers_confirms_and_only_for_that_ballot(net: InMemor
         return str(get_status(net, "anna", poll)["text"])
 
     first = cast("yes")
-    assert f"{WARNING} (2 of 4; 3 needed)." in confirm(net["bert"].member_id, first)
-    assert "(2 of 4;" in confirm(net["bert"].member_id, first)
-    assert "(2 of 4;" in confirm(bytes(20), first), "not a teller"
+    assert f"{WARNING} carl, dora yet" in confirm(net["bert"].member_id, first)
+    assert "carl, dora yet" in confirm(net["bert"].member_id, first)
+    assert "carl, dora yet" in confirm(bytes(20), first), "not a teller"
     (warning,) = net.run_operation("anna", rpc(GetStatus))["warnings"]
     assert warning.startswith(f"'Open on Mondays?': {WARNING}")
-    assert "has reached the tellers" in confirm(net["carl"].member_id, first)
+    assert "has been received" in confirm(net["carl"].member_id, first)
     assert net.run_operation("anna", rpc(GetStatus))["warnings"] == []
     cast("no")
     assert "(1 of 4;" in confirm(net["dora"].member_id, first), "a changed ballot starts over"
@@ -66,7 +66,9 @@ async def test_voter_is_told_which_ballot_counted(net: InMemoryCoop) -> None:
     cast_ballots(net, lost, anna="yes", dora="no")
     cast_ballots(net, changed, dora="no")
     advance_time(net, 10)
-    assert get_status(net, "dora", lost)["text"] == f"{WARNING} (1 of 4; 3 needed). The final count will tell."
+    assert (
+        get_status(net, "dora", lost)["text"] == f"{WARNING} anna, bert, carl and may not count: check the final count."
+    )
     heal_network(net)
     assert [get_status(net, name, lost)["stage"] for name in FOUR] == ["counted", "not_cast", "not_cast", "not_counted"]
     assert get_status(net, "dora", changed)["stage"] == "counted_unknown", "dora's node lacks the counted ballot"
@@ -103,7 +105,7 @@ async def test_running_node_warns_until_it_reaches_the_teller(tmp_path: Path, mo
             patch.setattr(ballot_confirmation, "MAX_POLLS", 1)
             assert (await admin.post_form(f"/admin/votes/{poll}/ballot", choice="no")).status == 303
         for path in (f"/votes/{poll}", "/admin"):
-            assert f"{WARNING} (1 of 2; 2 needed)." in parse_page(await admin.get(path)).text
+            assert f"{WARNING} anna yet" in parse_page(await admin.get(path)).text
 
         monkeypatch.setattr(ballot_confirmation, "is_full_mesh", lambda member_count: False)
         await wait_until(lambda: get_stage() == "delivered", "for the visit")

@@ -88,7 +88,7 @@ def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypat
 
     net.clock.tick(15 * 24 * 60)
     (note,) = net.run_operation("anna", rpc(GetStatus))["warnings"]
-    assert "The elected tellers' term ends on" in note
+    assert "elected to record decisions ends on" in note
     context = net["anna"].context
     assert "Propose an election" in str(get_tasks(context))
     reminders = context.database.read(get_due_reminders, context, "http://anna.test")

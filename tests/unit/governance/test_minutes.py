@@ -115,10 +115,10 @@ def test_minutes_record_reconvening_once(net: InMemoryCoop) -> None:
     advance_time(net, 20)
     call_reconvene(net, "anna", "bert")
     advance_time(net, MAJORITY_WAIT_S + 2)
-    (block,) = [block for block in read_minutes(net) if "reconvenes" in str(block)]
+    (block,) = [block for block in read_minutes(net) if "went on without" in str(block)]
     first, *others = get_entry_texts([block])
-    prefix = "The co-op reconvenes because too few tellers responded. Called by "
-    assert first in (f"{prefix}anna, bert.", f"{prefix}bert, anna.")
+    rest = "went on without the members who were offline."
+    assert first in (f"anna, bert {rest}", f"bert, anna {rest}")
     assert "cora is now dormant and no longer counts toward quorums." in others
 
 

@@ -118,7 +118,7 @@ def test_secret_fee_vote_reveals_only_totals_and_belenios_accepts_it(coop: InMem
     assert (view["is_secret"], view["ballots"], view["own_ballot"]["stage"]) == (True, [], "counted")
     assert get_coop_state(coop).policy["fee_bp"] == 20
     assert not any(load_secrets(coop, name) for name in FIVE)
-    assert "It takes 3 of these trustees to decrypt" in read_minutes(coop)
+    assert "It takes 3 of these members to decrypt" in read_minutes(coop)
     audit = coop.run_operation("bert", rpc(VerifyMinutes))
     assert audit["text"].endswith("1 count recomputed; no faults found.")
     assert_quiescent(coop)
@@ -145,9 +145,9 @@ def test_decisions_about_a_person_are_secret_by_default(coop: InMemoryCoop) -> N
 def test_small_coop_says_before_the_vote_that_it_is_open(net: InMemoryCoop) -> None:
     create_named_coop(net, *FIVE[:3])
     view = net.run_operation("anna", rpc(CreateProposal), title="Out", effect={"kind": "expel", "member": "carl"})
-    assert view["secrecy"]["text"].startswith("This vote is not secret: that takes at least 3 tellers and 5 voters")
+    assert view["secrecy"]["text"].startswith("This vote is not secret: that takes at least 5 voters, and 3 members")
     election = {"kind": "elect", "office": "board", "candidates": ["anna"], "term_ms": 10**9}
-    assert "at least 3 tellers and 5 voters" in show(net, open_poll(net, effect=election))["secrecy"]["text"]
+    assert "at least 5 voters, and 3 members" in show(net, open_poll(net, effect=election))["secrecy"]["text"]
     with pytest.raises(InvalidInputError, match="this one would have 3 and 3"):
         open_poll(net, secret=True)
 
@@ -225,7 +225,7 @@ def test_trustee_who_deals_a_false_share_is_excluded(coop: InMemoryCoop, monkeyp
     monkeypatch.setattr(TrusteeService, "make_message", liar)
     view = get_poll(coop, open_poll(coop, secret=True))
     assert (view["state"], view["secrecy"]["trustees"]) == ("open", ["anna", "bert", "carl", "emil"])
-    assert "the trustee dora sent a false message and is excluded" in read_minutes(coop)
+    assert "dora sent a false message and is excluded" in read_minutes(coop)
     assert not load_secrets(coop, "dora")
     assert coop.run_operation("bert", rpc(VerifyMinutes))["is_valid"]
 
@@ -237,7 +237,7 @@ def test_poll_waits_for_a_quorum_of_trustees_and_keeps_its_full_period(coop: InM
         advance_time(coop, 15)
         view = get_poll(coop, poll)
         assert (view["state"], view["secrecy"]["waiting_for"]) == ("notice", ["dora", "emil"])
-        assert "At least 4 tellers must take part" in view["secrecy"]["waiting_text"]
+        assert "At least 4 of them must take part" in view["secrecy"]["waiting_text"]
         with pytest.raises(NodeError, match="not ready yet"):
             cast_ballots(coop, poll, anna="yes")
     with pytest.MonkeyPatch.context() as patch:
@@ -254,7 +254,7 @@ def test_silent_trustee_is_excluded_and_restarts_lose_no_share(
     poll = open_poll(coop, secret=True, window_ms=5_000)
     assert show(coop, poll)["secrecy"]["waiting_for"] == ["emil"]
     wait_for(coop, poll, "open")
-    assert "without the trustees who missed the deadline: emil" in read_minutes(coop)
+    assert "without the members who missed the deadline: emil" in read_minutes(coop)
     cast_ballots(coop, poll, anna="yes", emil="no", bert="yes")
     for name in FIVE[:3]:
         coop.stop(name)

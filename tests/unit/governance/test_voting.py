@@ -165,7 +165,7 @@ def test_unadmitted_applicant_cannot_propose(net: InMemoryCoop) -> None:
     assert bundle is not None
     context = net["bert"].context
     context.write(context.import_genesis, bundle, net["anna"].context.require_membership().coop_id)
-    with pytest.raises(NodeError, match="the tellers have not finalized a block that admits it"):
+    with pytest.raises(NodeError, match="the co-op has not recorded its admission"):
         net.run_operation("bert", rpc(CreateProposal), title="Open on Mondays?")
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -62,6 +63,11 @@ def get_codes(report: LivenessReport) -> list[str]:
     return [finding.code for finding in report.findings]
 
 
+def get_step(report: LivenessReport) -> str:
+    assert report.continuation is not None
+    return report.continuation.step
+
+
 def get_missing(report: LivenessReport) -> list[str]:
     assert report.tellers is not None
     return [teller.member_name for teller in report.tellers.missing]
@@ -97,7 +103,7 @@ def test_waiting_for_members_is_no_stall(net: InMemoryCoop, monkeypatch: pytest.
 
     net.run_operation("bert", rpc(CallToReconvene))
     wait_minutes(net, 2)
-    assert get_codes(get_report(net)) == ["reconvene_called"], "one member cannot raise the alarm"
+    assert (get_report(net).findings, get_step(get_report(net))) == ([], "none"), "one member cannot raise the alarm"
 
     net.stop("dora")
     assert (get_codes(get_report(net))[0], get_missing(get_report(net))) == ("no_spare_teller", ["dora"])
@@ -105,7 +111,7 @@ def test_waiting_for_members_is_no_stall(net: InMemoryCoop, monkeypatch: pytest.
 
 def test_two_of_three_are_guided_through_reconvening(net: InMemoryCoop) -> None:
     create_coop(net, *NAMES[:3])
-    assert get_codes(get_report(net)) == ["no_spare_teller"]
+    assert get_report(net).findings == []
     net.stop("cora")
     assert (get_codes(get_report(net)), get_report(net).stall) == (["no_quorum"], None)
     assert get_report(net).findings[0].severity == "error", "`doctor` fails although nothing is due"
@@ -115,9 +121,9 @@ def test_two_of_three_are_guided_through_reconvening(net: InMemoryCoop) -> None:
     report = get_report(net)
     assert report.stall is not None
     assert (report.stall.since_ms, report.stall.remedy, get_missing(report)) == (proposed_ms, "reconvene", ["cora"])
-    assert "10 seconds after the number of calls reaches 2, or 5 seconds after it reaches 3" in str(
-        report.findings[0].advice
-    )
+    assert report.continuation is not None
+    assert "go on without cora" in str(report.continuation.text)
+    assert "resume 5 seconds after 2 have" in str(report.continuation.text)
     alone = get_report(net, connected=()).stall
     assert alone is not None
     assert (alone.remedy, alone.can_reconvene) == ("connect", False)
@@ -135,16 +141,37 @@ def test_two_of_three_are_guided_through_reconvening(net: InMemoryCoop) -> None:
     assert take_notices(net, "bert") == ["reconvene_called"]
     net.run_operation("anna", rpc(CallToReconvene))
     assert take_notices(net, "bert") == []
+    assert (get_step(get_report(net)), get_step(get_report(net, "bert"))) == ("wait", "call")
     net.run_operation("bert", rpc(CallToReconvene))
     assert take_notices(net, "bert") == take_notices(net, "anna") == ["reconvene_scheduled"]
     report = get_report(net)
     assert report.stall is not None
     assert report.reconvene is not None
-    assert (report.stall.remedy, report.reconvene.resumes_at_ms) == ("wait", net.clock.now_us // 1_000 + 10_000)
+    assert (report.stall.remedy, report.reconvene.resumes_at_ms) == ("wait", net.clock.now_us // 1_000 + 5_000)
 
     advance_time(net, 13)
     assert len(get_coop_state(net).polls) == 1
-    assert get_codes(get_report(net)) == ["no_spare_teller"]
+    assert get_report(net).findings == []
+
+
+def test_successor_is_the_plan_only_once_most_members_are_long_gone(net: InMemoryCoop) -> None:
+    create_coop(net, *NAMES)
+    for name in NAMES[2:]:
+        net.stop(name)
+    assert get_step(get_report(net)) == "contact"
+    wait_minutes(net, 61)
+    assert get_step(get_report(net)) == "successor"
+    assert get_step(get_report(net, connected=())) == "contact", "this node may be the one that is cut off"
+
+
+def test_idle_large_coop_names_its_silent_tellers(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    create_coop(net, *NAMES[:4])
+    monkeypatch.setattr(overlay, "FULL_MESH_MEMBERS", 2)
+    for name in ("cora", "dora"):
+        net.stop(name)
+    wait_minutes(net, 61)
+    report = get_report(net)
+    assert (get_codes(report), get_missing(report)) == (["no_quorum"], ["cora", "dora"])
 
 
 def test_connected_tellers_that_do_not_vote_are_named(net: InMemoryCoop) -> None:
@@ -271,46 +298,53 @@ async def test_loss_of_two_of_five_is_explained_everywhere(tmp_path: Path) -> No
             await cluster.stop(name)
         await wait_for_connections(anna, 2)
         proposal = await anna.node.execute(CreateProposal(title="Open on Mondays?"))
-        await anna.node.execute(CallToReconvene())
         stall = (await liveness.get_report(anna.node)).stall
         assert stall is not None
         since = i18n.format_datetime(stall.since_ms)
 
         texts = [parse_page(await admin.get(path)).text for path in ("/admin", f"/votes/{proposal.id}")]
-        assert all("Contact dora" in text and "Call to reconvene" not in text for text in texts)
+        assert all("What to do" in text and "coopnode coop" not in text for text in texts)
         async with open_cli(anna, tmp_path) as cli:
-            for command in ("status", "doctor", "coop tellers", f"vote show {proposal.id}", "coop reconvene --yes"):
+            for command in ("status", "doctor", f"vote show {proposal.id}"):
                 result = await asyncio.to_thread(cli.invoke, *command.split())
                 assert result.exit_code == (command == "doctor"), result.output
-                texts.append(result.stdout)
+                texts.append(" ".join(result.stdout.split()))
+            details = await asyncio.to_thread(cli.invoke, "coop", "tellers")
+            refused = await asyncio.to_thread(cli.invoke, "coop", "continue", stdin="n\n")
         for text in texts:
-            assert f"stalled since {since}" in text
-            assert "4 of 5 tellers must sign. Missing: dora, emil." in text
-            assert "after the number of calls reaches 3, or 5 seconds after it reaches 4" in text
+            assert f"Decisions have been waiting for dora, emil since {since}: ask them to go online" in text
             assert "No problems found" not in text
+            assert not re.search(r"(?i)\b(teller|trustee|witness|block|epoch)s?\b", text)
+        assert "4 of 5 tellers must sign" in details.stdout
+        assert (refused.exit_code, "can go on without dora, emil" in refused.stderr) == (1, True)
 
         public = parse_page(await site.get(f"/votes/{proposal.id}")).text
         assert f"unable to record decisions since {since}" in public
-        assert "Waiting for the tellers" in public
+        assert "Waiting to be recorded" in public
         assert "dora" not in public
         metrics = parse_unlabeled_metrics((await site.get("/metrics")).text)
         assert metrics["coopnode_decisions_stalled_seconds"] > 0
         names = ("missing_tellers", "spare_tellers", "reconvene_calls", "reconvene_required_calls")
-        assert [metrics[f"coopnode_{name}"] for name in names] == [2, -1, 1, 3]
+        assert [metrics[f"coopnode_{name}"] for name in names] == [2, -1, 0, 3]
 
 
-async def test_dashboard_button_calls_to_reconvene(tmp_path: Path) -> None:
+async def test_one_member_continues_from_the_dashboard(tmp_path: Path) -> None:
     async with run_cluster(tmp_path) as cluster, aiohttp.ClientSession() as client:
         anna = await create_settled_coop(cluster, *NAMES[:3])
         site = RunningNode(anna.node, anna.node.url, client, WorkerPool(anna.node))
         admin = await log_in_admin(site)
-        assert "if one goes offline, decisions have to wait" in parse_page(await admin.get("/admin")).text
+        assert "/admin/continue" not in parse_page(await admin.get("/admin")).attribute_values("a", "href")
+        assert "nothing to do" in parse_page(await admin.get("/admin/continue")).text
         await cluster.stop("cora")
         await wait_for_connections(anna, 1)
         await anna.node.execute(CreateProposal(title="Open on Mondays?"))
-        assert "/admin/reconvene" in parse_page(await admin.get("/admin")).attribute_values("form", "action")
+        assert "/admin/continue" in parse_page(await admin.get("/admin")).attribute_values("a", "href")
+        page = parse_page(await admin.get("/admin/continue"))
+        assert "/admin/continue/call" in page.attribute_values("form", "action")
+        assert "Contact cora" in page.text
+        assert "Found the successor" not in page.text
 
-        assert (await site.request("POST", "/admin/reconvene", data={})).status == 401
-        page = parse_page(await admin.get((await admin.post_form("/admin/reconvene")).headers["Location"]))
-        assert "1 of the 2 required (anna)" in page.text
-        assert "/admin/reconvene" not in page.attribute_values("form", "action")
+        assert (await site.request("POST", "/admin/continue/call", data={})).status == 401
+        page = parse_page(await admin.get((await admin.post_form("/admin/continue/call")).headers["Location"]))
+        assert "/admin/continue/call" not in page.attribute_values("form", "action")
+        await wait_until(lambda: anna.context.require_roster().polls, "for bert's node to join, and the poll to open")

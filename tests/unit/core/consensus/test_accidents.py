@@ -31,6 +31,7 @@ from tests.support.voting import (
     run_poll,
     sync_all,
 )
+from tests.unit.node.test_liveness import get_report, get_step
 
 DAY_US = DAY_MS * 1_000
 NAMES = ("anna", "bert", "cora", "dora", "emil")
@@ -184,6 +185,7 @@ def test_moving_the_clock_does_not_oust_a_member(net: InMemoryCoop, is_backdated
         net.fetch_blocks("bert", "anna")
         assert (net["bert"].slot, list_alerts(net, "bert")) == (slot, ["doubtful_reconvening"])
         net.clock.now_us += 3 * DAY_US
+    assert get_step(get_report(net, "bert")) == "follow"
     net.run_operation("bert", rpc(AcceptReconvening))
     net.fetch_blocks("bert", "anna")
     assert net["bert"].slot > slot

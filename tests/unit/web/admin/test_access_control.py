@@ -99,7 +99,9 @@ ACCESS = {
     "/admin/votes": ("V", "V"),
     "/admin/votes/{id}/export": ("OMV", ""),
     "/admin/proxy": ("V", "V"),
-    "/admin/reconvene": ("", "V"),
+    "/admin/continue": ("OMV", ""),
+    "/admin/continue/call": ("", "V"),
+    "/admin/continue/follow": ("", "O!"),
     "/admin/guides": ("V", "V"),
     "/admin/branding": ("OMV", "V"),
     "/admin/partners": ("OMV", "V"),
@@ -109,7 +111,6 @@ ACCESS = {
     "/admin/brands": ("OMV", "V"),
     "/admin/membership": ("OMV", "V"),
     "/admin/membership/leave": ("", "O!"),
-    "/admin/membership/accept-reconvening": ("", "O!"),
     "/admin/coop": (ALL, "V"),
     "/admin/invitations": ("V", "V"),
     "/admin/successor": ("OMV", ""),  # moving needs an owner with the right to vote; see test_users.py

@@ -543,7 +543,7 @@ async def test_member_votes_and_comments(node: RunningNode, member: AdminSession
     assert (await member.post_form(f"{admin_path}/ballot", choice="yes", reason="We need one")).status == 303
     assert (await member.post_form(f"{admin_path}/comment", text="Which color?")).status == 303
     after = parse_page(await member.get(path)).text
-    assert "Your ballot has reached the tellers. You can change it until the poll closes." in after
+    assert "Your ballot has been received. You can change it until the poll closes." in after
     assert "We need one" in after
     assert "Which color?" in after
     assert "needs your vote" not in parse_page(await member.get("/admin")).text

@@ -35,7 +35,6 @@ NOT_CALLED_BY_PAGES = {
     "GetShoppingList": "/admin/shopping-lists gets every list at once.",
     "GetSpendingCover": "The proposal page computes the cover itself.",
     "GetSyncReport": "Diagnostics. Nodes sync by themselves, and /admin/health shows the result.",
-    "GetTellers": "/members shows the tellers and offices.",
     "ListPeers": "/admin/peers calls the same function.",
     "ListPolicy": "/policy reads the co-op state.",
     "ListPredecessorFiles": "The successor page lists the files itself.",

@@ -96,9 +96,9 @@ async def test_minutes_have_the_wording_and_say_what_they_omit(
         complete, excerpt = [parse_page(await node.get(path)).text for path in ("/minutes", "/minutes?limit=2")]
         listings = [await node.json(f"/api/v1/minutes{query}") for query in ("", "?limit=2", "?offset=1")]
     assert "We open at <b>nine</b>." in complete
-    assert "The voters are not listed here. See block 8" in complete
+    assert "The voters are not listed here. See minutes entry 8" in complete
     assert "excerpt" not in complete
-    assert "This is an excerpt: 2 of 9 blocks." in excerpt
+    assert "This is an excerpt: 2 of 9 entries." in excerpt
     assert [listing["is_complete"] for listing in listings] == [True, False, False]
     entry = listings[0]["blocks"][0]["entries"][0]
     assert (entry["wording"]["text"], entry["voters_omitted"]) == ("We open at <b>nine</b>.", True)
@@ -180,7 +180,7 @@ async def test_about_policy_and_minutes_pages(four_members: InMemoryCoop) -> Non
     assert any(path.startswith("M0 100H") for path in policy.attribute_values("path", "d"))
     assert "0.4 % since" in value.text
     assert "Is it from here?" in text.text
-    assert "Block 10" in minutes.text
+    assert "Entry 10" in minutes.text
     assert "Voted: anna." in page.text or "Voted: anna ." in page.text
     assert "Charter" in rest.text
 
