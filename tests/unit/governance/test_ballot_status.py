@@ -55,7 +55,7 @@ def test_only_a_quorum_of_tellers_confirms_and_only_for_that_ballot(net: InMemor
     assert "has been received" in confirm(net["carl"].member_id, first)
     assert net.run_operation("anna", rpc(GetStatus))["warnings"] == []
     cast("no")
-    assert "(1 of 4;" in confirm(net["dora"].member_id, first), "a changed ballot starts over"
+    assert "bert, carl, dora yet" in confirm(net["dora"].member_id, first), "a changed ballot starts over"
 
 
 async def test_voter_is_told_which_ballot_counted(net: InMemoryCoop) -> None:

@@ -312,7 +312,8 @@ async def test_loss_of_two_of_five_is_explained_everywhere(tmp_path: Path) -> No
             details = await asyncio.to_thread(cli.invoke, "coop", "tellers")
             refused = await asyncio.to_thread(cli.invoke, "coop", "continue", stdin="n\n")
         for text in texts:
-            assert f"Decisions have been waiting for dora, emil since {since}: ask them to go online" in text
+            assert f"Decisions have been waiting for dora, emil since {since}" in text
+            assert ": ask them to go online, or see how to go on without them" in text
             assert "No problems found" not in text
             assert not re.search(r"(?i)\b(teller|trustee|witness|block|epoch)s?\b", text)
         assert "4 of 5 tellers must sign" in details.stdout
