@@ -55,7 +55,7 @@ class LocalRpcClient:
         try:
             if self.context.database.read(lambda tx: tx.meta.get(SCHEDULED_KEY)):
                 self.context = HANDOVERS.require("succession")(self.context)
-            # As at node startup: publish pending changes now if no peer needs to be consulted.
+            # As at node startup: publish pending changes now.
             self.context.write_offline(self.context.process_pending)
             inventory_tasks.catch_up(self.context)
         except BaseException:

@@ -404,7 +404,7 @@ class NodeContext:
         self.publisher.record_contact()
         catch_up.record_peer(member_id)
         catch_up.update(tx, self.require_roster())
-        if catch_up.is_complete and not self.publisher.state.branches:
+        if catch_up.is_complete and not self.publisher.awaited_branches:
             # Enough peers had their chance to return what a lost machine signed with an earlier key.
             self.publisher.ignore_replaced_keys(tx)
         self.process_pending(tx)

@@ -178,6 +178,11 @@ class CatalogPublisher:
         """Whether a peer, if there is any, had the chance to reveal a rollback. Cleanups wait for that."""
         return self.phase is PublisherPhase.READY and (self.state.first_contact_us > 0 or not self._peer_count)
 
+    @property
+    def awaited_branches(self) -> list[SignedHead]:
+        """The heads of other branches that publishing is waiting for."""
+        return list(self.state.branches.values()) if self.phase is PublisherPhase.MERGING else []
+
     # Startup
 
     def start(self, tx: Transaction) -> None:
@@ -275,7 +280,8 @@ class CatalogPublisher:
         if self.phase is PublisherPhase.READY or catalog_history.has_history(tx):
             return False
         # Only the keys were recovered, and an empty catalog must not replace the real one.
-        may_have_published = len(self.keys.identity_log) > 1 and self._peer_count > 0
+        is_new_member = len(self.keys.identity_log) == 1 and not tx.meta.get_int(_KNOWN_RESTORE_KEY)
+        may_have_published = not is_new_member and self._peer_count > 0
         return bool(self.state.branches) or (may_have_published and not self.state.first_contact_us)
 
     def record_contact(self) -> None:
@@ -302,6 +308,7 @@ class CatalogPublisher:
         elif self.phase is PublisherPhase.READY:
             self.state.phase = PublisherPhase.MERGING
         self.notice_other_copy(tx, head.version.rev // 1_000)
+        self._supersede(tx, head)  # even if no peer has its records
 
     def notice_other_copy(self, tx: Transaction, active_ms: int) -> None:
         """React to proof that another copy of this shop, lost or running, changed something at *active_ms*."""
@@ -418,7 +425,7 @@ class CatalogPublisher:
     def resume_with_new_key(self, tx: Transaction, *, is_recovery: bool) -> bool:
         """Shut out the previous key, and end a halt that this resolves. Return whether one was ended."""
         self._key_match_cache = None, False
-        if is_recovery or not self.state.branches:
+        if is_recovery or not self.awaited_branches:
             self.ignore_replaced_keys(tx)
         can_resume = self.halt_reason is HaltReason.KEY_MISMATCH or (is_recovery and self.halt_reason is not None)
         if can_resume:

@@ -1,8 +1,8 @@
 """Online backup of a node to a single file, and restore.
 
 A restore moves an existing node aside and never deletes it. It omits the high-water mark (the file that records the
-last published catalog version), so the node detects the restore and checks with its peers before signing
-(protocol/spec/gossip.md). The database is copied before the keys are read, so the keys are never older than the data
+last published catalog version), so the node detects the restore and starts a new number series
+(protocol/spec/catalog.md). The database is copied before the keys are read, so the keys are never older than the data
 they signed.
 """
 

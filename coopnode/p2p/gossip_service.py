@@ -275,18 +275,14 @@ class GossipService:
                 return
             if connection.url is not None and not connection.is_circuit:  # a circuit URL ends with its reservation
                 self.verified_addresses.append((connection.url, connection.peer))
+            # Before the peer can learn of our newer head, which would make it drop what a rollback has lost here.
+            await merge_reported_branches(self._host, connection, status.your_heads)
+            if not connection.is_open:
+                return
             if not await self.duplicate_detector.resolve_duplicates(connection, self._list_admitted()):
                 return
             if connection.url is None and not self._has_capacity():
                 connection.close(None, "connection limit reached; try another member")
-                return
-            # Before the peer can learn of our newer head, which would make it drop what a rollback has lost here.
-            connection.is_merging = True
-            try:
-                await merge_reported_branches(self._host, connection, status.your_heads)
-            finally:
-                connection.is_merging = False
-            if not connection.is_open:
                 return
             if connection.is_visit:
                 connection.send(messages.PruneMessage())
@@ -361,7 +357,7 @@ class GossipService:
     async def find_missing_heads(self) -> list[head.SignedHead]:
         """Return the latest known version of every catalog for which that is ahead of the local copy."""
         lagging_heads = await self._host.read(find_lagging_heads, self._context.scope)
-        return [*lagging_heads, *self._context.publisher.state.branches.values()]
+        return [*lagging_heads, *self._context.publisher.awaited_branches]
 
     def _start_request(self, connection: PeerConnection, request: messages.PeerRequest) -> None:
         """Serve a request in its own task. Disconnects a peer that exceeds the in-flight limit."""

@@ -273,7 +273,7 @@ def _check_high_water_mark(data_dir: DataDirectory, tx: Transaction, keys: Membe
     elif mark is not None and (latest is None or latest < mark.version):
         message = "The database is older than this node's last published version. It was restored from a backup."
     if message:
-        advice = "Start the node. It will fetch its latest state from its peers and continue from there."
+        advice = "Start the node. It sells under new numbers, and merges what its peers hold when it meets them."
         yield note_result("high_water_mark", message, advice)
 
 

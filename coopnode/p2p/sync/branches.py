@@ -18,9 +18,13 @@ log = logging.getLogger(__name__)
 
 async def merge_reported_branches(host: NodeHost, connection: PeerConnection, heads: Sequence[bytes]) -> None:
     """Merge what a newly connected peer holds of our catalog and we do not. *heads* are those in its status."""
-    if await host.read(host.context.find_unknown_heads, heads):
-        for head in await host.write(host.context.notice_branches, heads):
-            await merge_from_peer(host, connection, head)
+    connection.is_merging = True
+    try:
+        if await host.read(host.context.find_unknown_heads, heads):  # a normal day costs no write
+            for head in await host.write(host.context.notice_branches, heads):
+                await merge_from_peer(host, connection, head)
+    finally:
+        connection.is_merging = False
 
 
 async def merge_from_peer(host: NodeHost, connection: PeerConnection, head: SignedHead) -> bool:

@@ -313,7 +313,7 @@ def test_head_without_records_holds_up_publishing_briefly_and_once(trio: InMemor
     restart(trio, "anna")
     anna = trio["anna"]
     lost = sign_head(
-        anna, StreamVersion(0, trio.clock.now_us + 1), state_root=b"r" * 32, record_count=1, record_bytes=9
+        anna, StreamVersion(5, trio.clock.now_us + 1), state_root=b"r" * 32, record_count=1, record_bytes=9
     )
     anna.ingest(ItemKind.HEAD, lost.signed.to_bytes())
     trio.publish_listings("anna", {"rye": "new"})

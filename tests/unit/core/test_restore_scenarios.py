@@ -9,13 +9,15 @@ import pytest
 
 from coopnode.core import catalog_history
 from tests.faults import restores
+from tests.support.voting import assert_chain_consistent
 
 
 def test_members_recover_from_old_backups_and_clones(tmp_path: Path) -> None:
-    restored, cloned, broken, steps = restores.run_scenario(tmp_path, "d", 2)
-    assert broken is None, steps
-    assert restored
-    assert cloned
+    with restores.create_scenario(tmp_path, "d") as scenario:
+        for incident in (scenario.restore_random_backup, scenario.run_clone, scenario.recover_from_key):
+            scenario.run_random_steps(3)
+            incident()  # raises RestoreViolationError
+        assert_chain_consistent(scenario.net)
 
 
 @pytest.mark.parametrize("merges", [True, False], ids=["merging", "control"])

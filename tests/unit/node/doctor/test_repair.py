@@ -10,6 +10,7 @@ import pytest
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
 from coopnode.core.high_water_mark import load_mark
+from coopnode.core.publisher import NUMBER_SERIES_KEY
 from coopnode.node.doctor.models import CheckStatus
 from coopnode.node.doctor.repair import repair_data_directory
 from coopnode.storage import StorageError
@@ -103,7 +104,7 @@ def test_own_catalog_is_recovered_without_peers(tmp_path: Path) -> None:
     net.close()
 
 
-def test_lost_high_water_mark_blocks_publishing(scenario: CoopSnapshot, data_dir: DataDirectory) -> None:
+def test_lost_high_water_mark_counts_as_a_restore(scenario: CoopSnapshot, data_dir: DataDirectory) -> None:
     data_dir.high_water.write_text("{")
     report = diagnose(data_dir, scenario.clock)
     (finding,) = [item for item in report.results if item.component == "high_water_mark"]
@@ -113,7 +114,8 @@ def test_lost_high_water_mark_blocks_publishing(scenario: CoopSnapshot, data_dir
     repair_data_directory(data_dir, diagnose(data_dir, scenario.clock), make_environment(scenario.clock, "doctor"))
     assert load_mark(data_dir.high_water) is not None
     shop = open_member(data_dir, scenario.clock, "again")
-    assert shop.phase.value != "ready"
+    assert shop.phase.value == "ready"
+    assert shop.context.database.read(lambda tx: tx.meta.get_int(NUMBER_SERIES_KEY))
     shop.close()
 
 
