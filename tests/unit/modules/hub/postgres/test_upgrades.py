@@ -52,7 +52,7 @@ def test_pre_upgrade_backup_has_previous_schema(tmp_path: Path, monkeypatch: pyt
     config.save_config(data_dir.config, config.NodeConfig(name="Mill", database_url=url))
     names = [migration.__name__ for migration in MIGRATIONS]
     old_migrations = MIGRATIONS[: names.index(FIRST_PENDING_MIGRATION)]
-    del old_migrations[1]  # a module's pending migration can precede those that other modules have applied
+    del old_migrations[2]  # a module's pending migration can precede those that other modules have applied
     with monkeypatch.context() as patch:
         patch.setattr(database, "MIGRATIONS", old_migrations)
         db = database.PostgresDatabase(data_dir.database, url)
