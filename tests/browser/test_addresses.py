@@ -15,7 +15,7 @@ from tests.e2e import test_addresses
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all
 from tests.e2e.test_addresses import BEHIND_ROUTER, ShopMaker, create_sheet, list_skus, lose_disk, wait_for_backup
 from tests.e2e.test_setup import launch_new_node
-from tests.system.machine import find_free_port
+from tests.system.network import find_free_port
 
 pytestmark = pytest.mark.timeout(600)
 make_shop = test_addresses.make_shop

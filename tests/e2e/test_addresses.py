@@ -22,7 +22,7 @@ from coopnode.protocol.governance.invitation import parse_invitation
 from tests.e2e.fault_proxy import ProxyNetwork
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
 from tests.e2e.test_setup import FormClient
-from tests.system.machine import find_free_port
+from tests.system.network import find_free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 ShopMaker = Callable[..., ShopProcess]

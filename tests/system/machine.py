@@ -1,127 +1,186 @@
-"""A member's computer: a real node with default settings and a clock of its own, used only from the outside."""
+"""A member's computer: a real node with default settings, used only from the outside."""
 
 from __future__ import annotations
 
-import getpass
 import json
-import mmap
-import secrets
 import signal
-import socket
-import struct
 import subprocess
-import time
-from collections.abc import Callable
-from contextlib import suppress
-from functools import partial
+import tempfile
+from contextlib import closing
+from http import HTTPStatus
+from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
-from urllib.error import HTTPError
-from urllib.request import Request, urlopen
 
-from tests.support.fork_server import ForkedCommand, run_forked, use_source
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import NodeError
+from coopnode.node.control_client import SocketRpcClient
+from tests.support.fork_server import ForkedCommand, use_source
+from tests.system.clock import SharedInteger, WorldClock, measure_starvation_s
+from tests.system.network import LOCALHOST, Internet, find_free_port, to_loopback
+from tests.system.sandbox import Sandbox
 
-
-def prepare_process(clock_file: Path, answer: str) -> None:
-    """In a new process: shift the wall clock by the milliseconds in a file, and type `answer` at a hidden prompt."""
-    with clock_file.open("r+b") as file:
-        shift_ms = memoryview(mmap.mmap(file.fileno(), 8)).cast("q")
-    real_ns = time.time_ns
-    time.time_ns = lambda: real_ns() + shift_ms[0] * 1_000_000
-    time.time = lambda: time.time_ns() / 1e9
-    getpass.getpass = lambda *_args, **_options: answer
-
-
-def find_free_port() -> int:
-    """Return a port below those of outgoing connections, so that it stays free while its node is off."""
-    while True:
-        with socket.socket() as probe, suppress(OSError):
-            probe.bind(("127.0.0.1", 10_000 + secrets.randbelow(22_000)))
-            return int(probe.getsockname()[1])
+HTTP_TIMEOUT_S = 120
 
 
 class Machine:
-    """A data directory, its clock and log, and the node while it runs."""
+    """A data directory with its clock, uplink and log, and the node while it runs.
 
-    def __init__(self, base: Path, name: str) -> None:
-        self.name, self.home, self.log, self._clock_file = (
-            name,
-            base / name,
-            base / f"{name}.log",
-            base / f"{name}.clock",
-        )
-        self._clock_file.write_bytes(bytes(8))
-        self.port, self.recovery_key = find_free_port(), ""
+    Methods raise AssertionError if the node does not do as asked.
+    """
+
+    def __init__(
+        self, base: Path, name: str, clock: WorldClock, internet: Internet, *, is_reachable: bool, delay_s: float = 0
+    ) -> None:
+        self.name = name
+        self.home = base / name
+        self.log = base / f"{name}.log"
+        self.member_id = ""
+        self.recovery_key = ""
         self.source: Path | None = None
         """Where the installed release is; None for this checkout."""
-        self._process: ForkedCommand | None = None
+        self.clock_error_ms = SharedInteger(base / f"{name}.clock")
+        self._clock = clock
+        self._internet = internet
+        self._port = find_free_port()
+        self._node: ForkedCommand | None = None
+        self.uplink = internet.connect(self._port if is_reachable else None, delay_s)
+
+    def __repr__(self) -> str:
+        return self.name
 
     @property
-    def url(self) -> str:
-        return f"http://127.0.0.1:{self.port}"
+    def is_reachable(self) -> bool:
+        return self.uplink.port is not None
+
+    @property
+    def listen_address(self) -> str:
+        return f"{LOCALHOST}:{self._port}"
+
+    @property
+    def is_on(self) -> bool:
+        """Whether the node should be running: it was started, and not stopped or killed."""
+        return self._node is not None
 
     @property
     def is_running(self) -> bool:
-        return self._process is not None and self._process.poll() is None
+        return self._node is not None and self._node.poll() is None
 
-    def set_clock(self, shift_ms: int) -> None:
-        with self._clock_file.open("r+b") as file:
-            file.write(struct.pack("q", shift_ms))
+    def measure_starvation_s(self) -> float:
+        """Return how long the running node has waited for a free CPU so far."""
+        assert self._node is not None
+        return measure_starvation_s(self._node.pid)
+
+    # Setting up, starting and stopping
+
+    def install(self) -> None:
+        self.recovery_key = self.cli("init", "--name", self.name, "--port", str(self._port))["recovery_key"]
+        self._enter_address()
+
+    def change_address(self) -> None:
+        """Get a new address from the provider, while the node is off. The old one leads nowhere."""
+        self._internet.disconnect(self.uplink)
+        self.uplink = self._internet.connect(self._port if self.is_reachable else None, self.uplink.delay_s)
+        self._enter_address()
+
+    def _enter_address(self) -> None:
+        if self.is_reachable:
+            self.cli("config", "set", "public_url", self.uplink.url)
+
+    def launch(self) -> None:
+        """Start the node without waiting for it."""
+        DataDirectory(self.home).runtime_file.unlink(missing_ok=True)
+        self._node = self._fork(["run", "--port", str(self._port), "--verbose"], self.log, self.log)
+
+    def wait_until_started(self) -> None:
+        self._clock.wait_for(lambda: self.has_started or not self.is_running, f"{self} to start", is_cheap=True)
+        assert self.is_running, f"{self} does not start"
+
+    @property
+    def has_started(self) -> bool:
+        return DataDirectory(self.home).runtime_file.exists()
+
+    def start(self) -> None:
+        self.launch()
+        self.wait_until_started()
+
+    def stop(self) -> None:
+        """Shut the node down in an orderly way."""
+        assert self._node is not None
+        self._node.send_signal(signal.SIGTERM)
+        assert self._wait_for_exit(self._node) == 0, f"{self} failed to stop"
+        self._node = None
+
+    def kill(self) -> None:
+        if self._node is not None:
+            self._node.send_signal(signal.SIGKILL)
+            self._wait_for_exit(self._node)
+            self._node = None
+
+    # The terminal
 
     def try_cli(self, *args: str) -> subprocess.CompletedProcess[str]:
-        setup = partial(prepare_process, self._clock_file, self.recovery_key)
-        with use_source(self.source):
-            return run_forked(["--home", str(self.home), *args], timeout_s=300, setup=setup)
+        """Run a command, and return its exit status and output."""
+        with tempfile.TemporaryDirectory() as directory:
+            stdout = Path(directory, "stdout")
+            stderr = Path(directory, "stderr")
+            command = self._fork(list(args), stdout, stderr)
+            try:
+                status = self._wait_for_exit(command)
+            finally:
+                command.send_signal(signal.SIGKILL)
+            return subprocess.CompletedProcess(args, status, stdout.read_text(), stderr.read_text())
 
     def cli(self, *args: str) -> Any:
         """Run a command that must succeed, and return its JSON output."""
         result = self.try_cli(*args, "--json")
-        assert result.returncode == 0, f"{self.name} {args}: {result.stdout}{result.stderr}"
+        assert result.returncode == 0, f"{self} {args}: {result.stdout}{result.stderr}"
         return json.loads(result.stdout)
 
-    def http(self, path: str, body: object = None) -> Any:
-        """GET or POST JSON. Return None for 404 and for 503, which asks to try again."""
-        data = None if body is None else json.dumps(body).encode()
+    def call(self, operation: str, **arguments: object) -> Any:
+        """Run the operation behind a command over the control socket, which spares a process."""
+        client = SocketRpcClient.find(DataDirectory(self.home))
+        assert client is not None, f"{self} is not running"
         try:
-            with urlopen(Request(self.url + path, data, {"Content-Type": "application/json"}), timeout=120) as response:
-                return json.load(response)
-        except HTTPError as error:
-            with error:
-                if error.code not in (404, 503):
-                    raise AssertionError(f"{self.name} {path}: {error.read().decode()}") from error
-            return None
-
-    def create(self) -> Machine:
-        self.recovery_key = self.cli("init", "--name", self.name, "--port", str(self.port))["recovery_key"]
-        return self
-
-    def launch(self) -> None:
-        (self.home / "control.json").unlink(missing_ok=True)
-        args = ["--home", str(self.home), "run", "--port", str(self.port), "--verbose"]
-        with use_source(self.source):
-            self._process = ForkedCommand(
-                args, stdout=self.log, stderr=self.log, setup=partial(prepare_process, self._clock_file, "")
-            )
-
-    def start(self) -> None:
-        self.launch()
-        wait_for((self.home / "control.json").exists, f"{self.name} to start")
-
-    def kill(self) -> None:
-        if self._process is not None:
-            self._process.send_signal(signal.SIGKILL)
-            self._process.wait(60)
-            self._process = None
+            return client.send(operation, arguments)
+        except NodeError as error:
+            raise AssertionError(f"{self} refuses {operation} {arguments}: {error}") from error
 
     def list_alerts(self) -> set[str]:
-        return {alert["code"] for alert in self.cli("status")["alerts"]}
+        return {alert["code"] for alert in self.call("status")["alerts"]}
 
+    def _fork(self, args: list[str], stdout: Path, stderr: Path) -> ForkedCommand:
+        clock = self._clock
+        sandbox = Sandbox(clock.jumped_ms, clock.skipped_ms, self.clock_error_ms, self.uplink.ip, self.recovery_key)
+        with use_source(self.source):
+            process = ForkedCommand(
+                ["--home", str(self.home), *args], stdout=stdout, stderr=stderr, setup=sandbox.enter
+            )
+        clock.pids.add(process.pid)
+        return process
 
-def wait_for(condition: Callable[[], Any], description: str) -> Any:
-    """Poll until `condition` returns a true value, patiently enough for many runs to share a machine."""
-    started_s = time.monotonic()
-    while not (result := condition()):
-        waited_s = time.monotonic() - started_s
-        assert waited_s < 180, f"timed out waiting for {description}"
-        time.sleep(min(0.2 + waited_s / 3, 3))
-    return result
+    def _wait_for_exit(self, process: ForkedCommand) -> int:
+        self._clock.wait_for(lambda: process.poll() is not None, f"{process.args} to end", is_cheap=True)
+        self._clock.pids.discard(process.pid)
+        return process.wait(0)
+
+    # The web site
+
+    def http(self, path: str, body: object = None, *, client_ip: str | None = None) -> Any:
+        """GET or POST JSON, from this machine or from a public address. Return None for 404.
+
+        Raises OSError or HTTPException if the node is off or goes off meanwhile.
+        """
+        port = self._port if client_ip is None else self.uplink.port
+        source = (LOCALHOST if client_ip is None else to_loopback(client_ip)), 0
+        with closing(HTTPConnection(LOCALHOST, port, HTTP_TIMEOUT_S, source)) as connection:
+            if body is None:
+                connection.request("GET", path)
+            else:
+                connection.request("POST", path, json.dumps(body), {"Content-Type": "application/json"})
+            response = connection.getresponse()
+            text = response.read().decode()
+        if response.status == HTTPStatus.NOT_FOUND:
+            return None
+        assert response.status < HTTPStatus.BAD_REQUEST, f"{self} answers {path} with {response.status}: {text}"
+        return json.loads(text)

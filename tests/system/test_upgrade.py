@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.system.upgrades import RollingUpgrade
+from tests.system.upgrades import run_upgrade
 
 
 @pytest.mark.e2e
 @pytest.mark.timeout(900)
 def test_books_and_votes_survive_a_rolling_upgrade(tmp_path: Path) -> None:
-    RollingUpgrade(tmp_path, seed=0).run(months=0)
+    run_upgrade(tmp_path, seed=0, months=0)

@@ -1,78 +1,92 @@
 """Members install the next release in the middle of sales and a secret vote, and then activate its rules.
 
 One upgrade is killed, one member rolls back for a while, and one never upgrades. Only in the epilogue of a long run,
-after all checks have passed, does that member catch up and report the fee that is owed.
+after all checks have passed, does that member catch up and report the fee that is owed. The world is ideal, because
+the story depends on all five members being there.
 """
 
 from __future__ import annotations
 
 import sqlite3
 import time
+from collections.abc import Callable, Sequence
 from contextlib import closing
+from functools import partial
 from pathlib import Path
-from typing import Any
+from random import Random
 
 from coopnode import __version__
-from coopnode.protocol.durations import DAY_MS
-from tests.e2e.shop_process import count_yes_no
+from coopnode.protocol.durations import DAY_MS, HOUR_MS, MINUTE_MS
 from tests.support.next_release import NEXT_RULES, NEXT_VERSION, build_next_release
-from tests.system.machine import Machine, wait_for
-from tests.system.scenario import MINUTE_MS, NET_PRICE_MINOR, CoopYear, read_minutes
+from tests.system import accidents, checks, trade, votes
+from tests.system.coop import Coop, list_names
+from tests.system.machine import Machine
+from tests.system.model import NET_PRICE_MINOR, Poll
+from tests.system.scenario import check_records, open_coop
+from tests.system.world import NAMES, Accident, MemberProfile, World
 
 INTERRUPTIONS = 16
-"""How often `_upgrade` reaches `_interrupt` before its last two sales."""
+"""How often `_upgrade` is interrupted before its last two sales."""
+LEVY_BP = 700
+NEED_UPGRADE = (Accident.LOST_DISK, Accident.OLD_DISK_IMAGE, Accident.SECOND_COPY)
+"""The accidents from which a member who is left behind recovers only with the next release."""
 
 
-class RollingUpgrade(CoopYear):
-    """One run. The months, each with an accident, follow the activation."""
+def run_upgrade(base: Path, seed: int, months: int = 2) -> None:
+    """Upgrade, activate the new rules, and live through `months` with an accident each. Raises AssertionError."""
+    with open_coop(base, World([MemberProfile(name) for name in NAMES]), Random(seed)) as coop:
+        RollingUpgrade(coop).run(months)
 
-    def __init__(self, base: Path, seed: int) -> None:
-        super().__init__(base, seed)
-        self._release = build_next_release(base / "next", sends_greetings=True)
-        self._holdout, *self._upgraders = self._rng.sample(self.members, len(self.members))
-        self._waverer, self._killed = self._rng.choices(self._upgraders, k=2)
+
+class RollingUpgrade:
+    """The story of one run."""
+
+    def __init__(self, coop: Coop) -> None:
+        self._coop = coop
+        self._clock = coop.clock
+        self._rng = coop.rng
+        self._release = build_next_release(coop.base / "next", sends_greetings=True)
+        self._members = list(coop.members.values())
+        self._holdout, *self._upgraders = self._rng.sample(self._members, len(self._members))
+        self._waverer = self._rng.choice(self._upgraders)
+        self._killed = self._rng.choice(self._upgraders)
         self._switches: list[Machine | None] = [*self._upgraders, self._waverer]
         self._switches += [None] * (INTERRUPTIONS - len(self._switches))
         self._rng.shuffle(self._switches)
-        self._levy_minor, self._levy_year, self._has_epilogue = 0, "", False
-        self._ballots: dict[str, list[str]] = {}
+        self._levy_minor = 0
+        self._levy_year = ""
+        coop.interrupt = self._interrupt
 
-    def _live(self, months: int) -> None:
-        self._has_epilogue = months > 0
+    def run(self, months: int) -> None:
+        self._clock.wait_for(lambda: len(self._holdout.call("coop.tellers")["tellers"]) == len(NAMES), "five tellers")
         self._upgrade()
         self._activate()
         self._use_new_rules()
         self._check_additions()
         for _ in range(months):
-            member = self._rng.choice([self._holdout, self._rng.choice(self._upgraders)])
-            needs_upgrade = (self._lose_disk, self._copy_back) if member is self._holdout else ()
-            accident = self._rng.choice([kind for kind in self._list_accidents() if kind not in needs_upgrade])
-            _report(f"{accident.__name__[1:]} at {member.name}")
-            accident(member)
-            self._settle()
-            self._sell(member, self._pick_other(member))
-            self._advance(31 * DAY_MS)
-            self._settle()
-        for member in self.members:  # They publish their accounts at the start, and otherwise within a real minute.
-            member.kill()
-            member.start()
-        self._settle()
-        assert read_minutes(self._waverer).startswith(read_minutes(self._holdout).removesuffix("]"))
+            self._live_month()
+        assert checks.read_minutes(self._waverer).startswith(checks.read_minutes(self._holdout).removesuffix("]"))
+        check_records(self._coop)
+        self._clock.jump(DAY_MS)
+        dispute = f"Disputed: sales by {self._holdout}"
+        assert dispute in self._waverer.try_cli("treasury", "show", self._levy_year).stdout
+        if months:
+            self._catch_up()
 
     def _upgrade(self) -> None:
-        self._sell(*self._rng.sample(self.members, 2))
-        poll = self._open_poll("During the upgrades", "--secret")
+        self._sell(*self._rng.sample(self._members, 2))
+        poll = votes.propose(self._coop, self._voters, "During the upgrades", "--secret")
         self._sell(self._waverer, self._pick_other(self._waverer))
         self._start_secret_vote(poll)
-        self._cast(poll, self.members[:2])
+        self._cast(poll, self._members[:2])
         self._sell(self._holdout, self._waverer)
-        self._cast(poll, self.members[2:])
-        self._advance(8 * DAY_MS)
+        self._cast(poll, self._members[2:])
+        self._clock.jump(8 * DAY_MS)
         self._interrupt()
-        self._sell(*self._rng.sample(self.members, 2))
+        self._sell(*self._rng.sample(self._members, 2))
         assert not self._switches
-        self._check_result(poll)
-        self._settle()
+        votes.check_result(self._coop, poll, self._voters)
+        checks.check_groups(self._coop)
 
         upgraded = next(member for member in self._upgraders if member.source)
         self._sell(self._waverer, upgraded)
@@ -84,53 +98,62 @@ class RollingUpgrade(CoopYear):
 
     def _activate(self) -> None:
         """Switch the rules during a secret poll of which the holdout is a trustee, or just as it is counted."""
-        _report(f"the rules change without {self._holdout.name}")
+        self._coop.log(f"the rules change without {self._holdout}")
         self._pass_change(f"rules_version={NEXT_RULES}")
         assert self._holdout.list_alerts() == {"upgrade_needed"}
-        poll = self._open_poll("Across the activation", "--secret")
+        poll = votes.propose(self._coop, self._voters, "Across the activation", "--secret")
         self._start_secret_vote(poll)
         late = self._upgraders[: self._rng.randrange(3)]
-        self._cast(poll, [member for member in self.members if member not in late])
-        self._advance((4 if late else 8) * DAY_MS)
-        self._left_behind = self._holdout
-        self._settle()
+        self._cast(poll, [member for member in self._members if member not in late])
+        self._clock.jump((4 if late else 8) * DAY_MS)
+        self._coop.left_behind = self._holdout
+        checks.check_groups(self._coop)
         if late:
             self._cast(poll, late)
-            self._advance(4 * DAY_MS)
-        self._check_result(poll)
+            self._clock.jump(4 * DAY_MS)
+        votes.check_result(self._coop, poll, self._voters)
 
     def _use_new_rules(self) -> None:
-        _report("a decision of the new kind")
+        self._coop.log("a decision of the new kind")
         self._pass_change("custom_levy=1")
-        self._advance(8 * DAY_MS)
-        self._wait_at_voters(lambda member: member.http("/api/v1/policy/fee_bp")["value"] == 700, "the levy")
-        self._advance(2 * DAY_MS)  # Sales are charged the lowest fee of the last day.
-        sale = self._sell(self._holdout, self._pick_other(self._holdout))
-        self._levy_minor = sale.quantity * NET_PRICE_MINOR * 7 // 100
-        self._levy_year = str(time.gmtime(self._now_ms() / 1_000).tm_year)
+        self._clock.jump(8 * DAY_MS)
+        self._wait_at_voters(lambda member: member.http("/api/v1/policy/fee_bp")["value"] == LEVY_BP, "the levy")
+        self._clock.jump(2 * DAY_MS)  # Sales are charged the lowest fee of the last day.
+        order = trade.sell(self._coop, self._holdout, self._pick_other(self._holdout))
+        self._levy_minor = order.quantity * NET_PRICE_MINOR * LEVY_BP // 10_000
+        self._levy_year = str(time.gmtime(self._clock.now_ms() / 1_000).tm_year)
         self._sell(self._pick_other(self._holdout), self._holdout)
-        self._advance(31 * DAY_MS)
-        self._settle()
+        self._clock.jump(31 * DAY_MS)
+        checks.check_groups(self._coop)
 
-    def _check_books(self) -> None:
-        super()._check_books()
-        dispute = f"Disputed: sales by {self._holdout.name}"
-        self._advance(DAY_MS)
-        assert dispute in self._waverer.try_cli("treasury", "show", self._levy_year).stdout
-        if self._has_epilogue:
-            self._switch(self._holdout)
-            self._left_behind = None
-            self._settle()
-            self._wait_everywhere(self._has_levied_holdout, "the fee that the holdout did not know of")
-            super()._check_books()
+    def _live_month(self) -> None:
+        victim = self._rng.choice([self._holdout, self._rng.choice(self._upgraders)])
+        excluded = NEED_UPGRADE if victim is self._holdout else ()
+        accidents.strike(self._coop, self._rng.choice([kind for kind in Accident if kind not in excluded]), victim)
+        self._sell(victim, self._pick_other(victim))
+        self._clock.jump(31 * DAY_MS)
+        checks.check_groups(self._coop)
+
+    def _catch_up(self) -> None:
+        self._switch(self._holdout)
+        self._coop.left_behind = None
+        checks.check_groups(self._coop)
+        self._wait_at_voters(self._has_levied_holdout, "the fee that the holdout did not know of")
+        check_records(self._coop)
 
     def _has_levied_holdout(self, site: Machine) -> bool:
-        (currency,) = site.cli("treasury", "show", self._levy_year)["currencies"]
+        (currency,) = site.call("treasury.show", period=self._levy_year)["currencies"]
         fees = {entry["member_name"]: entry["fee"]["minor"] for entry in currency["members"]}
         if fees[self._holdout.name] >= self._levy_minor:
             return True
-        self._advance(DAY_MS // 2)  # Fees are derived again daily.
+        self._clock.jump(12 * HOUR_MS)  # Fees are derived again daily.
         return False
+
+    def _sell(self, seller: Machine, site: Machine) -> None:
+        trade.sell(self._coop, seller, site)
+
+    def _pick_other(self, member: Machine) -> Machine:
+        return self._rng.choice([other for other in self._members if other is not member])
 
     # Releases
 
@@ -139,77 +162,83 @@ class RollingUpgrade(CoopYear):
             self._switch(member)
 
     def _switch(self, member: Machine) -> None:
-        _report(f"{member.name} {'rolls back' if member.source else 'upgrades'}")
+        self._coop.log(f"{member} {'rolls back' if member.source else 'upgrades'}")
         if member.source:
             member.cli("config", "set", "motto", "Fresh daily")
         member.kill()
         member.source = None if member.source else self._release
         if member is self._killed:
-            files = set(member.home.glob("*upgrade-*"))
-            member.launch()
-            # The backup is the first step of an upgrade, and the migrations follow within milliseconds.
-            while not ((member.home / "control.json").exists() or set(member.home.glob("*upgrade-*")) - files):
-                assert member.is_running, f"{member.name} does not start"
-                time.sleep(0.002)
-            time.sleep(self._rng.random() ** 2 / 5)
-            member.kill()
+            self._kill_while_upgrading(member)
         member.start()
-        assert member.cli("peers")["software"] == (NEXT_VERSION if member.source else __version__)
+        assert member.call("peers")["software"] == (NEXT_VERSION if member.source else __version__)
+
+    def _kill_while_upgrading(self, member: Machine) -> None:
+        files = set(member.home.glob("*upgrade-*"))
+        member.launch()
+        # The backup is the first step of an upgrade, and the migrations follow within milliseconds.
+        while not (member.has_started or set(member.home.glob("*upgrade-*")) - files):
+            assert member.is_running, f"{member} does not start"
+            time.sleep(0.002)
+        time.sleep(self._rng.random() ** 2 / 5)
+        member.kill()
 
     def _wait_for_refusal(self, member: Machine, *outdated: Machine) -> None:
-        text = f"Still to upgrade: {', '.join(sorted(other.name for other in outdated))}."
-        wait_for(lambda: text in member.try_cli("vote", "propose", "Early", "--set", "custom_levy=1").stderr, text)
+        text = f"Still to upgrade: {', '.join(sorted(list_names(outdated)))}."
+        command = "vote", "propose", "Early", "--set", "custom_levy=1"
+        self._clock.wait_for(lambda: text in member.try_cli(*command).stderr, text)
 
     def _check_additions(self) -> None:
         """The new setting has outlasted the rollback, and the new messages have reached all who can read them."""
         assert "Fresh daily" in self._waverer.try_cli("config", "get", "motto").stdout
-        self._advance(10 * MINUTE_MS)
+        self._clock.jump(10 * MINUTE_MS)
         greetings = set().union(*map(_list_greetings, self._upgraders))
         assert greetings
 
         def has_greetings(member: Machine) -> bool:
-            member_id = member.cli("key", "show")["member"]
-            return {row for row in greetings if row[1] == member_id} <= _list_greetings(member)
+            return {row for row in greetings if row[1] == member.member_id} <= _list_greetings(member)
 
         self._wait_at_voters(has_greetings, "the messages of the new kind")
 
     # Votes
 
-    def _start_secret_vote(self, poll: str) -> None:
-        self._wait_at_voters(lambda member: _show(member, poll)["secrecy"]["step"] == "vote", "the poll's key")
-        self._advance(4 * DAY_MS)
+    @property
+    def _voters(self) -> list[Machine]:
+        return self._coop.list_voters(self._members)
 
-    def _cast(self, poll: str, voters: list[Machine], choice: str = "") -> None:
-        ballots = self._ballots.setdefault(poll, [])
+    def _wait_at_voters(self, condition: Callable[[Machine], object], description: str) -> None:
+        for member in self._voters:
+            self._clock.wait_for(partial(condition, member), f"{description} at {member}")
+
+    def _wait_for_poll(self, poll: Poll) -> None:
+        self._wait_at_voters(lambda member: _has_dates(member, poll), "the poll")
+
+    def _start_secret_vote(self, poll: Poll) -> None:
+        self._wait_for_poll(poll)
+        self._wait_at_voters(lambda member: votes.show(member, poll)["secrecy"]["step"] == "vote", "the poll's key")
+        self._clock.jump(4 * DAY_MS)
+
+    def _cast(self, poll: Poll, voters: Sequence[Machine], choice: str = "") -> None:
         for member in voters:
-            ballots.append(choice or self._rng.choice(["yes", "no"]))
-            member.cli("vote", "cast", poll, ballots[-1])
-            self._interrupt()
-        self._wait_at_voters(lambda member: _show(member, poll)["tally"]["voters"] == len(ballots), "all ballots")
+            votes.cast(self._coop, poll, member, choice or self._rng.choice(["yes", "no"]))
+        count = len(poll.ballots)
+        self._wait_at_voters(lambda member: votes.show(member, poll)["tally"]["voters"] == count, "all ballots")
+        poll.spread_ballots(list_names(self._voters))
 
     def _pass_change(self, change: str) -> None:
-        poll = self._open_poll("A change", "--set", change)
-        self._advance(8 * DAY_MS)
-        self._cast(poll, self._voters, "yes")
-        self._advance(7 * DAY_MS)
-        self._check_result(poll)
-
-    def _check_result(self, poll: str) -> None:
-        expected = [self._ballots[poll].count(choice) for choice in ("yes", "no")]
-        states = ("passed", "enacted") if expected[0] > expected[1] else ("rejected",)
-        self._wait_at_voters(lambda member: _show(member, poll)["state"] in states, "the result")
-        for member in self._voters:
-            assert count_yes_no(_show(member, poll)["tally"]) == expected, member.name
+        """Pass a change against one vote, so that it takes effect only after the charter's delay."""
+        poll = votes.propose(self._coop, self._voters, "A change", "--set", change)
+        self._wait_for_poll(poll)
+        self._clock.jump(8 * DAY_MS)
+        self._cast(poll, self._voters[:1], "no")
+        self._cast(poll, self._voters[1:], "yes")
+        self._clock.jump(7 * DAY_MS)
+        votes.check_result(self._coop, poll, self._voters)
 
 
-def _show(member: Machine, poll: str) -> Any:
-    return member.cli("vote", "show", poll)
+def _has_dates(member: Machine, poll: Poll) -> bool:
+    return bool((member.http(f"/api/v1/proposals/{poll.proposal_id}") or {}).get("opens_ms"))
 
 
 def _list_greetings(member: Machine) -> set[tuple[bytes, str]]:
     with closing(sqlite3.connect(f"file:{member.home}/node.db?mode=ro", uri=True)) as connection:
         return set(connection.execute("SELECT id, recipient FROM greetings"))
-
-
-def _report(text: str) -> None:
-    print(time.strftime("%X"), text, flush=True)

@@ -46,7 +46,7 @@ from coopnode.storage.image_store import ImageStore
 from coopnode.storage.tables.inventory import InventoryFilter
 from tests.support.members import seeded_random_bytes
 from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until
-from tests.system.machine import find_free_port
+from tests.system.network import find_free_port
 from tests.unit.sales.order_environment import FLOUR
 
 pytestmark = pytest.mark.on_file

@@ -22,7 +22,7 @@ from coopnode.node.backups.stores import MemberStore, StoreError
 from coopnode.p2p.peer_client import AnyListener, PeerClient, TunnelTarget
 from coopnode.protocol.backups import format_name
 from tests.support.network import LiveNode, wait_until
-from tests.system.machine import find_free_port
+from tests.system.network import find_free_port
 from tests.unit.node import test_continuous_backup
 from tests.unit.node.test_continuous_backup import SHEET, BackedUpShop
 

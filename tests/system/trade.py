@@ -1,0 +1,163 @@
+"""Buyers who order, and sellers who serve them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import contextmanager, suppress
+from functools import partial
+from hashlib import sha256
+from http.client import HTTPException
+from typing import Any
+
+from tests.system.coop import Coop
+from tests.system.machine import Machine
+from tests.system.model import BOX_SKU, INITIAL_STOCK, PRICE_MINOR, Order
+from tests.system.network import PUBLIC_PREFIX
+
+CROWD_SIZE = 4
+UNACCEPTED_STATES = ("requested", "quoted", "ordered")
+BILLING = {"address": {"name": "Gil Guest", "street": "Elm 3", "postcode": "10115", "city": "Berlin", "country": "DE"}}
+
+
+def create_order(coop: Coop, seller: Machine, site: Machine) -> Order:
+    """Enter an order in the model, before any node hears of it."""
+    customer = f"Guest {len(coop.sales.orders) + 1:03}"
+    order = Order(customer, seller.name, site.name, coop.rng.randint(1, 5), coop.clock.monotonic_s())
+    coop.sales.orders.append(order)
+    return order
+
+
+# Buyers
+
+
+def check_out(coop: Coop, order: Order) -> None:
+    """Send an order from the buyer's own address. Repeating it is harmless. Raises like `Machine.http`."""
+    cart = {
+        "member": coop.members[order.seller].member_id,
+        "items": [{"sku": BOX_SKU, "quantity": order.quantity}],
+        "max_total": {"minor": order.quantity * PRICE_MINOR, "currency": "EUR"},
+    }
+    body = {"orders": [cart], "customer": {"name": order.customer}, "access_token": _get_token(order)}
+    assert _visit(coop, order, "/api/v1/checkout", body), f"the site does not offer {order}"
+
+
+@contextmanager
+def crowd(coop: Coop, group: Sequence[Machine], seller: Machine | None = None) -> Iterator[None]:
+    """Let several buyers check out on the group's public sites while the block runs. Most buy from `seller`.
+
+    A buyer whose site goes down tries again in `complete_orders`.
+    """
+    sites = [member for member in group if member.is_reachable]
+    sellers = [*group, *[seller] * len(group)] if seller else group
+    orders = [create_order(coop, coop.rng.choice(sellers), coop.rng.choice(sites)) for _ in range(CROWD_SIZE) if sites]
+
+    def buy(order: Order) -> None:
+        with suppress(OSError, HTTPException):
+            check_out(coop, order)
+
+    with ThreadPoolExecutor(CROWD_SIZE) as pool:
+        buyers = [pool.submit(buy, order) for order in orders]
+        wait(buyers[: coop.rng.randrange(CROWD_SIZE)])  # so that an accident meets the orders at different steps
+        yield
+    for buyer in buyers:
+        buyer.result()
+
+
+def _wait_for_acceptance(coop: Coop, order: Order) -> None:
+    page = _visit(coop, order, f"/api/v1/orders/{_get_token(order)}")
+    if page is None:
+        check_out(coop, order)
+
+    def check() -> None:
+        (view,) = _visit(coop, order, f"/api/v1/orders/{_get_token(order)}")["orders"]
+        assert view["status"] == "accepted", f"the buyer sees {order} as {view['status']}"
+
+    coop.clock.retry(check)
+
+
+def _visit(coop: Coop, order: Order, path: str, body: object = None) -> Any:
+    home = sha256(order.customer.encode()).digest()
+    client_ip = f"{PUBLIC_PREFIX}{128 + home[0] // 2}.{home[1]}.1"  # the lower half is the members'
+    return coop.members[order.site].http(path, body, client_ip=client_ip)
+
+
+def _get_token(order: Order) -> str:
+    return sha256(order.customer.encode()).hexdigest()[:28]
+
+
+# Sellers
+
+
+def sell_at_counter(coop: Coop, seller: Machine, *, copy: Machine | None = None, is_on_fork: bool = False) -> None:
+    """Sell for cash, on the member's own machine or on a `copy` of it."""
+    order = create_order(coop, seller, seller)
+    order.is_on_fork = is_on_fork
+    view = (copy or seller).call(
+        "order.create",
+        items=[{"sku": BOX_SKU, "quantity": order.quantity}],
+        customer={"name": order.customer},
+        is_paid=True,
+        is_handed_over=True,
+    )
+    assert view["status"] not in UNACCEPTED_STATES, f"{order} is only {view['status']}"
+    order.numbers = get_numbers(view)
+
+
+def sell(coop: Coop, seller: Machine, site: Machine) -> Order:
+    """Take one guest's order through to its payment."""
+    order = create_order(coop, seller, site)
+    coop.clock.retry(partial(check_out, coop, order))
+    coop.interrupt()
+    complete_orders(coop, coop.find_group(seller))
+    return order
+
+
+def complete_orders(coop: Coop, group: Sequence[Machine]) -> None:
+    """Wait until the open orders within a group are accepted, then invoice them and confirm their payment."""
+    for order in coop.sales.orders:
+        seller = coop.members[order.seller]
+        if order.numbers or order.is_lost or seller not in group or coop.members[order.site] not in group:
+            continue
+        if not order.may_be_lost:
+            _wait_for_acceptance(coop, order)
+        order_id = coop.clock.wait_for(partial(_find_accepted, seller, order), f"the seller to have {order}")
+        seller.call("invoice.issue", order=order_id, billing=BILLING)
+        coop.interrupt()
+        order.numbers = get_numbers(seller.call("order.submit_action", order=order_id, action="confirm_payment"))
+
+
+def sort_out_losses(coop: Coop, group: Sequence[Machine]) -> None:
+    """Find out which of the orders that may be lost are. Complete the others, which must stay from now on."""
+    for order in coop.sales.orders:
+        seller = coop.members[order.seller]
+        if order.may_be_lost and not _find_accepted(seller, order):
+            coop.log(f"lost, as the model allows: {order.customer} at {order.seller} on {order.site}'s site")
+            order.is_lost = True
+    complete_orders(coop, group)
+    for order in coop.sales.orders:
+        order.may_be_lost = False
+
+
+def count_stock(coop: Coop, seller: Machine) -> None:
+    """Count the shelf, as a node asks after a restore. Its own figure must not contain a sale twice."""
+    shown = int(seller.http(f"/api/v1/listings/{seller.member_id}/{BOX_SKU}")["stock"][0]["quantity"])
+    ordered = sum(order.quantity for order in coop.sales.orders if order.seller == seller.name)
+    assert shown >= INITIAL_STOCK - ordered, f"{seller} has {shown} left, though only {ordered} were ever ordered"
+    seller.call("stock.set", sku=BOX_SKU, quantity_milli=coop.sales.get_stock(seller.name) * 1_000)
+
+
+def list_accepted_orders(seller: Machine) -> list[Any]:
+    """Return the summaries of all sales that a node has made."""
+    summaries = seller.call("order.list", limit=1_000)["orders"]
+    return [summary for summary in summaries if summary["status"] not in (*UNACCEPTED_STATES, "expired")]
+
+
+def get_numbers(view: Any) -> tuple[str, ...]:
+    """Return the numbers of an order and of its invoices."""
+    return view["number"], *(invoice["number"] for invoice in view["invoices"])
+
+
+def _find_accepted(seller: Machine, order: Order) -> str | None:
+    summaries = list_accepted_orders(seller)
+    return next((summary["id"] for summary in summaries if summary["customer_name"] == order.customer), None)
