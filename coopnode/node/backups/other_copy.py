@@ -22,7 +22,7 @@ from coopnode.core.publisher import OWN_STREAMS
 from coopnode.core.rpc import mutation
 from coopnode.node import backup
 from coopnode.node.backups import restore, status
-from coopnode.node.backups.writer import load_state, supersede_generations
+from coopnode.node.backups.writer import account_for_generations, load_state, supersede_generations
 from coopnode.node.control_client import SocketRpcClient
 from coopnode.node.rpc_schemas import DismissOtherCopy, MergeOtherCopy, MergeResult
 from coopnode.p2p.request_handlers import handle_request
@@ -146,11 +146,12 @@ def _merge_catalog(tx: Transaction, context: NodeContext, source: Transaction, h
 
 def _update_report(tx: Transaction, context: NodeContext, source: Transaction) -> None:
     """Stop reporting another copy if *source* is that copy, rather than an old backup."""
-    generations = load_state(source).known_sizes.keys()
+    generations = load_state(source).known_sizes
+    account_for_generations(tx, generations)  # a holder may not have shown them yet
     # The continuous backup is some seconds behind the catalog.
     covered_ms = max((head.version.rev // 1_000 + MINUTE_MS for head in _list_heads(source, context)), default=0)
     with fork_report.edit_report(tx) as report:
-        if report.newer_backups and generations >= set(report.newer_backups):
+        if report.newer_backups and generations.keys() >= set(report.newer_backups):
             supersede_generations(tx, report.newer_backups)
             report.newer_backups = []
         if covered_ms >= report.other_copy_ms:

@@ -112,12 +112,13 @@ class BackupReplica:
         self.copy = replace(self.copy, has_unrestored_changes=True)
 
     def _has_written(self, entry: BackupEntry) -> bool:
-        """Return whether an entry is our own from this run, which one holder may have passed to another."""
-        data = entry.signed.to_bytes()
-        try:
-            return self._local.read(entry.generation, entry.offset + LENGTH_BYTES, len(data)) == data
-        except FileNotFoundError:
-            return self._context.database.read(load_state).known_sizes.get(entry.generation, 0) > entry.offset
+        """Return whether an entry is from a merged copy, or our own from this run, which holders may pass around."""
+        state = self._context.database.read(load_state)
+        if any(generation.name == entry.generation for generation in state.generations):
+            data = entry.signed.to_bytes()
+            with suppress(FileNotFoundError):
+                return self._local.read(entry.generation, entry.offset + LENGTH_BYTES, len(data)) == data
+        return state.known_sizes.get(entry.generation, 0) > entry.offset
 
     async def _spot_check(self, name: str, size: int) -> bool:
         length = min(SPOT_CHECK_BYTES, size)

@@ -92,11 +92,17 @@ def skip_past(tx: Transaction, name: str) -> None:
     backup_secret.save_secret(tx, secret.advance_to(parse_name(name)[1] + 1))
 
 
+def account_for_generations(tx: Transaction, sizes: Mapping[str, int]) -> None:
+    """Accept what another copy has written, up to *sizes*. If any of it is new, our next generation follows it."""
+    known_sizes = load_state(tx).known_sizes
+    if newer := {name: size for name, size in sizes.items() if size > known_sizes.get(name, 0)}:
+        save_state(tx, [], newer)
+        skip_past(tx, max(newer))
+
+
 def supersede_generations(tx: Transaction, names: Collection[str]) -> None:
-    """Account for another copy's generations, and have the next one of ours follow them."""
-    if names:
-        save_state(tx, [], dict.fromkeys(names, UNLIMITED_SIZE))
-        skip_past(tx, max(names))
+    """Accept another copy's generations, whatever they hold."""
+    account_for_generations(tx, dict.fromkeys(names, UNLIMITED_SIZE))
 
 
 class BackupWriter:

@@ -405,6 +405,23 @@ async def test_old_image_adds_the_sales_in_its_backup_and_then_resumes_it(shop: 
     assert not image.data_dir.other_copies.exists()
 
 
+async def test_copy_that_was_merged_from_its_files_is_not_reported_again_by_a_holder(shop: BackedUpShop) -> None:
+    await shop.save(b"old")
+    await shop.cluster.stop("anna")
+    shutil.copytree(shop.anna.data_dir.path, shop.target.path)
+    shop.anna = await shop.cluster.start("anna")
+    shop.service = ContinuousBackup(shop.anna.node)
+    await shop.save(b"new")
+    await shop.cluster.stop("anna")
+    image = await shop.cluster.start(shop.target.path.name)
+    service = ContinuousBackup(image.node)
+    await image.node.execute(MergeOtherCopy(str(shop.anna.data_dir.path)))
+    held = set(shop.list_held())
+    await service.run_round()
+    assert not image.context.database.read(fork_report.load_report).newer_backups
+    assert len(set(shop.list_held()) - held) == 2, "each holder has a new generation"
+
+
 async def test_holder_cannot_stop_the_shop_by_replaying_entries(shop: BackedUpShop) -> None:
     await shop.save(b"first")
     file = shop.list_held()[0]
