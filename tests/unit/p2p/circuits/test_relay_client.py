@@ -14,6 +14,7 @@ from typing import Any
 from unittest.mock import AsyncMock, Mock
 
 import pytest
+from msgspec import structs
 
 from coopnode.common import environment
 from coopnode.common.errors import NodeError
@@ -29,6 +30,7 @@ from coopnode.p2p.messaging.delivery import MessageDeliveryService
 from coopnode.p2p.query_forwarding import load_invitation_urls
 from coopnode.protocol.catalog.quota import TokenBucket
 from coopnode.protocol.governance.blocks import compute_coop_id
+from coopnode.protocol.governance.invitation import format_invitation, parse_invitation
 from coopnode.protocol.p2p import overlay
 from coopnode.protocol.p2p.circuits import (
     CallerMessage,
@@ -54,8 +56,9 @@ def fast_timers(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 async def invite(inviter: LiveNode, *urls: str) -> str:
-    """Return an invitation. It names every relay, because hidden nodes dial no loopback URL from anywhere else."""
-    return (await inviter.node.execute(CreateInvitation(uses=9, endpoints=list(urls)))).invitation
+    """Return an invitation with only *urls*. Name every relay: hidden nodes dial no other loopback URL."""
+    created = await inviter.node.execute(CreateInvitation(uses=9, endpoints=list(urls)))
+    return format_invitation(structs.replace(parse_invitation(created.invitation), endpoints=urls))
 
 
 def get_relays(node: LiveNode) -> set[bytes]:
