@@ -424,15 +424,21 @@ class NodeContext:
 
     def notice_branches(self, tx: Transaction, heads: Iterable[bytes]) -> list[SignedHead]:
         """Like `find_unknown_heads`, and hold back publishing briefly. Call `merge_branch` for each result."""
-        unknown = self.find_unknown_heads(tx, heads)
-        for head in unknown:
-            self.publisher.notice_branch(tx, head, is_news=False)
+        unknown = [head for head in self.find_unknown_heads(tx, heads) if self._notice_branch(tx, head, is_news=False)]
         self._update_publisher(tx)
         return unknown
 
+    def _notice_branch(self, tx: Transaction, head: SignedHead, *, is_news: bool) -> bool:
+        """Return whether to fetch a branch now. It may be a thief's if our key is in doubt or a copy is running."""
+        if not self.publisher.can_sign(tx, self.require_membership()):
+            return False
+        self.publisher.notice_branch(tx, head, is_news=is_news)
+        return self.publisher.halt_reason is None
+
     def merge_branch(self, tx: Transaction, head: SignedHead, branch: BranchRecords) -> None:
         """Merge another branch of this member's catalog, and publish the result."""
-        if catalog_history.is_wanted(tx, head):  # a key recovery may have overtaken the download
+        # A halt or a key recovery may have overtaken the download.
+        if self.publisher.halt_reason is None and catalog_history.is_wanted(tx, head):
             self.publisher.merge_branch(tx, head, branch)
         self.process_pending(tx)
 
@@ -457,9 +463,9 @@ class NodeContext:
 
     def _handle_ingest_results(self, tx: Transaction, results: Iterable[IngestResult]) -> None:
         for result in results:
-            if result.head is not None and self._is_other_branch(tx, result.head):
-                self.publisher.notice_branch(tx, result.head, is_news=True)
-                tx.post_commit.heads.append(result.head)
+            head = result.head
+            if head is not None and self._is_other_branch(tx, head) and self._notice_branch(tx, head, is_news=True):
+                tx.post_commit.heads.append(head)
             if result.status is not IngestStatus.ACCEPTED or result.item is None:
                 continue
             tx.post_commit.items.append(result.item)

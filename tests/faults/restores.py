@@ -228,6 +228,7 @@ class RestoreScenario:
         else:
             shutil.rmtree(self.net.get_data_dir("clone").path)
         self.net.start(name)
+        self.net.connect(name)
         self.net.run_operation(name, rpc(TakeOverPublishing))
         self.settle(name)
         self.check_recovery(name, before)

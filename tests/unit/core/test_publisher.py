@@ -9,7 +9,7 @@ from functools import partial
 import pytest
 
 from coopnode.common.errors import NodeError
-from coopnode.core import fork_report, high_water_mark
+from coopnode.core import fork_report, high_water_mark, keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import MAX_MERGE_WAIT_MS, HaltReason, PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
@@ -354,8 +354,8 @@ def test_duplicate_nodes_halt_until_one_takes_over(trio: InMemoryCoop) -> None:
     assert trio["copy"].phase is PublisherPhase.HALTED, "the halt survives a restart"
     trio.offline.add("anna")
     trio.clock.tick()
-    trio.run_operation("copy", rpc(TakeOverPublishing))
     trio.connect("copy")
+    trio.run_operation("copy", rpc(TakeOverPublishing))
     assert get_phase(trio, "copy") is PublisherPhase.READY
     assert trio["cora"].get_titles(trio["copy"]) == {"flour": "of anna", "rye": "of the copy"}
     trio.offline.clear()
@@ -364,15 +364,18 @@ def test_duplicate_nodes_halt_until_one_takes_over(trio: InMemoryCoop) -> None:
     assert_versions_unique(trio, "anna")
 
 
-def test_takeover_is_immediate_if_latest_state_is_stored(trio: InMemoryCoop) -> None:
+def test_key_recovery_takes_nothing_from_a_running_thief(trio: InMemoryCoop) -> None:
     start_duplicates(trio)
     trio.clock.tick()
-    trio.publish_listings("anna", {"flour": "of anna"})
-    copy = trio["copy"]
-    assert copy.context.publisher.phase is PublisherPhase.HALTED
-    trio.offline.add("copy")
-    trio.run_operation("copy", rpc(TakeOverPublishing))
-    assert (copy.phase, copy.get_titles()) == (PublisherPhase.READY, {"flour": "of anna"})
+    trio.publish_listings("copy", {"flour": "of the thief"})
+    assert get_phase(trio) is PublisherPhase.HALTED
+    trio.stop("copy")
+    trio.connect("anna")
+    sheet = keystore.format_recovery_key(trio.recovery_seeds["anna"])
+    trio.run_operation("anna", rpc(RotateKey), recovery_key=sheet)
+    trio.connect("anna")
+    assert trio["bert"].get_titles(trio["anna"]) == trio["anna"].get_titles() == {"flour": "first"}
+    assert not trio["anna"].context.database.read(fork_report.load_report).has_other_copy
 
 
 def test_edits_stay_pending_while_halted(trio: InMemoryCoop) -> None:
