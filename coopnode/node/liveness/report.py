@@ -101,9 +101,7 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
         remedy = _choose_remedy(tellers, reconvene, can_reconvene=can_reconvene, is_connected=bool(connected))
         stall = models.DecisionStall(since_ms, remedy, len(remaining), can_reconvene)
     summary = list(findings.describe_liveness(tellers, reconvene, stall, _name_members(tx, context, state.tellers)))
-    if restored := {
-        statement.member_id for statement in ctx.iter_statements(statements.RETURN.encode(), statements.RETURN)
-    }:
+    if restored := _find_restored_tellers(ctx):
         summary.append(findings.describe_restored_tellers(_name_members(tx, context, restored)))
     if clocks.lead_minutes and not clocks.is_outvoted:
         summary.append(findings.describe_wrong_clocks(_name_members(tx, context, clocks.lead_minutes)))
@@ -189,7 +187,15 @@ def _find_stall(
     if due_ms is None or not _is_overdue(ctx, due_ms):
         return None, missing
     silent = find_silent_tellers(ctx) - {own_id}
+    # A restored teller is silent because it waits for the others to record its return, so it is they who are missing.
+    if waiting := _find_restored_tellers(ctx).intersection(connected):
+        return due_ms, (silent | missing) - waiting
     return due_ms, silent | (missing - set(state.tellers))
+
+
+def _find_restored_tellers(ctx: ValidationContext) -> set[bytes]:
+    """Return the tellers that abstain until a block records their return."""
+    return {statement.member_id for statement in ctx.iter_statements(statements.RETURN.encode(), statements.RETURN)}
 
 
 def _is_overdue(ctx: ValidationContext, due_ms: int) -> bool:

@@ -109,6 +109,20 @@ def test_waiting_for_members_is_no_stall(net: InMemoryCoop, monkeypatch: pytest.
     assert (get_codes(get_report(net))[0], get_missing(get_report(net))) == ("no_spare_teller", ["dora"])
 
 
+def test_stall_is_not_blamed_on_a_restored_teller_who_is_online(net: InMemoryCoop) -> None:
+    create_coop(net, *NAMES[:4])
+    high_water = net["cora"].context.data_dir.high_water
+    net.stop("dora")
+    net.stop("cora")
+    high_water.unlink()  # as a restore does
+    net.start("cora")
+    sync_all(net)
+    propose(net)
+    wait_minutes(net, 2)
+    report = get_report(net)
+    assert (get_codes(report), get_missing(report)) == (["stalled", "restored_tellers"], ["dora"])
+
+
 def test_two_of_three_are_guided_through_reconvening(net: InMemoryCoop) -> None:
     create_coop(net, *NAMES[:3])
     assert get_report(net).findings == []
