@@ -927,7 +927,7 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/protocol/governance/actions/poll_lifecycle.py",
         (
-            "    if state.time_ms < poll.due_ms:",
+            '    if action["lists"] and state.time_ms < poll.due_ms:',
             "    if False:",
             "unit/protocol/governance/actions/test_poll_lifecycle.py::test_poll_cannot_be_counted_early_or_twice",
         ),
