@@ -39,7 +39,6 @@ def _stock_shop(coop: Coop, member: Machine) -> None:
         member.call("stock.add", sku=sku, listing=listing, quantity_milli=INITIAL_STOCK * 1_000)
     options = (f"--{name.replace('_', '-')}={value}" for name, value in INVOICE_SETTINGS.items())
     member.cli("invoice", "settings", "set", *options)
-    coop.clock.wait_for(lambda: member.call("status")["is_member"], f"{member}'s admission")
     checks.check_edits(coop, member)
 
 

@@ -30,6 +30,7 @@ def run_seed(base: Path, seed: int, shift_count: int = DEFAULT_SHIFTS, source: P
 
 
 def run_world(base: Path, world: World, rng: Random, source: Path | None = None) -> None:
+    """Live through a given world. `rng` makes the remaining choices, such as buyers' and voters'."""
     with open_coop(base, world, rng, source) as coop:
         for shift in coop.world.shifts:
             _live_shift(coop, shift)
@@ -44,7 +45,7 @@ def open_coop(base: Path, world: World, rng: Random, source: Path | None = None)
     try:
         operators.found_coop(coop)
         yield coop
-    except Exception as error:
+    except BaseException as error:  # also pytest's timeout and Ctrl-C
         error.add_note(f"\n{coop.describe()}")
         raise
     finally:
@@ -99,7 +100,7 @@ def _open_shops(coop: Coop) -> None:
     checks.check_groups(coop)
     for group in coop.list_groups():
         with trade.crowd(coop, group):
-            pass
+            pass  # nothing disturbs these buyers
         trade.complete_orders(coop, group)
         if len(group) == 1:
             coop.clock.sleep(BACKUP_ROUND_S)
