@@ -442,6 +442,11 @@ class NodeContext:
             self.publisher.merge_branch(tx, head, branch)
         self.process_pending(tx)
 
+    def stop_waiting_for_merge(self, tx: Transaction) -> None:
+        """Publish again, because no connected peer has the other branch. It is still merged if one turns up."""
+        self.publisher.state.merge_deadline_ms = 0
+        self.process_pending(tx)
+
     def notice_newer_backup(self, tx: Transaction, generation: str) -> None:
         """Go on under a new number series, because another copy of this shop has extended the continuous backup."""
         self.publisher.notice_newer_backup(tx, generation)

@@ -216,6 +216,8 @@ class SyncScheduler:
         for connection in connections:
             if await branches.merge_from_peer(self._host, connection, target):
                 return True
+        if connections:  # The lost machine may have sent the head, but never its records.
+            await self._host.write(self._host.context.stop_waiting_for_merge)
         return False
 
     async def _back_off(self, job: StreamSyncJob, rounds: int, retry_ms: int) -> None:
