@@ -134,7 +134,9 @@ class Ballot:
 class Poll:
     """A yes-or-no proposal and its ballots."""
 
+    title: str
     proposal_id: str
+    """Until the poll opens, it changes with the proposer's key."""
     informed: set[str]
     """The members whose nodes must know of it."""
     ballots: dict[str, Ballot] = field(default_factory=dict)

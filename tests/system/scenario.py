@@ -109,7 +109,7 @@ def _open_shops(coop: Coop) -> None:
 
 
 def _hold_meeting(coop: Coop, group: Sequence[Machine], title: str) -> None:
-    voters = [member for member in group if member.call("status")["membership_status"] == "active"]
+    voters = [member for member in group if votes.is_active(member)]
     if len(voters) > 1 and coop.rng.random() < 0.5:
         votes.propose(coop, voters, title)
     votes.attend_to_polls(coop, group)
@@ -139,7 +139,7 @@ def _reunite(coop: Coop) -> None:
     coop.log("everyone is back")
     _open_shops(coop)
     for member in members:
-        coop.clock.wait_for(partial(_is_active, member), f"{member} to get their vote back")
+        coop.clock.wait_for(partial(votes.is_active, member), f"{member} to get their vote back")
     last_poll = votes.propose(coop, members, "Last motion")
     for _ in range(MAX_POLL_STEPS):
         votes.attend_to_polls(coop, members)
@@ -148,7 +148,3 @@ def _reunite(coop: Coop) -> None:
         coop.clock.jump(4 * DAY_MS)
     assert all(poll.is_decided for poll in coop.polls), f"polls do not end: {coop.polls}"
     assert last_poll.ballots.keys() == coop.members.keys(), f"not everyone could vote in {last_poll}"
-
-
-def _is_active(member: Machine) -> bool:
-    return bool(member.call("status")["membership_status"] == "active")

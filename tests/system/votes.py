@@ -22,7 +22,7 @@ def propose(coop: Coop, voters: Sequence[Machine], title: str, *options: str) ->
     coop.interrupt()
     coop.clock.retry(partial(seconder.call, "vote.second", proposal=proposal_id))
     coop.interrupt()
-    coop.polls.append(Poll(proposal_id, set(list_names(voters))))
+    coop.polls.append(Poll(title, proposal_id, set(list_names(voters))))
     return coop.polls[-1]
 
 
@@ -35,6 +35,11 @@ def cast(coop: Coop, poll: Poll, voter: Machine, choice: str) -> None:
 
 def show(member: Machine, poll: Poll) -> Any:
     return member.call("vote.show", proposal=poll.proposal_id)
+
+
+def is_active(member: Machine) -> bool:
+    """Return whether a member has a vote, which they lose after a long absence."""
+    return bool(member.call("status")["membership_status"] == "active")
 
 
 def void_ballots(coop: Coop, member: Machine) -> None:
@@ -60,15 +65,29 @@ def attend_to_polls(coop: Coop, group: Sequence[Machine]) -> None:
 
 def _check_progress(coop: Coop, poll: Poll, voters: Sequence[Machine]) -> Any:
     """The voters agree on the state of a poll. If a decision is due, they make it or say that they cannot."""
+    _follow_proposal(poll, voters[0])
     views = {member: show(member, poll) for member in voters}
     states = {member: view["state"] for member, view in views.items()}
     assert len(set(states.values())) == 1, f"{poll} is in different states: {states}"
-    if states[voters[0]] in ("proposed", "counting"):
+    view = views[voters[0]]
+    if view["state"] == "proposed" and len(view["seconders"]) < view["required_seconders"]:
+        seconders = [member for member in voters if member.name != view["proposer_name"] and is_active(member)]
+        if not seconders:
+            return view
+        seconders[0].call("vote.second", proposal=poll.proposal_id)
+    if view["state"] in ("proposed", "counting"):
         assert len(voters) < len(coop.list_voters(coop.members.values())), f"everyone is there, but {poll} is {states}"
         for member in voters:
             liveness = member.call("status")["liveness"]
             assert liveness["stall"], f"{poll} is stuck as {states}, but {member} reports {liveness}"
-    return views[voters[0]]
+    return view
+
+
+def _follow_proposal(poll: Poll, member: Machine) -> None:
+    """A node with a new key signs its pending proposals again. They get new IDs, and must be seconded again."""
+    ids = [proposal["id"] for proposal in member.call("vote.list")["proposals"] if proposal["title"] == poll.title]
+    assert len(ids) == 1, f"{member} lists {poll} as {ids}"
+    poll.proposal_id = ids[0]
 
 
 def _vote(coop: Coop, poll: Poll, voters: Sequence[Machine]) -> None:
