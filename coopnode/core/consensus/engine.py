@@ -66,6 +66,8 @@ RECOVERY_REVISION_KEY = "teller_recovery_revision"
 """Key in `meta`: the revision (timestamp) after which this database holds every statement that the node signed."""
 BLOCK_RETRY_INTERVAL_MS = 10_000
 _STEP_JOB_KEY = "step"
+MAX_STEPS = 500
+"""Far more than one `advance` needs. Sales share its thread, so a bug here must stall decisions and not the shop."""
 MAX_UNANIMOUS_TELLERS = 3
 """Up to this many tellers, votes are unanimous and a restored teller recovers its votes from the others."""
 
@@ -129,8 +131,7 @@ class ConsensusEngine:
         with isolation.isolate(tx) as outcome:
             self._retry_blocks(tx, output)
             try:
-                while self._step(tx, output):
-                    pass
+                self._step_until_idle(tx, output)
             except ProtocolError as error:  # Other nodes would reject the same statement. Earlier ones stand.
                 self._report_stall(tx, error)
                 return output
@@ -144,6 +145,12 @@ class ConsensusEngine:
             self._may_have_failed = False
             tx.jobs.delete(kind=isolation.CONSENSUS_JOB, key=_STEP_JOB_KEY)
         return output
+
+    def _step_until_idle(self, tx: Transaction, output: ConsensusOutput) -> None:
+        for _ in range(MAX_STEPS):
+            if not self._step(tx, output):
+                return
+        raise InternalError("consensus keeps signing without coming to rest")
 
     def has_unapplied_block(self, tx: Transaction) -> bool:
         """Return whether a final block waits because of its date or an unexpected exception."""
@@ -323,8 +330,10 @@ class ConsensusEngine:
         if self._must_abstain(tx, rounds):
             witnesses = self._announce_return(ctx, rounds, output)
             return witnesses is not None and self._vote_or_propose(ctx, rounds, output, witnesses)
-        items = self.ballot_counter.publish_ballot_lists(ctx, self._member_id)
-        if items:
+        # Lists count by the final state, so a replacement teller first helps to finalize its own seat.
+        if self._member_id in ctx.roster.tellers and (
+            items := self.ballot_counter.publish_ballot_lists(ctx, self._member_id)
+        ):
             output.statements.extend(items)
             return True
         return self._vote_or_propose(ctx, rounds, output)

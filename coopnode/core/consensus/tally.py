@@ -9,7 +9,7 @@ missing. See protocol/spec/voting.md.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import Any
 
@@ -57,8 +57,9 @@ class BallotBox(Struct):
     ballot_refs: dict[bytes, BallotRef | None] = msgspec.field(default_factory=dict)
     """The same ballots as `BallotRef`; None for those that cannot count."""
     list_statements: list[SignedStatement] = msgspec.field(default_factory=list)
+    tellers: Sequence[bytes] = ()
     lists: dict[bytes, BallotList] = msgspec.field(default_factory=dict)
-    """Complete ballot lists by teller."""
+    """The complete ballot lists of `tellers`, by teller."""
     exhibited_ids: set[bytes] = msgspec.field(default_factory=set)
     """IDs of the ballots that a teller has republished for tellers that lack them."""
     count_actions: dict[frozenset[tuple[bytes, bytes]], Action] = msgspec.field(default_factory=dict)
@@ -199,12 +200,13 @@ class BallotCounter:
         """Return the cached ballots and tellers' ballot lists for a poll, updated with newly stored ones."""
         key = (poll.poll_id, poll.count_index)
         ballot_box = self._ballot_boxes.setdefault(key, BallotBox())
+        previous_lists = len(ballot_box.list_statements), ballot_box.tellers
+        ballot_box.tellers = ctx.roster.tellers
         if ballot_box.members is not ctx.roster.members or ballot_box.poll is not poll:
             ballot_box.members, ballot_box.poll = ctx.roster.members, poll
             ballot_box.count_actions.clear()
             for ballot in ballot_box.ballots.values():
                 self._add_ballot(ctx, poll, ballot_box, ballot)
-        previous_count = len(ballot_box.list_statements)
         for item in ctx.tx.gossip_items.list_by_topic(poll.poll_id, after=ballot_box.seq):
             ballot_box.seq = item.seq
             statement = statements.decode_statement(item.data)
@@ -215,7 +217,7 @@ class BallotCounter:
                 ballot_box.list_statements.append(statement)
             elif statement.kind == EXHIBIT and statement.fields["count_index"] == poll.count_index:
                 self._add_exhibit(ctx, poll, ballot_box, statement)
-        if len(ballot_box.list_statements) > previous_count:
+        if (len(ballot_box.list_statements), ballot_box.tellers) != previous_lists:
             ballot_box.lists = ballot_timeliness.assemble_ballot_lists(ballot_box.list_statements, ctx.roster.tellers)
         return ballot_box
 

@@ -14,6 +14,7 @@ import pytest
 from coopnode.common.errors import NodeError
 from coopnode.core import isolation, jobs
 from coopnode.core.consensus import statement_pruning
+from coopnode.core.consensus.engine import ConsensusEngine
 from coopnode.core.consensus.heartbeats import HeartbeatMonitor
 from coopnode.core.consensus.pending_blocks import ConsensusRounds
 from coopnode.core.consensus.tally import BallotCounter
@@ -111,6 +112,15 @@ def test_failing_consensus_step_is_reported_while_the_shop_publishes(net: InMemo
     assert get_failures(net["anna"].context) == {("consensus", b"")}
     advance_time(net, 1)
     assert get_failures(net["anna"].context) == set()
+
+
+def test_endless_consensus_step_is_reported_while_the_shop_publishes(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(ConsensusEngine, "_step", lambda *_: True)
+    net.publish_listings("bert", {"rye": "Rye"})
+    assert net["anna"].get_titles(net["bert"]) == {"rye": "Rye"}
+    assert get_failures(net["anna"].context) == {("consensus", b"")}
 
 
 @pytest.mark.parametrize("is_offline", [False, True], ids=["finalized here", "received"])

@@ -17,6 +17,7 @@ from tests.support.voting import (
     get_coop_state,
     get_sent_statements,
     heal_network,
+    open_poll,
     partition_network,
     run_poll,
     sync_all,
@@ -91,6 +92,26 @@ def test_holiday_needs_nobody_to_act_and_brief_returns_stall_nothing(
         run_briefly(net, "cora")
         assert_decides(net)
         wait_minutes(net, 10)
+
+
+@pytest.mark.usefixtures("short_periods")
+def test_poll_is_counted_through_two_holidays_in_a_row(net: InMemoryCoop) -> None:
+    """The first to leave was no teller when the poll closed, and becomes one in place of the second."""
+    net.create_coop(*NAMES[:3])
+    net.stop("cora")
+    wait_minutes(net, 22)
+    net.start("cora")
+    sync_all(net)
+    advance_time(net, 20)
+    poll_id = open_poll(net, "anna", window_ms=MINUTE_MS)
+    cast_ballots(net, poll_id, anna="yes", cora="yes")
+    net.stop("bert")
+
+    wait_minutes(net, 22)
+
+    assert get_tellers(net) == {"anna", "cora"}
+    assert get_coop_state(net).outcomes[bytes.fromhex(poll_id)].result == "passed"
+    assert_chain_consistent(net)
 
 
 @pytest.mark.usefixtures("short_periods")
