@@ -230,6 +230,3 @@ def restore(
         output.print_line("If the old machine was stolen, run `coopnode key rotate --recovery` after the start.")
     output.print_line()
     output.print_line("Next: `coopnode run`. If this node still runs on another machine, stop it there first.")
-    output.print_line(
-        "It takes orders again once up to three peers have answered. `coopnode status` shows its progress."
-    )
