@@ -59,9 +59,12 @@ ROW_ID_METHODS = {
     "messages.add",
     "messages.list_after",
     "messages.get_last_seq",
+    "own_heads.add",
+    "own_heads.find_before",
+    "own_heads.find_by_prefix",
 }
 """Methods that expose row IDs. PostgreSQL skips the IDs of rolled-back rows."""
-FIXED_ARGUMENTS = {"before_seq": MAX_INT64, "seq": 0, "notification_id": 2**40, "pair": (b"a", b"b")}
+FIXED_ARGUMENTS = {"before_seq": MAX_INT64, "seq": 0, "position": 0, "notification_id": 2**40, "pair": (b"a", b"b")}
 """Fixed values for parameters that take row IDs or a fixed number of items."""
 SORT_ORDERS = {"orders.search": orders.SORT_ORDERS, "inventory.search": inventory.SORT_ORDERS}
 

@@ -33,7 +33,7 @@ async def test_secret_fee_vote_from_commands_and_pages(
         response = await admin.get(f"/votes/{poll}")
         assert '<option value="25">0.25 %</option>' in response.text
         assert 'name="reason"' not in response.text
-        for text in ("It takes 3 of its 5 trustees", "could see your choice", "A secret vote has no interim results."):
+        for text in ("It takes 3 of 5 members", "could see your choice", "A secret vote has no interim results."):
             assert text in parse_page(response).text
         assert (await admin.post_form(f"/admin/votes/{poll}/ballot", choice="25")).status == 303
         assert "Change vote" in parse_page(await admin.get(f"/votes/{poll}")).text

@@ -156,7 +156,7 @@ def test_restarted_node_issues_invoices_without_a_peer(order_env: OrderEnvironme
     order_env.net.stop("anna")
     order_env.net.start("anna")
     order_env.send_event("anna", order, "invoice")
-    assert [invoice["number"] for invoice in order_env.view_order("anna", order)["invoices"]] == ["27-00001"]
+    assert [invoice["number"] for invoice in order_env.view_order("anna", order)["invoices"]] == ["INV-27-00001"]
 
 
 def test_invalid_profile_does_not_consume_a_number(order_env: OrderEnvironment) -> None:

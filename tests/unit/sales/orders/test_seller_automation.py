@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from coopnode.core.publisher import HaltReason
 from coopnode.inventory.rpc_schemas import AddListing, SetStock
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage
@@ -83,10 +84,9 @@ def test_order_with_a_full_thread_does_not_block_others(
     order_env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     context, handler = order_env.net["anna"].context, HANDLERS["order"]
-    context.write(
-        context.publisher.report_data_loss, context.member_id
-    )  # Anna stops responding for 30 seconds, so both requests are deferred.
+    context.write(context.publisher.halt, HaltReason.DUPLICATE_NODE)  # so that both requests are deferred
     full, other = order_env.buy(("flour", 1)), order_env.buy(("salt", 1))
+    context.write(context.publisher.take_over)
 
     def check(message: DirectMessage, first: DirectMessage | None) -> None:
         if message.thread_id.hex() == full:
