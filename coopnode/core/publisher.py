@@ -467,10 +467,10 @@ class CatalogPublisher:
 
     def redate_future_heads(self, tx: Transaction, now_ms: int) -> None:
         """Have the catalog signed again if a clock that was ahead has dated it, because peers defer such a head."""
-        epoch = tx.meta.get_int("own_epoch")
-        versions = [head.version for head in self.get_own_heads(tx)]
-        if any(version.rev // 1_000 > now_ms + MAX_CLOCK_SKEW_MS and version.epoch >= epoch for version in versions):
-            self.advance_epoch(tx)
+        for head in self.get_own_heads(tx):
+            is_future = head.version.rev // 1_000 > now_ms + MAX_CLOCK_SKEW_MS
+            if is_future and head.version.epoch >= tx.meta.get_int("own_epoch"):
+                self.advance_epoch(tx)
 
     def sign_for_successor(self, tx: Transaction, coop_id: bytes) -> None:
         """Sign the unchanged catalog again, for the successor co-op with the given ID."""

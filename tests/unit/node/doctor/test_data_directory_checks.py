@@ -132,7 +132,7 @@ def test_invalid_settings_are_reported(net: InMemoryCoop, data_dir: DataDirector
 
 def test_missing_database_is_reported(net: InMemoryCoop, data_dir: DataDirectory) -> None:
     data_dir.database.unlink()
-    assert "coopnode coop join INVITATION" in get_only_problem(data_dir, net.clock).advice
+    assert "coopnode recover" in get_only_problem(data_dir, net.clock).advice
     data_dir.high_water.unlink()
     states = {item.status for item in get_findings(data_dir, net.clock)}
     assert states == {CheckStatus.OK, CheckStatus.NOTE}, "a node that never ran has no database"
