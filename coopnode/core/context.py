@@ -430,8 +430,10 @@ class NodeContext:
 
     def _notice_branch(self, tx: Transaction, head: SignedHead, *, is_news: bool) -> bool:
         """Return whether to fetch a branch now. It may be a thief's if our key is in doubt or a copy is running."""
-        if not self.publisher.can_sign(tx, self.require_membership()):
+        can_sign = self.publisher.can_sign(tx, self.require_membership())
+        if not can_sign and self.publisher.halt_reason is None:
             return False
+        # A halted node still takes note, to merge the branch if its operator goes on without a key recovery.
         self.publisher.notice_branch(tx, head, is_news=is_news)
         return self.publisher.halt_reason is None
 

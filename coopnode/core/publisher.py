@@ -304,7 +304,7 @@ class CatalogPublisher:
         tx.meta.set(key, b"1")
         self.state.merge_deadline_ms = self._env.monotonic_ms() + MAX_MERGE_WAIT_MS
         if is_news and self._is_from_running_copy(tx, head):
-            self.halt(tx, HaltReason.DUPLICATE_NODE, head.instance)
+            self.halt(tx, self.halt_reason or HaltReason.DUPLICATE_NODE, head.instance)
         elif self.phase is PublisherPhase.READY:
             self.state.phase = PublisherPhase.MERGING
         self.notice_other_copy(tx, head.version.rev // 1_000)
@@ -425,9 +425,10 @@ class CatalogPublisher:
     def resume_with_new_key(self, tx: Transaction, *, is_recovery: bool) -> bool:
         """Shut out the previous key, and end a halt that this resolves. Return whether one was ended."""
         self._key_match_cache = None, False
-        if is_recovery or not self.awaited_branches:
-            self.ignore_replaced_keys(tx)
         can_resume = self.halt_reason is HaltReason.KEY_MISMATCH or (is_recovery and self.halt_reason is not None)
+        # A plain rotation shuts out no thief, so a node that it resumes first merges what the lost key has signed.
+        if is_recovery or not (can_resume or self.awaited_branches):
+            self.ignore_replaced_keys(tx)
         if can_resume:
             self.state.halt_reason = None  # A thief's copy is not offered for merging.
             self.take_over(tx)

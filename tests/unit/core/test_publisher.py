@@ -378,6 +378,24 @@ def test_key_recovery_takes_nothing_from_a_running_thief(trio: InMemoryCoop) -> 
     assert not trio["anna"].context.database.read(fork_report.load_report).has_other_copy
 
 
+@pytest.mark.parametrize(("has_sheet", "title"), [(True, "first"), (False, "of the copy")])
+def test_only_a_plain_rotation_merges_the_copy_that_replaced_our_key(
+    trio: InMemoryCoop, *, has_sheet: bool, title: str
+) -> None:
+    start_duplicates(trio)
+    trio.clock.tick()
+    trio.run_operation("copy", rpc(RotateKey))
+    trio.publish_listings("copy", {"flour": "of the copy"})
+    trio.stop("copy")
+    trio.connect("anna")
+    assert trio["anna"].context.publisher.halt_reason is HaltReason.KEY_MISMATCH
+    assert trio["anna"].get_titles() == {"flour": "first"}
+    sheet = keystore.format_recovery_key(trio.recovery_seeds["anna"]) if has_sheet else None
+    trio.run_operation("anna", rpc(RotateKey), recovery_key=sheet)
+    trio.connect("anna")
+    assert trio["bert"].get_titles(trio["anna"]) == trio["anna"].get_titles() == {"flour": title}
+
+
 def test_edits_stay_pending_while_halted(trio: InMemoryCoop) -> None:
     anna = trio["anna"].context
     anna.write(anna.publisher.halt, HaltReason.DUPLICATE_NODE)
