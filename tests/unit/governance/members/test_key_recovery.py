@@ -138,7 +138,7 @@ def create_key_conflict(net: InMemoryCoop) -> None:
 
 def test_vote_resolves_conflicting_rotations(five_members: InMemoryCoop) -> None:
     create_key_conflict(five_members)
-    assert "conflicting key rotations" in get_alert_text(five_members, "anna")
+    assert "Someone else has your keys" in get_alert_text(five_members, "anna")
     with pytest.raises(NodeError, match="a normal rotation cannot resolve"):
         five_members.run_operation("anna", rpc(RotateKey))
     view = five_members.run_operation("anna", rpc(GetKey))
