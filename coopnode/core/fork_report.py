@@ -13,6 +13,7 @@ from coopnode.storage import Transaction
 
 OTHER_COPY_ALERT = Message("Another copy of this shop may have orders that this one lacks: run `coopnode recover`.")
 _REPORT_KEY = "fork_report"
+_UNKNOWN_TIME_MS = 1
 
 
 class OversoldProduct(Struct, frozen=True):
@@ -31,6 +32,8 @@ class ForkReport(Struct, omit_defaults=True):
     """When another copy was last known to be active, unless a restore explains that or its orders were added."""
     newer_backups: list[str] = []
     """The generations of the continuous backup that hold another copy's changes. None is written meanwhile."""
+    is_shut_out: bool = False
+    """Whether a key recovery has shut out the other copy. It may be a thief's, and only the previous sheet opens it."""
     oversold: dict[str, OversoldProduct] = {}
     """By SKU."""
     duplicate_numbers: dict[str, list[str]] = {}
@@ -47,6 +50,11 @@ class ForkReport(Struct, omit_defaults=True):
     def has_conflicts(self) -> bool:
         """Whether some orders need a look."""
         return bool(self.oversold or self.duplicate_numbers or self.changed_twice)
+
+    def forget_other_copy(self) -> None:
+        """Stop reporting another copy's activity. Its newer backups and the conflicts with it stay reported."""
+        self.other_copy_ms = 0
+        self.is_shut_out = False
 
 
 def load_report(tx: Transaction) -> ForkReport:
@@ -66,6 +74,13 @@ def edit_report(tx: Transaction) -> Iterator[ForkReport]:
 def clear_report(tx: Transaction) -> None:
     """Dismiss the report. The continuous backup then goes on, and supersedes the other copy's."""
     tx.meta.set(_REPORT_KEY, None)
+
+
+def record_other_copy(tx: Transaction, *, is_shut_out: bool = False) -> None:
+    """Report another copy that may have taken orders, even though no head of it has been seen."""
+    with edit_report(tx) as report:
+        report.other_copy_ms = report.other_copy_ms or _UNKNOWN_TIME_MS
+        report.is_shut_out |= is_shut_out
 
 
 def record_oversold(tx: Transaction, sku: str, missing_milli: int, orders: Iterable[str]) -> None:

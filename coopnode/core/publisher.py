@@ -66,7 +66,6 @@ MAX_MERGE_WAIT_MS = 20_000
 """How long publishing waits for another branch's records, which peers drop once they have our next head."""
 _KNOWN_RESTORE_KEY = "known_restore_ms"
 """Key in `meta`: when the operator last restored this node or took over. That explains any earlier branch."""
-_UNKNOWN_TIME_MS = 1
 _NOTICED_PREFIX = "noticed_branch/"
 """Keys in `meta`, followed by a head's hex ID: the heads of other branches that were noticed but are not merged."""
 
@@ -409,8 +408,7 @@ class CatalogPublisher:
     def take_over(self, tx: Transaction) -> None:
         """Go on as this member's only node, as after a restore. Call `update_phase` next."""
         if self.halt_reason is HaltReason.DUPLICATE_NODE:  # it may have taken orders without signing a head
-            with fork_report.edit_report(tx) as report:
-                report.other_copy_ms = report.other_copy_ms or _UNKNOWN_TIME_MS
+            fork_report.record_other_copy(tx)
         tx.meta.set("halted", None)
         self.state.halt_reason = None
         self.state.phase = PublisherPhase.JOINING
@@ -429,13 +427,16 @@ class CatalogPublisher:
         # A plain rotation shuts out no thief, so a node that it resumes first merges what the lost key has signed.
         if is_recovery or not (can_resume or self.awaited_branches):
             self.ignore_replaced_keys(tx)
+        # The operator could have taken over from a running copy, so recovering the keys instead calls it a thief's.
+        is_thief = is_recovery and self.halt_reason is HaltReason.DUPLICATE_NODE
         if can_resume:
-            self.state.halt_reason = None  # A thief's copy is not offered for merging.
             self.take_over(tx)
-        if is_recovery:
+        if is_recovery and fork_report.load_report(tx).has_other_copy:
+            fork_report.record_other_copy(tx, is_shut_out=True)
             with fork_report.edit_report(tx) as report:
-                report.other_copy_ms = 0
                 report.newer_backups = []  # the new key starts a backup of its own
+                if is_thief:
+                    report.forget_other_copy()
         return can_resume
 
     # Publishing

@@ -179,6 +179,7 @@ def _steal_keys(coop: Coop, victim: Machine) -> None:
     operators.recover(coop, victim)
     _wait_for_alert(coop, thief, "key_replaced")
     thief.kill()
+    operators.dismiss_thief(coop, victim)
     checks.check_shop(coop, victim)
     votes.void_ballots(coop, victim)
 

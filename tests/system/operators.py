@@ -95,6 +95,13 @@ def recover(coop: Coop, member: Machine, *options: str) -> None:
     member.recovery_key = json.loads(result.stdout).get("recovery_key") or member.recovery_key
 
 
+def dismiss_thief(coop: Coop, member: Machine) -> None:
+    """Say that the copy which replaced the key was a thief's. The node cannot know that."""
+    coop.log(f"{member} dismisses the thief's copy")
+    member.try_cli("recover", "--dismiss")  # the exit status is 1 if another accident is left
+    assert "outdated_copy" not in member.list_alerts()
+
+
 def dismiss_reports(coop: Coop, member: Machine) -> None:
     """Dismiss what `recover` cannot repair: orders that no copy has, and numbers that were used twice."""
     orders = [order for order in coop.sales.orders if order.site == member.name]

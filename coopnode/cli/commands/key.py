@@ -30,6 +30,15 @@ _AFTER_RECOVERY = (
 )
 
 
+class KeyReplacement(msgspec.Struct, frozen=True):
+    """The outcome of `replace_key`."""
+
+    previous_recovery_key: str | None
+    """What the operator has typed. It still opens the backups from before."""
+    has_failed: bool
+    """Whether no other member has accepted the recovered key yet."""
+
+
 @click.group()
 @with_examples("coopnode key rotate")
 def key() -> None:
@@ -45,6 +54,13 @@ def rotate_key(state: CliContext, *, recovery: bool, sheet: Path | None) -> None
     If this node's keys were stolen, use --recovery to replace the rotation key as well. A recovery key works only once,
     so you get a new one. The command then succeeds only once another member has accepted the new key.
     """
+    replacement = replace_key(state, recovery=recovery, sheet=sheet)
+    if replacement.has_failed:
+        raise click.exceptions.Exit(1)
+
+
+def replace_key(state: CliContext, *, recovery: bool, sheet: Path | None) -> KeyReplacement:
+    """Switch to a new key and print the result, as `coopnode key rotate` does. With --json, exit afterward."""
     state.data_dir.check_exists()
     if sheet is not None and not recovery:
         raise InvalidInputError(
@@ -66,8 +82,7 @@ def rotate_key(state: CliContext, *, recovery: bool, sheet: Path | None) -> None
     output.print_line(KEY_STATE_MESSAGES[key_state])
     if recovery:
         output.print_line(_AFTER_RECOVERY)
-    if has_failed:
-        raise click.exceptions.Exit(1)
+    return KeyReplacement(recovery_key, has_failed)
 
 
 def _wait_for_acceptance(client: RpcClient, timeout_s: float) -> rpc_schemas.KeyState:

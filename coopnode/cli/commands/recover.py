@@ -33,6 +33,7 @@ from coopnode.node.rpc_schemas import DismissOtherCopy, MergeOtherCopy, Snapshot
 
 CONTINUOUS_BACKUP = "backup"
 _WORKING_SHOP_CODES = ("outdated_copy", "conflicting_orders", "cut_off", "wrong_clock")
+_WAS_IT_YOU = "Was it you who had replaced the key? Then your later orders are added from your backup"
 _OFFERED_COPY = NodeAccident(
     "outdated_copy",
     Message("That copy may have orders that this shop lacks."),
@@ -148,7 +149,7 @@ def _print_result(state: CliContext, accidents: Sequence[NodeAccident], repairs:
     elif accidents and accidents[0].code == "key_awaits_vote" and (claim := state.execute(GetKey()).claim):
         key_commands.print_rekey_instructions(claim)
     if accidents and accidents[0].code == "outdated_copy":
-        output.print_line("If that copy took no orders, or they are gone, run `coopnode recover --dismiss`.")
+        output.print_line("To go on without that copy's orders, run `coopnode recover --dismiss`.")
 
 
 def _require_stopped(state: CliContext) -> None:
@@ -230,7 +231,20 @@ def _repair_data(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
 
 
 def _replace_keys(state: CliContext, options: RecoveryOptions) -> None:
-    click.get_current_context().invoke(key_commands.rotate_key, recovery=True, sheet=options.sheet)
+    """Recover the keys. If the operator had replaced them before a rollback, also add the orders taken since."""
+    from coopnode.node.recovery.diagnosis import SHUT_OUT_COPY
+
+    replacement = key_commands.replace_key(state, recovery=True, sheet=options.sheet)
+    has_source = _is_other_copy(options.source)
+    if not has_source and not is_interactive():
+        output.print_line(f"{SHUT_OUT_COPY.text} Run `coopnode recover` again.")
+    elif has_source or click.confirm(_WAS_IT_YOU, default=None, err=True):
+        options = options if has_source else replace(options, source=CONTINUOUS_BACKUP)
+        output.print_lines(_add_orders(state, options, replacement.previous_recovery_key))
+    else:
+        state.execute(DismissOtherCopy())
+    if replacement.has_failed:
+        raise click.exceptions.Exit(1)
 
 
 def _take_over(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
@@ -241,14 +255,14 @@ def _take_over(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
     return [done, "To add the orders that the other copy took, run `coopnode recover` again."]
 
 
-def _add_orders(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
+def _add_orders(state: CliContext, options: RecoveryOptions, recovery_key: str | None = None) -> Sequence[str]:
     from coopnode.node.backup import read_backup_info
 
     question = "The other copy's data directory or backup file (or nothing, to use the continuous backup)"
     source = options.source or _ask(question, "--from", default="") or CONTINUOUS_BACKUP
     # The node knows who holds its backup, so a member's address means the same.
     if source == CONTINUOUS_BACKUP or source.startswith(("http://", "https://", "coopnode:")):
-        request = MergeOtherCopy(secret=str(click.prompt("Recovery key", hide_input=True, err=True)))
+        request = MergeOtherCopy(secret=recovery_key or str(click.prompt("Recovery key", hide_input=True, err=True)))
     else:
         path = Path(source).absolute()
         is_encrypted = path.is_file() and read_backup_info(path).is_encrypted

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from coopnode.catalog import member_names as catalog_member_names
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.core import key_acceptance, keystore
+from coopnode.core import fork_report, key_acceptance, keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.rpc import mutation, query
 from coopnode.governance import labels as governance_labels
@@ -24,6 +24,7 @@ def rotate_keys(tx: Transaction, context: NodeContext, request: rpc_schemas.Rota
     passphrase = _check_passphrase(context, request.passphrase)
     if context.membership is not None and context.publisher.is_awaiting_key_vote(context.membership):
         raise NodeError("The members have not approved your new key yet, so it cannot be rotated.")
+    was_replaced = get_key(tx, context, rpc_schemas.GetKey()).state in ("replaced", "contested")
     known = _get_replicated_identity(context) or context.keys.identity
     if seed is None:
         epoch = _next_key_epoch(max(context.publisher.get_epoch(tx), known.current.epoch))
@@ -40,6 +41,8 @@ def rotate_keys(tx: Transaction, context: NodeContext, request: rpc_schemas.Rota
     # Save the key file first: losing a key after announcing it would lock the member out.
     keystore.save_keys(context.data_dir.keys, new_keys, passphrase, context.env.random_bytes)
     context.rotate_key(tx, new_keys)
+    if was_replaced:  # Only the operator knows whether a thief did that, or this shop before a rollback.
+        fork_report.record_other_copy(tx, is_shut_out=seed is not None)
     current = new_keys.identity.current
     recovery_key = None if next_seed is None else keystore.format_recovery_key(next_seed)
     return rpc_schemas.RotatedKey(current.epoch, current.key.hex(), recovery_key)

@@ -155,7 +155,7 @@ def _update_report(tx: Transaction, context: NodeContext, source: Transaction) -
             supersede_generations(tx, report.newer_backups)
             report.newer_backups = []
         if covered_ms >= report.other_copy_ms:
-            report.other_copy_ms = 0
+            report.forget_other_copy()
 
 
 def dismiss_other_copy(tx: Transaction, context: NodeContext, request: DismissOtherCopy) -> None:

@@ -26,6 +26,11 @@ if TYPE_CHECKING:
 
 _RESTORE_ADVICE = Message("Restore your shop with your recovery sheet or a backup file.")
 NO_SHOP = NodeAccident("no_shop", Message("This directory has no shop that belongs to a co-op."), _RESTORE_ADVICE)
+SHUT_OUT_COPY = NodeAccident(
+    "outdated_copy",
+    Message("The copy of this shop that your new keys have shut out may have orders that this one lacks."),
+    Message("If it was yours, add them with your previous recovery sheet; if it was a thief's, go on without them."),
+)
 
 
 def diagnose_files(data_dir: DataDirectory, report: DoctorReport) -> NodeAccident | None:
@@ -73,8 +78,8 @@ def _diagnose_keys(tx: Transaction, context: NodeContext) -> NodeAccident | None
         )
     return NodeAccident(
         "stolen_keys",
-        Message("Someone else has replaced this shop's key."),
-        Message("Unless that was you, shut them out with your recovery sheet."),
+        Message("This shop's key was replaced, by a thief or by you after this disk image or backup was made."),
+        Message("Replace the keys with your recovery sheet and, if it was you, then add your later orders."),
     )
 
 
@@ -88,7 +93,11 @@ def _diagnose_copies(context: NodeContext) -> Iterator[NodeAccident]:
 
 
 def _diagnose_orders(tx: Transaction, context: NodeContext) -> Iterator[NodeAccident]:
-    if fork_report.load_report(tx).has_other_copy and context.publisher.halt_reason is None:
+    report = fork_report.load_report(tx)
+    is_outdated = report.has_other_copy and context.publisher.halt_reason is None
+    if is_outdated and report.is_shut_out:
+        yield SHUT_OUT_COPY
+    elif is_outdated:
         yield NodeAccident(
             "outdated_copy",
             Message("Another copy of this shop, or its state before a rollback, may have orders that this one lacks."),

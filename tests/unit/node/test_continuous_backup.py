@@ -20,10 +20,11 @@ from minio import Minio
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
-from coopnode.core import fork_report, keystore, own_records
+from coopnode.core import fork_report, key_acceptance, keystore, own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
+from coopnode.governance.operator_alerts import get_alerts
 from coopnode.inventory.rpc_schemas import AddListing, ListInventory, RemoveListing
 from coopnode.node import backup
 from coopnode.node.backups import holder
@@ -33,6 +34,7 @@ from coopnode.node.backups.service import ContinuousBackup
 from coopnode.node.backups.status import build_backup_report, describe_missing_period
 from coopnode.node.backups.stores import MAX_GENERATIONS, StoreError, rank_holders
 from coopnode.node.doctor.data_directory_checks import run_checks
+from coopnode.node.recovery.rpc_schemas import DiagnoseNode
 from coopnode.node.rpc_schemas import MergeOtherCopy, SnapshotDatabase
 from coopnode.node.scheduled_backups import snapshot_database
 from coopnode.protocol.backups import format_name
@@ -47,6 +49,7 @@ from coopnode.storage.tables.inventory import InventoryFilter
 from tests.support.members import seeded_random_bytes
 from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until
 from tests.system.network import find_free_port
+from tests.unit.cli.runner import NodeCli
 from tests.unit.sales.order_environment import FLOUR
 
 pytestmark = pytest.mark.on_file
@@ -403,6 +406,75 @@ async def test_old_image_adds_the_sales_in_its_backup_and_then_resumes_it(shop: 
     await service.run_round()
     assert len(set(shop.list_held()) - held) == 2, "each holder has a new generation"
     assert not image.data_dir.other_copies.exists()
+
+
+async def put_back_old_image(shop: BackedUpShop, rotation: str) -> tuple[LiveNode, str]:
+    """Start an image that lacks two sales, of 3 and 1 out of 10, and return it with the current recovery key."""
+    await shop.anna.node.execute(AddListing("flour", FLOUR, quantity_milli=10_000))
+    await shop.back_up()
+    await shop.cluster.stop("anna")
+    shutil.copytree(shop.anna.data_dir.path, shop.target.path)
+    shop.anna = await shop.cluster.start("anna")
+    await shop.anna.node.execute(CreateOrder([OrderItemInput(sku="flour", quantity=3)]))
+    sheet = SHEET
+    if rotation != "none":
+        sheet = await shop.rotate_key(SHEET if rotation == "recovery" else None) or SHEET
+    await shop.anna.node.execute(CreateOrder([OrderItemInput(sku="flour", quantity=1)]))
+    await ContinuousBackup(shop.anna.node).run_round()
+    await shop.cluster.stop("anna")
+    image = await shop.cluster.start(shop.target.path.name)
+    if rotation == "none":
+        await ContinuousBackup(image.node).run_round()
+    else:
+        await wait_until(lambda: image.phase is PublisherPhase.HALTED)
+    return image, sheet
+
+
+@pytest.mark.parametrize(
+    ("rotation", "uses_sheet"), [("plain", True), ("plain", False), ("recovery", True), ("none", True)]
+)
+async def test_new_keys_on_an_old_image_leave_a_warning_until_its_lost_orders_are_added(
+    shop: BackedUpShop, rotation: str, *, uses_sheet: bool
+) -> None:
+    image, sheet = await put_back_old_image(shop, rotation)
+    await image.node.execute(RotateKey(sheet if uses_sheet else None))
+    await wait_until(lambda: image.context.database.read(key_acceptance.is_accepted, image.context))
+    await ContinuousBackup(image.node).run_round()
+    (accident,) = (await image.node.execute(DiagnoseNode())).accidents
+    assert accident.code == "outdated_copy"
+    assert ("previous recovery sheet" in str(accident.advice)) == uses_sheet
+    assert "outdated_copy" in [alert.code for alert in await image.node.read(get_alerts, image.context)]
+    assert len((await image.node.execute(MergeOtherCopy(secret=sheet))).orders) == 2
+    assert (await image.node.execute(ListInventory())).listings[0].quantity == "6"
+    assert image.context.database.read(fork_report.load_report) == fork_report.ForkReport()
+
+
+@pytest.mark.parametrize(
+    ("answer", "options", "quantity", "codes"),
+    [("y", (), "6", []), ("n", (), "10", []), ("", ("--from", "backup"), "6", []), ("", (), "10", ["outdated_copy"])],
+)
+async def test_recover_asks_who_replaced_the_key(
+    shop: BackedUpShop,
+    monkeypatch: pytest.MonkeyPatch,
+    *,
+    answer: str,
+    options: tuple[str, ...],
+    quantity: str,
+    codes: list[str],
+) -> None:
+    monkeypatch.setattr("coopnode.cli.commands.recover.is_interactive", lambda: bool(answer))
+    _, sheet = await put_back_old_image(shop, "plain")
+    await shop.cluster.stop(shop.target.path.name)
+    cli = NodeCli(shop.cluster.path)
+    cli.home = shop.target.path
+    result = await asyncio.to_thread(cli.invoke, "recover", "--yes", *options, stdin=f"{sheet}\n{answer}\n")
+    assert "by a thief or by you" in result.stdout
+    assert ("Added or updated 2 orders." in result.stdout) == (quantity == "6"), result.output
+    assert ("Run `coopnode recover` again" in result.stdout) == bool(codes)
+    image = await shop.cluster.start(shop.target.path.name)
+    await wait_until(lambda: image.context.publisher.is_confirmed)
+    assert (await image.node.execute(ListInventory())).listings[0].quantity == quantity
+    assert [accident.code for accident in (await image.node.execute(DiagnoseNode())).accidents] == codes
 
 
 async def test_copy_that_was_merged_from_its_files_is_not_reported_again_by_a_holder(shop: BackedUpShop) -> None:

@@ -8,12 +8,12 @@ import msgspec
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.core import keystore
+from coopnode.core import fork_report, keystore
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members import keys
 from coopnode.governance.members.rpc_schemas import CreateCoop, GetKey, RecoverKeys, RotateKey
 from coopnode.governance.rpc_schemas import CreateProposal
-from coopnode.node.rpc_schemas import GetStatus
+from coopnode.node.rpc_schemas import DismissOtherCopy, GetStatus
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, create_data_dir, seeded_random_bytes
 from tests.support.rpc import rpc
@@ -165,6 +165,8 @@ def test_recovery_key_resolves_conflict_without_vote(net: InMemoryCoop) -> None:
     create_key_conflict(net)
     net.run_operation("anna", rpc(RotateKey), recovery_key=keystore.format_recovery_key(recovery))
     advance_time(net)
+    assert get_alert_text(net, "anna") == str(fork_report.OTHER_COPY_ALERT), "the other copy may have been ours"
+    net.run_operation("anna", rpc(DismissOtherCopy))
     assert (net.run_operation("anna", rpc(GetKey))["state"], get_alert_text(net, "anna")) == ("valid", "")
     net.publish_listings("anna", {"1": "Bread"})
     assert net["bert"].get_titles(net["anna"]) == {"1": "Bread"}
