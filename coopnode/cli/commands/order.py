@@ -46,17 +46,17 @@ ORDER_FILTERS = ("all", "placed", "open", "closed", "quotes", "unpaid", "partly_
 @add_command(order, "list", "--needs-action", "--purchases --search mill")
 @click.option("--purchases", is_flag=True, help="Show purchases instead of sales.")
 @click.option("--needs-action", is_flag=True, help="Only orders that need your action.")
-@click.option(
-    "--status", type=click.Choice(ORDER_FILTERS), default="placed", show_default=True, help="Filter by status."
-)
+@click.option("--status", type=click.Choice(ORDER_FILTERS), help="Default: placed sales, or all purchases.")
 @click.option("--search", "query", default="", help="Search by order number, name or product.")
 @click.option("--customer", default="", help="Only the orders of this ID from `coopnode order customers`.")
 @click.option("--limit", type=click.IntRange(1, 1_000), default=50, show_default=True, help="Maximum number of orders.")
 def list_orders(
-    state: CliContext, *, purchases: bool, needs_action: bool, status: str, query: str, customer: str, limit: int
+    state: CliContext, *, purchases: bool, needs_action: bool, status: str | None, query: str, customer: str, limit: int
 ) -> None:
     """List orders, starting with those that need your action."""
     side = "buyer" if purchases else "seller"
+    # Most quotes of a seller are abandoned carts, whereas a buyer is waiting for each of theirs.
+    status = status or ("all" if purchases else "placed")
     response = state.execute(rpc_schemas.ListOrders(side, needs_action, status, query, limit, customer=customer))
     output.exit_if_json(response)
     if not response.orders:

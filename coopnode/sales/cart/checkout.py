@@ -95,6 +95,8 @@ class CheckoutOrderView(OrderView, kw_only=True):
     """The price limit, while it applies."""
     is_waiting_for_stops: bool
     """Whether this is a pickup route (delivery from several sellers) that is ordered once all of them respond."""
+    has_limit_lapsed: bool
+    """Whether the quote keeps the price limit, but came too late to be ordered automatically."""
     has_new_legal_texts: bool
     """Whether the quote names other legal texts than the buyer was shown."""
 
@@ -213,6 +215,8 @@ def build_checkout_views(
     views = []
     for row in list_checkout_orders(tx, access_token, guests_only=guests_only):
         order, limit = order_operations.load_order(mailbox, row.thread_id), tx.orders.get_price_limit(row.thread_id)
+        has_lapsed = buyer_automation.has_limit_lapsed(order, limit, context.env.now_ms())
+        is_waiting_for_stops = limit is not None and buyer_automation.is_waiting_for_stops(order, limit)
         views.append(
             CheckoutOrderView(
                 **asdict(order_views.build_order_view(mailbox, row.thread_id, order, OrderSide.BUYER, catalog)),
@@ -220,7 +224,8 @@ def build_checkout_views(
                 if limit is None
                 else order_views.build_optional_price(limit.max_total_minor, limit.currency),
                 has_new_legal_texts=(order.quote or {}).get("legal") != (order.request or {}).get("legal"),
-                is_waiting_for_stops=limit is not None and buyer_automation.is_waiting_for_stops(order, limit),
+                is_waiting_for_stops=is_waiting_for_stops and not has_lapsed,
+                has_limit_lapsed=has_lapsed,
             )
         )
     return views

@@ -14,8 +14,10 @@ from typing import Any, cast
 import msgspec
 
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import Message
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity, encode_decimal
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_PRICE_MINOR
 from coopnode.protocol.messaging import messages
@@ -36,8 +38,8 @@ from coopnode.sales.payments.status import iter_events
 from coopnode.sales.shipping import delivery_days
 from coopnode.storage.tables.orders import PriceLimitRow
 
-PRICE_LIMIT_TTL_MS = 7 * 24 * 3600 * 1000
-"""How long a price limit stays valid. After that the buyer may have bought elsewhere."""
+PRICE_LIMIT_DAYS = 30
+"""How long a price limit stays valid. It outlasts a holiday; after that the buyer may have bought elsewhere."""
 MEMBER_SEAT, GUEST_SEAT = 0, 1
 """Sender numbers that distinguish whether the node is buying for its own member or for a guest."""
 
@@ -190,7 +192,22 @@ def advance_buyer_order(mailbox: MessageBox, thread_id: bytes, order: OrderState
 def is_request_recent(order: OrderState, now_ms: int) -> bool:
     """Return whether the quote request is recent enough to order automatically, without asking the buyer again."""
     request = next(event.message for event in reversed(order.history) if event.kind is OrderEventKind.REQUEST_QUOTE)
-    return now_ms - request.sent_at_ms <= PRICE_LIMIT_TTL_MS
+    return now_ms - request.sent_at_ms <= PRICE_LIMIT_DAYS * DAY_MS
+
+
+def has_limit_lapsed(order: OrderState, authorization: PriceLimitRow | None, now_ms: int) -> bool:
+    """Return whether a quote awaits the buyer only because their request is too old to order automatically."""
+    if authorization is None or find_authorized_method(order, authorization) is None:
+        return False
+    return GROUP_BUY not in (order.request or {}) and not is_request_recent(order, now_ms)
+
+
+def describe_lapsed_limit(seller_name: str) -> Message:
+    """Tell the buyer why an order for which `has_limit_lapsed` holds was not placed."""
+    return Message(
+        "{name} answered too late for your order to be placed automatically, so confirm it if you still want it.",
+        name=seller_name,
+    )
 
 
 def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> int | None:

@@ -41,7 +41,7 @@ from coopnode.sales.guests import expiry
 from coopnode.sales.invoices import builder
 from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.legal import withdrawals
-from coopnode.sales.orders import descriptions, handlers, loading
+from coopnode.sales.orders import buyer_automation, descriptions, handlers, loading
 from coopnode.sales.orders import rpc_schemas as schemas
 from coopnode.sales.orders.tax_exemptions import has_tax_added
 from coopnode.sales.payments import providers
@@ -109,7 +109,7 @@ def build_order_view(
         pending_amendment=None
         if pending is None
         else amendment_views.build_amendment_view(order, pending.body, pending.message_id),
-        warnings=list(_iter_warnings(mailbox, order, side)),
+        warnings=list(_iter_warnings(mailbox, order, side, catalog)),
         needs_credit_note=bool(invoices.list_invoices_to_credit(order)),
         is_awaiting_payment=is_awaiting_payment(order),
         needs_invoice=bool(order.number)
@@ -154,14 +154,21 @@ def build_order_view(
     )
 
 
-def _iter_warnings(mailbox: MessageBox, order: OrderState, side: OrderSide) -> Iterator[Message]:
-    if suspect_threads.is_suspect(mailbox.tx, order.history[0].message.thread_id):
+def _iter_warnings(
+    mailbox: MessageBox, order: OrderState, side: OrderSide, catalog: CatalogReader
+) -> Iterator[Message]:
+    thread_id = order.history[0].message.thread_id
+    if suspect_threads.is_suspect(mailbox.tx, thread_id):
         yield Message(
             "A thief may have changed this order with your keys. Check its prices and bank account, compare its "
             "payments with your bank statement, and warn the other side if something is wrong."
         )
     if side is OrderSide.SELLER:
         yield from repricing.list_unmet_minimums(mailbox, order)
+    elif order.status is transitions.QUOTED and buyer_automation.has_limit_lapsed(
+        order, mailbox.tx.orders.get_price_limit(thread_id), mailbox.context.env.now_ms()
+    ):
+        yield buyer_automation.describe_lapsed_limit(catalog.get_member_name(get_party_member_id(order.seller)))
 
 
 def _build_pickups(mailbox: MessageBox, order: OrderState, catalog: CatalogReader) -> list[schemas.RoutePickup]:

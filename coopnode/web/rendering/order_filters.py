@@ -18,6 +18,7 @@ from coopnode.protocol.decimals import Quantity
 from coopnode.sales.cart.checkout import CheckoutOrderView
 from coopnode.sales.invoices import bank_details
 from coopnode.sales.orders import quotes
+from coopnode.sales.orders.buyer_automation import describe_lapsed_limit
 from coopnode.sales.orders.descriptions import get_status_label
 from coopnode.sales.orders.rpc_schemas import OrderView
 from coopnode.sales.payments import views as payment_views
@@ -66,6 +67,8 @@ def explain_status(order: CheckoutOrderView) -> str:
         )
     if order.pending_amendment is not None:
         return _("The seller has proposed a change. Please review it.")
+    if order.has_limit_lapsed:
+        return describe_lapsed_limit(order.member_name).translate()
     if order.is_waiting_for_stops:
         return _("This order will be placed automatically once all other sellers have confirmed.")
     is_pickup = order.shipping_method is not None and order.shipping_method.kind == "pickup"

@@ -78,6 +78,7 @@ def test_buyer_requests_places_and_disputes_an_order(market: OrderEnvironment) -
     assert output.startswith("Request sent to anna.")
     (order,) = bert.run_json("order", "list", "--purchases", "--status", "quotes")["orders"]
     assert "Clara" not in str(order)
+    assert order["id"][:8] in bert.invoke("order", "list", "--purchases").stdout
     assert "add --purchases" in bert.invoke("order", "list").stdout
     market.net.start("bert")
     market.post.deliver_all()

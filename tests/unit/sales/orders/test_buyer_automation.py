@@ -53,7 +53,7 @@ def test_order_completes_when_offline_seller_returns(order_env: OrderEnvironment
     assert order_env.view_order("bert", order)["status"] == "accepted"
 
 
-@pytest.mark.parametrize(("days", "status"), [(6, "accepted"), (8, "quoted")])
+@pytest.mark.parametrize(("days", "status"), [(18, "accepted"), (29, "accepted"), (31, "quoted")])
 def test_price_limit_expires(order_env: OrderEnvironment, days: int, status: str) -> None:
     order_env.net.offline.add("anna")
     order = order_env.buy(("flour", 2))
@@ -63,6 +63,7 @@ def test_price_limit_expires(order_env: OrderEnvironment, days: int, status: str
     order_env.post.deliver_all()
     details = order_env.view_order("bert", order)
     assert (details["status"], details["next_action"]) == (status, "place_order" if status == "quoted" else "")
+    assert ("answered too late" in str(details["warnings"])) == (status == "quoted")
 
 
 def test_mixed_currencies_are_not_combined(order_env: OrderEnvironment) -> None:

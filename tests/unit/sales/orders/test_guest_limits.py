@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError
 from coopnode.core.context import NodeContext
 from coopnode.inventory.rpc_schemas import AddListing
@@ -27,6 +28,7 @@ from coopnode.sales.orders.rpc_schemas import GetOrder, SubmitOrderAction
 from coopnode.sales.payments.rpc_schemas import AddPaymentMethod
 from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.web.rendering.order_filters import explain_status
 from tests.support.notifications import get_due_notifications
 from tests.support.rpc import rpc
 from tests.unit.modules.trade_accounts.trade_environment import set_terms
@@ -269,3 +271,19 @@ def test_member_cannot_flood_the_sellers_inbox(env: OrderEnvironment) -> None:
         "One member has sent many messages and requests.",
         "You have a new order: 2027-00002.",
     ]
+
+
+@pytest.mark.parametrize(("days", "retention_days", "status"), [(18, 7, "accepted"), (31, 60, "quoted")])
+def test_order_waits_for_an_absent_seller(env: OrderEnvironment, days: int, retention_days: int, status: str) -> None:
+    site = env.net["bert"].context
+    site.config = replace(site.config, guest_retention_days=retention_days)
+    env.net.offline.add("anna")
+    token = next(_TOKENS)
+    order_as_guest(env, 1, token=token)
+    pass_days(env, days)
+    env.net.offline.clear()
+    env.post.retry_now("bert")
+    env.post.deliver_all()
+    (order,) = site.database.read(lambda tx: checkout.build_checkout_views(tx, site, CatalogReader(tx, site), token))
+    assert order.status == status
+    assert ("answered too late" in explain_status(order)) == (status == "quoted")

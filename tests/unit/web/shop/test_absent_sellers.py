@@ -11,13 +11,14 @@ import pytest
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.items import ItemKind
+from coopnode.sales.orders.buyer_automation import PRICE_LIMIT_DAYS
 from coopnode.web.services import checkout
 from tests.support.members import set_initial_policy
 from tests.unit.web.guest_browser import GuestBrowser
 from tests.unit.web.harness import LocalCoop, MemberNode, RunningNode, listing_record, running_node, stock_record
 from tests.unit.web.shop.test_catalog import parse_page
 
-AWAY = "Bert is away. They receive your order when they are back"
+AWAY = f"Bert is away. Your order is placed if they are back within {PRICE_LIMIT_DAYS} days"
 CLOSED = "Bert is away and takes no orders at the moment."
 
 
