@@ -18,6 +18,10 @@ from coopnode.protocol.limits import MIB
 from coopnode.protocol.p2p.circuits import ReservationStatus
 
 _MAX_LISTED = 6
+_REACHABILITY_ADVICE = Message(
+    "Ask a member whose computer is always on to make their node reachable: by opening a port on their router, "
+    "or by running it on a server."
+)
 _REFUSAL_REASONS: dict[str, Message] = {
     ReservationStatus.DISABLED: Message("relaying is turned off there, or that node is not reachable itself"),
     ReservationStatus.NOT_ALLOWED: Message("your membership is not in good standing"),
@@ -84,9 +88,12 @@ def describe_address_change(change: models.AddressChange | None) -> Iterator[mod
 
 
 def describe_reachable_members(
-    reachable: models.ReachableMembers, members: models.MemberConnections
+    reachable: models.ReachableMembers, members: models.MemberConnections, *, is_leaving: bool
 ) -> Iterator[models.ConnectivityFinding]:
-    """Name the reachable members that do not answer, and warn if the co-op is left with one or none."""
+    """Name the reachable members that do not answer, and warn if the co-op is left with one or none.
+
+    With `is_leaving`, `describe_departure` has already warned about the last one.
+    """
     if reachable.not_answering:
         text = Message(
             "Normally reachable, but not answering now: {names}.", names=_join_names(reachable.not_answering)
@@ -94,19 +101,26 @@ def describe_reachable_members(
         yield models.ConnectivityFinding("members", "not_answering", "note", text)
         if members.state == "cut_off":
             return  # the fault may be this node's own connection, so it cannot tell who is left
-    advice = Message(
-        "Ask a member whose computer is always on to make their node reachable: by opening a port on their router, "
-        "or by running it on a server."
-    )
     if members.other_members and not reachable.count:
         text = Message("No member of the co-op is known to be reachable from the internet.")
-        yield models.ConnectivityFinding("members", "no_reachable_member", "note", text, advice)
-    elif members.other_members > 1 and reachable.only_member is not None:
+        yield models.ConnectivityFinding("members", "no_reachable_member", "note", text, _REACHABILITY_ADVICE)
+    elif members.other_members > 1 and reachable.only_member is not None and not is_leaving:
         text = Message(
             "The whole co-op depends on {name}, its only reachable member. If that node stops, the others are cut off.",
             name=reachable.only_member.member_name,
         )
-        yield models.ConnectivityFinding("members", "single_reachable_member", "note", text, advice)
+        yield models.ConnectivityFinding("members", "single_reachable_member", "note", text, _REACHABILITY_ADVICE)
+
+
+def describe_departure(members: Iterable[NamedMember], leaves_at_ms: int) -> models.ConnectivityFinding:
+    """Warn that all reachable `members` have given notice, the last of them for `leaves_at_ms`."""
+    text = Message(
+        "{names} will leave the co-op on {time:datetime}, so make another node reachable before then or the rest will "
+        "be cut off.",
+        names=_join_names(members),
+        time=leaves_at_ms,
+    )
+    return models.ConnectivityFinding("members", "reachable_member_leaving", "note", text, _REACHABILITY_ADVICE)
 
 
 def describe_peer_access(access: models.PeerAccess) -> Iterator[models.ConnectivityFinding]:

@@ -71,6 +71,7 @@ def get_stored_report(tx: Transaction, context: NodeContext) -> ConnectivityRepo
         findings=[
             *findings.describe_connections(members, is_key_refused=is_key_refused(tx, context)),
             *findings.describe_address_change(address_change),
+            *_check_departures(tx, context, _list_reachable_members(tx, context, None)),
         ],
         address_change=address_change,
     )
@@ -108,6 +109,8 @@ def build_report(tx: Transaction, context: NodeContext, snapshot: NetworkSnapsho
     answering = [member_id for member_id in advertised if member_id not in silent]
     only_member = catalog.get_named_member(answering[0]) if len(answering) == 1 else None
     reachable = ReachableMembers(len(answering), only_member, list(map(catalog.get_named_member, sorted(silent))))
+    departures = _check_departures(tx, context, answering or advertised)
+    dependence = findings.describe_reachable_members(reachable, members, is_leaving=bool(departures))
     relay = RelayUsage(
         is_enabled=server.is_enabled,
         members=list(map(catalog.get_named_member, server.reservations)),
@@ -120,7 +123,8 @@ def build_report(tx: Transaction, context: NodeContext, snapshot: NetworkSnapsho
         findings=[
             *findings.describe_connections(members, is_key_refused=is_key_refused(tx, context)),
             *findings.describe_address_change(address_change),
-            *(() if is_key_refused(tx, context) else findings.describe_reachable_members(reachable, members)),
+            *departures,
+            *(() if is_key_refused(tx, context) else dependence),
             *(_add_start_time(tx, finding) for finding in findings.describe_peer_access(peer_access)),
             *(_add_start_time(tx, finding) for finding in findings.describe_buyer_access(buyer_access)),
             *findings.describe_certificate(snapshot.certificate),
@@ -235,8 +239,23 @@ def _get_buyer_access(config: NodeConfig, snapshot: NetworkSnapshot, peer_access
     return BuyerAccess("https" if url.startswith("https://") else "http", url)
 
 
-def _list_reachable_members(tx: Transaction, context: NodeContext, own_access: PeerAccess) -> list[bytes]:
-    """Return the members that advertise a direct URL and need no relay. Local URLs count only if nobody has others."""
+def _check_departures(tx: Transaction, context: NodeContext, reachable: list[bytes]) -> list[ConnectivityFinding]:
+    """Return a warning if all `reachable` members have given notice, and several others will remain."""
+    if not reachable or not context.is_member:
+        return []
+    roster = context.require_roster()
+    remaining = set(roster.current).difference(roster.departures)
+    if len(remaining) < 2 or any(member_id not in roster.departures for member_id in reachable):
+        return []
+    leaves_at_ms = max(roster.departures[member_id] for member_id in reachable)
+    return [findings.describe_departure(map(CatalogReader(tx, context).get_named_member, reachable), leaves_at_ms)]
+
+
+def _list_reachable_members(tx: Transaction, context: NodeContext, own_access: PeerAccess | None) -> list[bytes]:
+    """Return the members that advertise a direct URL and need no relay. Local URLs count only if nobody has others.
+
+    `own_access` is None for a stopped node, which goes by what it last advertised.
+    """
     if context.membership is None:
         return []
     contacts = tx.gossip_items.list_statements(statements.CONTACT.encode())
@@ -245,7 +264,9 @@ def _list_reachable_members(tx: Transaction, context: NodeContext, own_access: P
         for contact in contacts
         if context.membership.roster.is_member(contact.member_id) and not contact.fields.get("circuit_relays")
     }
-    urls_by_member[context.member_id] = own_access.urls if own_access.state in ("direct", "local", "unknown") else []
+    if own_access is not None:
+        is_direct = own_access.state in ("direct", "local", "unknown")
+        urls_by_member[context.member_id] = own_access.urls if is_direct else []
     public = [member_id for member_id, urls in urls_by_member.items() if any(map(_is_public, urls))]
     return public or [member_id for member_id, urls in urls_by_member.items() if urls]
 

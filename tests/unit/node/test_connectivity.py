@@ -9,11 +9,18 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from coopnode.common.i18n import format_datetime
+from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.findings import describe_invitation_problem
 from coopnode.node.connectivity.models import ConnectivityReport
+from coopnode.protocol.durations import DAY_MS
 from tests.support.connectivity import build_scenarios
+from tests.support.members import InMemoryCoop, set_initial_policy
+from tests.support.rpc import rpc
+from tests.support.voting import advance_time, get_coop_state
 from tests.unit.web.admin.test_admin_pages import log_in_admin
+from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import LocalCoop, MemberNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
 
@@ -106,3 +113,32 @@ async def test_dependence_on_one_reachable_member_is_reported(coop: LocalCoop) -
     assert (count, "not answering now: Ben." in text, "depends on" in text) == (0, True, False)
     count, text = summarize("starting", [])
     assert (count, "not answering" in text) == (2, False)
+
+
+async def test_departure_of_the_last_reachable_member_is_announced(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def announce(name: str) -> None:
+        net.run_operation(name, lambda tx, context: context.publish_contact(tx, [f"https://{name}.example"]))
+
+    def read_status() -> str:
+        context = net["farm"].context
+        report = context.database.read(connectivity.get_stored_report, context)
+        return " ".join(str(finding.text) for finding in report.findings)
+
+    set_initial_policy(monkeypatch, {"leave_ms": 14 * DAY_MS})
+    net.create_coop("mill", "bakery", "farm")
+    announce("mill")
+    assert "will leave" not in read_status()
+    net.run_operation("mill", rpc(LeaveCoop))
+    advance_time(net, 3)
+    (leaves_at_ms,) = get_coop_state(net, "farm").departures.values()
+    warning = f"mill will leave the co-op on {format_datetime(leaves_at_ms)}, so make another node reachable"
+    assert warning in read_status()
+    async with serve_member(net, "bakery") as node:
+        admin = await log_in_admin(node)
+        assert "mill will leave the co-op on" in parse_page(await admin.get("/admin")).text
+        assert "depends on" not in parse_page(await admin.get("/admin/health")).text
+    net.stop("bakery")
+    announce("farm")
+    assert "will leave" not in read_status()
