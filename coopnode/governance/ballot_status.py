@@ -17,8 +17,10 @@ from coopnode.governance.rpc_schemas import BallotStage, BallotStatus, Unconfirm
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import early_closing, statements
 from coopnode.protocol.governance.actions.poll_lifecycle import decode_voter_bitmap
+from coopnode.protocol.governance.ballot_timeliness import support_threshold
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots.progress import SecretStep
+from coopnode.protocol.governance.simplex import quorum_size
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction
@@ -76,7 +78,7 @@ def list_unconfirmed_ballots(tx: Transaction, context: NodeContext) -> list[Unco
     state, now_ms, warnings = context.membership.roster, context.env.now_ms(), []
     for poll_id, ballot in own_ballots.get_pending_ballots(tx, context.member_id).items():
         poll = state.polls.get(poll_id)
-        if poll is not None and not ballot.is_delivered(state):
+        if poll is not None and not _is_sure_to_count(ballot, state):
             _stage, text = _describe_delivery(
                 ballot, state, context.get_trading_names(tx).get_name, is_open=now_ms < poll.closes_at_ms
             )
@@ -84,10 +86,20 @@ def list_unconfirmed_ballots(tx: Transaction, context: NodeContext) -> list[Unco
     return warnings
 
 
+def _is_sure_to_count(ballot: OwnBallot, state: CoopState) -> bool:
+    """Return whether so many tellers hold the ballot that it needs no others. See protocol/spec/voting.md, 11.4."""
+    teller_count = len(state.tellers)
+    holder_count = len(ballot.get_holders(state))
+    # A count can leave out the lists of all tellers beyond a quorum.
+    listed_count = holder_count - (teller_count - quorum_size(teller_count))
+    # Without a majority, the other tellers could go on without any of the holders.
+    return listed_count >= support_threshold(teller_count) and 2 * holder_count > teller_count
+
+
 def _describe_delivery(
     ballot: OwnBallot, state: CoopState, get_name: Callable[[bytes], str], *, is_open: bool
 ) -> tuple[BallotStage, str]:
-    if ballot.is_delivered(state):
+    if _is_sure_to_count(ballot, state):
         if is_open:
             return "delivered", _("Your ballot has been received. You can change it until the poll closes.")
         return "delivered", _("Your ballot has been received and awaits the final count.")

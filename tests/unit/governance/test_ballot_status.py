@@ -58,6 +58,24 @@ def test_only_a_quorum_of_tellers_confirms_and_only_for_that_ballot(net: InMemor
     assert "bert, carl, dora yet" in confirm(net["dora"].member_id, first), "a changed ballot starts over"
 
 
+def test_absent_third_member_does_not_put_a_ballot_in_doubt(net: InMemoryCoop) -> None:
+    net.create_coop("anna", "bert", "carl")
+    poll = open_poll(net, window_ms=5_000)
+    partition_network(net, "ab", "c")
+    cast_ballots(net, poll, anna="yes", bert="yes")
+    assert get_status(net, "anna", poll)["stage"] == "unconfirmed"
+    context = net["anna"].context
+    ballot = context.database.read(own_ballots.load_ballot, bytes.fromhex(poll))
+    assert ballot is not None
+    returned = [ballot.statement.signed.to_bytes()]
+    context.write(own_ballots.record_confirmations, context.member_id, net["bert"].member_id, returned)
+    advance_time(net, 10)
+    assert get_status(net, "anna", poll)["text"] == "Your ballot has been received and awaits the final count."
+    assert net.run_operation("anna", rpc(GetStatus))["warnings"] == []
+    heal_network(net)
+    assert get_status(net, "anna", poll)["stage"] == "counted"
+
+
 async def test_voter_is_told_which_ballot_counted(net: InMemoryCoop) -> None:
     net.create_coop(*FOUR)
     lost, changed = open_poll(net, window_ms=5_000), open_poll(net, window_ms=5_000)
