@@ -15,6 +15,7 @@ from msgspec.structs import asdict
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.visibility import get_holds_in_force
 from coopnode.common.errors import NotFoundError
+from coopnode.core.consensus import own_ballots
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.statement_rules import list_withdrawals
 from coopnode.governance import (
@@ -28,7 +29,7 @@ from coopnode.governance import (
 )
 from coopnode.governance.procedure.history import load_final_proposals
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import effects, parameters, statements, visibility
+from coopnode.protocol.governance import early_closing, effects, parameters, statements, visibility
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.simplex import quorum_size
@@ -189,13 +190,20 @@ class GovernanceView:
         ]
 
     def list_awaiting_ballot(self) -> list[schemas.ProposalSchema]:
-        """Return the open polls in which this member is eligible and has not voted."""
+        """Return the polls in which this member is eligible and has not voted, or their early ballot is void."""
         member_id = self._context.member_id
-        open_polls = [poll for poll in self._state.polls.values() if self.get_state(poll.poll_id) == "open"]
+        open_polls = filter(self._expects_ballot, self._state.polls.values())
         awaiting = [
             poll for poll in open_polls if member_id in poll.electorate and member_id not in self._get_voters(poll)
         ]
         return [self.serialize_summary(poll.proposal) for poll in sorted(awaiting, key=lambda poll: poll.closes_at_ms)]
+
+    def _expects_ballot(self, poll: PollState) -> bool:
+        state = self.get_state(poll.poll_id)
+        if state == "notice" and early_closing.can_close_early(poll, self._state):
+            # Nobody has to vote during the discussion, but those who did would believe that their ballot stands.
+            return own_ballots.load_ballot(self._tx, poll.poll_id) is not None
+        return state == "open"
 
     def count_elapsed_deadlines(self) -> int:
         """Count the poll opening and closing times that have passed. Cached views are stale when the number changes."""

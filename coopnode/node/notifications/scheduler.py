@@ -83,7 +83,8 @@ def _iter_announcement(
 
 def _iter_reminders(tx: Transaction, context: NodeContext, url: str) -> Iterator[OutgoingNotification]:
     for poll in views.GovernanceView(tx, context).list_awaiting_ballot():
-        yield from isolate(poll.id, _iter_reminder(context, poll, url))
+        if poll.state == "open":  # An earlier reminder would take the place of the one that voting has opened.
+            yield from isolate(poll.id, _iter_reminder(context, poll, url))
 
 
 def _iter_reminder(context: NodeContext, poll: ProposalSchema, url: str) -> Iterator[OutgoingNotification]:

@@ -10,8 +10,9 @@ from msgspec.structs import replace
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.charter_presets import CHARTER_PRESETS
 from coopnode.core.consensus import tally
-from coopnode.governance.procedure.rpc_schemas import GiveProxy
+from coopnode.governance.procedure.rpc_schemas import AmendProposal, GiveProxy
 from coopnode.governance.rpc_schemas import CastBallot, GetMinutes, GetProposal, VerifyMinutes
+from coopnode.node.rpc_schemas import GetStatus
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance.charter import DEFAULT_RULES
 from tests.support.members import InMemoryCoop, set_initial_policy
@@ -153,3 +154,17 @@ def test_coop_on_version_1_waits(net: InMemoryCoop, monkeypatch: pytest.MonkeyPa
         cast_final_ballots(net, poll, anna="yes")
     cast_ballots(net, poll, **dict.fromkeys(NAMES, "yes"))
     assert get_state(net, poll) == "open"
+
+
+def test_ballot_that_an_amendment_voids_is_awaited_again(coop: InMemoryCoop) -> None:
+    def count_awaited() -> list[int]:
+        return [coop.run_operation(name, rpc(GetStatus))["polls_awaiting_ballot"] for name in ("bert", "cora")]
+
+    poll = propose(coop, effect=SPENDING)
+    cast_ballots(coop, poll, cora="yes")
+    assert count_awaited() == [0, 0]
+    coop.run_operation("anna", rpc(AmendProposal), proposal=poll, values={"amount": "5000"})
+    advance_time(coop, 3)
+    assert count_awaited() == [0, 1]
+    cast_ballots(coop, poll, cora="no")
+    assert count_awaited() == [0, 0]
