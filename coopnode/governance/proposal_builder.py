@@ -161,10 +161,15 @@ def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffe
             return {"kind": "set_rule", "decision": decision, "rule": rule}
         case rpc_schemas.ElectEffect(office, names, term_ms):
             candidates = [resolve_candidate(tx, context, name) for name in names]
-            return {"kind": "elect", "office": office, "candidates": candidates, "term_ms": term_ms}
+            return {
+                "kind": "elect",
+                "office": parsing.parse_office(office),
+                "candidates": candidates,
+                "term_ms": term_ms,
+            }
         case rpc_schemas.RecallEffect(member):
             office = _find_sole_office(context, resolve(member)) if requested.office is None else requested.office
-            return {"kind": "recall", "member": resolve(member), "office": office}
+            return {"kind": "recall", "member": resolve(member), "office": parsing.parse_office(office)}
         case rpc_schemas.SpendEffect(amount_minor, currency, to, payee):
             spending = Spending(kind="spend", amount_minor=amount_minor, currency=currency, to=to)
             payee_id = _find_payee(tx, context, to) if payee is None else resolve(payee)

@@ -244,3 +244,9 @@ def test_proxy_counts_unless_overridden_or_revoked(net: InMemoryCoop, members: M
     wait(net, 1)
     assert "has lapsed" in bert.run_ok("vote", "proxy", "show")
     assert_quiescent(net)
+
+
+def test_tellers_are_elected_under_the_name_that_the_guide_uses(members: Members) -> None:
+    candidates = [word for name in NAMES for word in ("--candidate", name)]
+    proposal = members[0].run_json("vote", "propose", "Our tellers", "--elect", "teller", *candidates)
+    assert "tellers" in proposal["effect"]["text"]
