@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from coopnode.common.i18n import _
+from coopnode.common.i18n import Message, _
 from coopnode.core.consensus import own_ballots
 from coopnode.core.consensus.own_ballots import OwnBallot
 from coopnode.core.context import NodeContext
@@ -18,6 +18,7 @@ from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import early_closing, statements
 from coopnode.protocol.governance.actions.poll_lifecycle import decode_voter_bitmap
 from coopnode.protocol.governance.ballot_timeliness import support_threshold
+from coopnode.protocol.governance.effect_types import list_candidates
 from coopnode.protocol.governance.polls import PollState
 from coopnode.protocol.governance.secret_ballots.progress import SecretStep
 from coopnode.protocol.governance.simplex import quorum_size
@@ -60,7 +61,8 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
     can_close_early = poll is not None and early_closing.can_close_early(poll, context.require_roster())
     is_open = state == "open" or (state == "notice" and can_close_early)
     if state in ("proposed", "notice") and not is_open:
-        return _build_status("not_cast", _("Voting has not started."))
+        cause = None if poll is None else describe_unanswered_nominations(tx, context, poll)
+        return _build_status("not_cast", _("Voting has not started.") if cause is None else cause.translate())
     ballot = own_ballots.get_pending_ballots(tx, member_id).get(poll_id)
     if ballot is None:
         text = _("You have not voted yet.") if is_open else _("You did not vote.")
@@ -69,6 +71,19 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
         return _build_status("not_cast", text, can_vote=is_open, can_close_early=can_close_early)
     stage, text = _describe_delivery(ballot, context.require_roster(), governance.get_member_name, is_open=is_open)
     return _build_status(stage, text, ballot.statement, can_vote=is_open, can_close_early=can_close_early)
+
+
+def describe_unanswered_nominations(tx: Transaction, context: NodeContext, poll: PollState) -> Message | None:
+    """Name the candidates whose answers an election needs before it takes ballots during the discussion, if any."""
+    silent = set(list_candidates(poll.effect)).difference(dict(poll.revisions.responses))
+    if not silent or poll.rules_version < 2 or poll.due_ms is None:
+        return None
+    return Message(
+        "Voting has not started, because the nomination of {names} is unanswered: ask them to accept or decline, or "
+        "vote from {time:datetime}.",
+        names=", ".join(sorted(map(context.get_trading_names(tx).get_name, silent))),
+        time=poll.opens_at_ms,
+    )
 
 
 def list_unconfirmed_ballots(tx: Transaction, context: NodeContext) -> list[UnconfirmedBallot]:

@@ -12,7 +12,7 @@ from typing import Any
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.consensus import own_ballots
 from coopnode.core.context import NodeContext
-from coopnode.governance import labels, proposal_checks
+from coopnode.governance import ballot_status, labels, proposal_checks
 from coopnode.protocol.crypto.belenios.ballots import BallotOwner
 from coopnode.protocol.crypto.belenios.group import SEED_BYTES
 from coopnode.protocol.errors import ProtocolError
@@ -108,6 +108,8 @@ def cast_ballot(
     if poll.secret is not None and poll.secret.is_generating_key:
         raise NodeError("Voting has not started: the key for the secret ballots is not ready yet.")
     if now_ms < poll.opens_at_ms and not early_closing.can_close_early(poll, context.require_roster()):
+        if cause := ballot_status.describe_unanswered_nominations(tx, context, poll):
+            raise NodeError(cause)
         raise NodeError("Voting has not started. You can read and comment in the meantime.")
     if now_ms >= poll.closes_at_ms or poll.has_closed:
         raise NodeError("This poll is closed and being counted. Run `coopnode vote show` for the result.")

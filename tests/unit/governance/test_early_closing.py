@@ -17,7 +17,15 @@ from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance.charter import DEFAULT_RULES
 from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
-from tests.support.voting import advance_time, cast_ballots, get_coop_state, get_poll, get_vote_counts, open_poll
+from tests.support.voting import (
+    accept_nominations,
+    advance_time,
+    cast_ballots,
+    get_coop_state,
+    get_poll,
+    get_vote_counts,
+    open_poll,
+)
 
 NAMES = ("anna", "bert", "cora")
 SPENDING = {"kind": "spend", "amount_minor": 5_000, "currency": "EUR", "to": "Printer"}
@@ -168,3 +176,16 @@ def test_ballot_that_an_amendment_voids_is_awaited_again(coop: InMemoryCoop) -> 
     assert count_awaited() == [0, 1]
     cast_ballots(coop, poll, cora="no")
     assert count_awaited() == [0, 0]
+
+
+def test_early_ballot_is_refused_with_the_candidate_who_has_not_answered(coop: InMemoryCoop) -> None:
+    election = {"kind": "elect", "office": "board", "candidates": [coop["cora"].member_id.hex()], "term_ms": DAY_MS}
+    poll = propose(coop, effect=election, is_accepted=False, secret=False)
+    cause = "the nomination of cora is unanswered"
+    assert cause in coop.run_operation("bert", rpc(GetProposal), proposal=poll)["own_ballot"]["text"]
+    with pytest.raises(NodeError, match=cause):
+        cast_ballots(coop, poll, bert="cora")
+    accept_nominations(coop, poll)
+    advance_time(coop, 3)
+    cast_ballots(coop, poll, bert="cora")
+    assert coop.run_operation("bert", rpc(GetProposal), proposal=poll)["own_ballot"]["ballot"]
