@@ -19,7 +19,6 @@ from msgspec.structs import replace
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
-from coopnode.core.publisher import PublisherPhase
 from coopnode.node.rpc_schemas import GetStatus
 from coopnode.p2p.sync import deltas, trie_sync
 from coopnode.protocol.catalog import chunks
@@ -350,7 +349,7 @@ async def test_catch_up_retries_busy_peer(tmp_path: Path) -> None:
             return BusyMessage(message.request, 20) if len(requests) < 3 else no_changes_response(message)
 
         async with connect_peer(context, anna, reply):
-            await wait_until(lambda: anna.phase is PublisherPhase.READY, "for the third response")
+            await wait_until(lambda: anna.context.publisher.is_confirmed, "for the third response")
             assert len(requests) == 3
         context.database.close()
         lock.release()
