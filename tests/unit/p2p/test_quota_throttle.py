@@ -293,9 +293,11 @@ async def test_skipped_heads_are_charged_for_full_state_sync(
 
 async def test_own_heads_from_peers_are_not_throttled(harness: ThrottleHarness) -> None:
     """A restored node may be waiting for such a head."""
-    for number in range(30):
-        await harness.receive_heads(make_head(harness.net["anna"], number), connection=FakeConnection())
-    assert len(harness.relayed) == 30
+    anna = harness.net["anna"]
+    heads = [make_head(anna, number) for number in range(30)]
+    for head in heads:
+        await harness.receive_heads(head, connection=FakeConnection())
+    assert [branch.signed.to_bytes() for branch in anna.context.publisher.state.branches.values()] == heads[-1:]
 
 
 # Oversized catalogs

@@ -122,7 +122,7 @@ def test_node_with_old_key_halts(five_members: InMemoryCoop) -> None:
     five_members.start("bert")
     sync_all(five_members)
     assert five_members["bert"].phase is PublisherPhase.HALTED
-    with pytest.raises(NodeError, match="key was replaced"):
+    with pytest.raises(NodeError, match="no longer accepts this node's key"):
         five_members.run_operation("bert", rpc(CreateProposal), title="Mine!")
     run_poll(five_members, {"anna": "yes"})
     assert_chain_consistent(five_members)
