@@ -33,7 +33,7 @@ def test_recovery_key_from_sheet_restores_member(start_shop: Callable[[str], Sho
 
         sheet_html = sheet.read_text("utf-8")
         (key,) = re.findall(r'class="key">([^<]+)<', sheet_html)
-        assert f"recover INVITATION {member} --recovery" in sheet_html
+        assert f"recover --from INVITATION --member {member}" in sheet_html
         operator.invoke(*INIT, "--name", "Placeholder")
         anna.write_settings(discovery="false")
         invitation = others[0].rpc("coop.invite")["invitation"]
