@@ -96,7 +96,8 @@ async def test_shopping_list_finds_the_lock(page: Page, site: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("language", "explanation"), [("en", "Tellers are"), ("de", "Stimmenzähler sind"), ("fr", "scrutateurs sont")]
+    ("language", "explanation"),
+    [("en", "The minutes are"), ("de", "Das Protokoll hält"), ("fr", "Le procès-verbal consigne")],
 )
 async def test_pages_in_each_language(browser: Browser, site: str, language: str, explanation: str) -> None:
     page = await browser.new_page(locale=language)
