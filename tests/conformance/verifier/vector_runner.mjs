@@ -120,7 +120,7 @@ const OPERATIONS = {
       name: result.name,
       founders: result.founders.map(toHex),
       rows: rows.map((row) => row.map(toHex)),
-      state: toHex(blocks.computeStateHash(rows)),
+      state: toHex(blocks.computeFullStateHash(rows)),
     };
   },
   async state_proof(input) {

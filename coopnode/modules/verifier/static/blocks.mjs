@@ -151,7 +151,13 @@ export function buildGenesisEntries(genesis) {
     genesis.charter.get(name) ?? defaultRule,
   ]);
   const tellers = [encodeUtf8("tellers"), [0, getInitialTellers(genesis), [], 0]];
-  return [...members, ...names, tellers, ...parameters, ...pollRules]
+  // A missing entry means version 1. The founders of a co-op with later rules support them.
+  const rulesVersion = genesis.policy.get("rules_version") ?? 1;
+  const versions = (rulesVersion > 1 ? founders : []).map((founder) => [
+    concatBytes(encodeUtf8("version/"), founder),
+    [rulesVersion, 0, 0],
+  ]);
+  return [...members, ...names, ...versions, tellers, ...parameters, ...pollRules]
     .map(([key, value]) => [key, encode(value)])
     .sort(([left], [right]) => compareBytes(left, right));
 }
@@ -171,6 +177,11 @@ export function computeStateHash(rows) {
     return concatBytes(sha256(key), value);
   });
   return summarizeEntries(entries.sort(compareBytes)).hash;
+}
+
+/** Return the hash of a state whose values are all known, such as the one at genesis. */
+export function computeFullStateHash(rows) {
+  return summarizeEntries(rows.map(([key, value]) => makeEntry(key, value)).sort(compareBytes)).hash;
 }
 
 function getInitialTellers({ founders, policy: policy }) {

@@ -8,6 +8,7 @@ import {
   MAX_MESSAGE_BYTES,
   SIGNED_BYTES,
   buildGenesisEntries,
+  computeFullStateHash,
   computeStateHash,
   decodeCertificate,
   getQuorumSize,
@@ -74,7 +75,7 @@ export class StateProofVerifier {
     this.blockId = coopId;
     this.slot = 0;
     this.timeMs = genesis.time_ms;
-    this.stateHash = computeStateHash(buildGenesisEntries(genesis));
+    this.stateHash = computeFullStateHash(buildGenesisEntries(genesis));
     this.setEntries(buildGenesisEntries(genesis));
   }
 
