@@ -196,7 +196,7 @@ def test_duplicate_nodes_halt_until_takeover(start_shop: StartShop, tmp_path: Pa
     assert [shop.get_status()["equivocations"] for shop in shops] == [0, 0, 0]
 
 
-def test_join_rejects_truncated_invitation_and_second_join(start_shop: StartShop) -> None:
+def test_join_rejects_truncated_invitation_and_reconnects_a_member(start_shop: StartShop) -> None:
     first, second = start_shop("ash"), start_shop("birch")
     first.cli("coop", "create", "One")
     invitation = first.cli_json("coop", "invite")["invitation"]
@@ -206,6 +206,5 @@ def test_join_rejects_truncated_invitation_and_second_join(start_shop: StartShop
     assert "Traceback" not in damaged.stderr
     second.cli("coop", "join", invitation)
     wait_until(lambda: second.get_status()["is_member"], "the newcomer to be admitted")
-    third = second.try_cli("coop", "join", invitation)
-    assert third.returncode == 1
-    assert "already" in third.stderr
+    second.cli("coop", "join", invitation)
+    assert len(first.rpc("coop.roster")["members"]) == 2

@@ -105,7 +105,7 @@ def search_and_order(buyer: ShopProcess, seller: ShopProcess, expected_stock: in
 def test_mixed_versions_gossip_search_order_and_vote(shops: list[ShopProcess], future_source: Path) -> None:
     anna, bert, cora = shops
     assert isinstance(bert, VersionedShop)
-    create_coop(shops)
+    create_coop([bert, anna, cora])  # A co-op starts with the latest rules that its founder's release has.
     for shop in shops:
         add_stock(shop)
     wait_for_relays(shops)

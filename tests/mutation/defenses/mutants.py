@@ -310,8 +310,8 @@ DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
     *_in_file(
         "coopnode/core/publisher.py",
         (
-            "        if any(version.rev // 1_000 > now_ms + MAX_CLOCK_SKEW_MS and",
-            "        if any(False and",
+            "            if is_future and",
+            "            if False and",
             "unit/core/test_publisher.py::test_product_added_with_a_fast_clock_is_published_again",
         ),
         (

@@ -21,7 +21,7 @@ from coopnode.catalog.visibility import load_visibility
 from coopnode.common.errors import NodeError
 from coopnode.common.image_processing import THUMBNAIL_SIZE_PX
 from coopnode.core import own_records
-from coopnode.core.publisher import PublisherPhase
+from coopnode.core.publisher import HaltReason
 from coopnode.moderation import reports
 from coopnode.moderation.rpc_schemas import GetModerationLog, HideTarget, ListReports, ProposeHold, UnhideTarget
 from coopnode.modules.storefronts.rpc_schemas import AddSectionItem, GrantLicense, SetSection, SetStorefront
@@ -276,12 +276,12 @@ def test_hiding_is_local_and_disclosed_to_all_members(market: InMemoryCoop) -> N
 
 
 def test_hiding_applies_while_publishing_is_on_hold(market: InMemoryCoop) -> None:
-    market.stop("anna")
-    anna = market.start("anna")
-    assert anna.phase is not PublisherPhase.READY
+    context = market["anna"].context
+    context.write(context.publisher.halt, HaltReason.DUPLICATE_NODE)
     assert "anna" in list_sites_showing(market, "K-1")
     result = market.run_operation("anna", rpc(HideTarget), member="bert", sku="K-1", reason="Recalled")
     assert (result["is_published"], list_sites_showing(market, "K-1")) == (False, ["bert", "carl"])
+    context.write(context.publisher.take_over)
     market.connect("anna")
     assert len(market.run_operation("carl", rpc(GetModerationLog))["hidden"]) == 1
 
