@@ -17,7 +17,6 @@ from coopnode.common.i18n import Message
 from coopnode.common.inputs import parse_percentage
 from coopnode.common.unicode import normalize_unicode
 from coopnode.protocol.durations import DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS
-from coopnode.protocol.governance.effects import TELLERS_OFFICE
 
 _UNITS_MS = {"s": SECOND_MS, "m": MINUTE_MS, "h": HOUR_MS, "d": DAY_MS, "w": 7 * DAY_MS, "y": 365 * DAY_MS}
 MAX_DURATION_MS = 10 * 366 * DAY_MS
@@ -196,8 +195,3 @@ def _format_example(method: str, options: Sequence[str]) -> Message:
     if method == "ranked":
         return Message("best first, such as '{ballot}'", ballot=" > ".join(sample))
     return Message("such as '{ballot}'", ballot=", ".join(sample))
-
-
-def parse_office(text: str) -> str:
-    """Return the name under which an office is recorded. One holder of the office `tellers` is called a teller."""
-    return TELLERS_OFFICE if text.strip().lower() == "teller" else text

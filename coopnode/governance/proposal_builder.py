@@ -163,13 +163,13 @@ def _build_effect(tx: Transaction, context: NodeContext, requested: ProposalEffe
             candidates = [resolve_candidate(tx, context, name) for name in names]
             return {
                 "kind": "elect",
-                "office": parsing.parse_office(office),
+                "office": parse_office(office),
                 "candidates": candidates,
                 "term_ms": term_ms,
             }
         case rpc_schemas.RecallEffect(member):
             office = _find_sole_office(context, resolve(member)) if requested.office is None else requested.office
-            return {"kind": "recall", "member": resolve(member), "office": parsing.parse_office(office)}
+            return {"kind": "recall", "member": resolve(member), "office": parse_office(office)}
         case rpc_schemas.SpendEffect(amount_minor, currency, to, payee):
             spending = Spending(kind="spend", amount_minor=amount_minor, currency=currency, to=to)
             payee_id = _find_payee(tx, context, to) if payee is None else resolve(payee)
@@ -298,3 +298,8 @@ def resolve_candidate(tx: Transaction, context: NodeContext, text: str) -> bytes
 def _truncate_option(name: str) -> str:
     """Truncate a name to the size limit of a ballot option, at a character boundary."""
     return name.encode()[:MAX_OPTION_BYTES].decode(errors="ignore")
+
+
+def parse_office(text: str) -> str:
+    """Return the name under which an office is recorded. One holder of the office `tellers` is called a teller."""
+    return effects.TELLERS_OFFICE if text.strip().lower() == "teller" else text

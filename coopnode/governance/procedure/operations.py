@@ -173,7 +173,7 @@ def resign_office(
         raise NodeError(
             "You hold no elected office. To stop helping to record decisions, turn off the setting `teller`."
         )
-    office = parsing.parse_office(request.office or "") or (next(iter(offices)) if len(offices) == 1 else "")
+    office = proposal_builder.parse_office(request.office or "") or (next(iter(offices)) if len(offices) == 1 else "")
     if office not in offices:
         raise InvalidInputError("Name one of the offices that you hold: {offices}.", offices=", ".join(offices))
     text = _("Your resignation ({office}) takes effect once it is recorded, usually within seconds.", office=office)
