@@ -54,10 +54,11 @@ def test_socket_named_https_by_systemd_is_used_only_while_https_is_on(monkeypatc
     inherited = listener._get_inherited_sockets(ANY_LOCAL_PORT | {PortRole.HTTPS: ("", 443)})
     ((name, sock),) = inherited.pop(PortRole.HTTPS)
     assert (name, inherited) == ("https", {})
+    address = sock.getsockname()
     pass_socket(monkeypatch, sock, "https")
     assert listener._get_inherited_sockets(ANY_LOCAL_PORT) == {}
-    with pytest.raises(OSError, match="Bad file descriptor"):
-        os.fstat(listener.LISTEN_FDS_START)
+    with pytest.raises(ConnectionRefusedError):  # Its descriptor proves nothing, since any thread may reuse it.
+        socket.create_connection(address)
 
 
 def test_non_tcp_socket_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:

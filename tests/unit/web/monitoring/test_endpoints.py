@@ -64,7 +64,9 @@ async def test_readiness_lists_failure_reasons(node: RunningNode, monkeypatch: p
 async def test_write_failure_names_disk_or_database(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     """With PostgreSQL, the node's own disk is not the cause."""
     context = node.node.context
-    monkeypatch.setattr(context.database, "write_error", "The PostgreSQL database of this node does not answer.")
+    # A plain attribute would be cleared by the next write of a background job.
+    lasting_error = property(lambda _: "The PostgreSQL database of this node does not answer.", lambda *_: None)
+    monkeypatch.setattr(type(context.database), "write_error", lasting_error, raising=False)
     for database, named, other in (("", "disk", "database"), ("postgresql://coopnode@/hub", "database", "disk")):
         context.config = replace(context.config, database_url=database)
         (alert,) = await node.node.read(get_alerts, context)
