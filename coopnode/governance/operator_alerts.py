@@ -59,7 +59,7 @@ def get_alerts(tx: Transaction, context: NodeContext, *, is_public: bool = False
     if not is_public:
         alerts += (
             *_iter_key_alerts(tx, context),
-            *_iter_fork_alerts(tx),
+            *_iter_fork_alerts(tx, context),
             *_iter_version_alerts(tx, membership.roster),
             *_iter_clock_alerts(tx, context),
             *_iter_membership_alerts(tx, context),
@@ -79,9 +79,10 @@ def _iter_key_alerts(tx: Transaction, context: NodeContext) -> Iterator[Operator
         yield OperatorAlert(HaltReason.KEY_MISMATCH.description.translate(), code="key_replaced")
 
 
-def _iter_fork_alerts(tx: Transaction) -> Iterator[OperatorAlert]:
+def _iter_fork_alerts(tx: Transaction, context: NodeContext) -> Iterator[OperatorAlert]:
     report = fork_report.load_report(tx)
-    if report.has_other_copy:
+    # A refused key has an alert of its own, with the same remedy.
+    if report.has_other_copy and not is_key_refused(tx, context):
         yield OperatorAlert(fork_report.OTHER_COPY_ALERT.translate(), code="outdated_copy")
     if report.has_conflicts:
         text = _("Two copies of this shop took orders that conflict: run `coopnode recover` to see which.")

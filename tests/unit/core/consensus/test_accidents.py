@@ -83,7 +83,8 @@ def test_recovery_overrides_a_recorded_rotation(net: InMemoryCoop, is_told: bool
         assert list_alerts(net, "cora") == ["key_replaced"]
     recover(net, "cora")
     assert_decides(net)
-    assert list_alerts(net, "cora") == []
+    # Only the operator knows whether the copy that replaced the key was a thief's.
+    assert list_alerts(net, "cora") == (["outdated_copy"] if is_told else [])
 
 
 @pytest.mark.parametrize("leader_offset", range(3))
