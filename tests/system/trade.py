@@ -43,7 +43,7 @@ def check_out(coop: Coop, order: Order) -> None:
 
 
 @contextmanager
-def crowd(coop: Coop, group: Sequence[Machine], seller: Machine | None = None) -> Iterator[None]:
+def crowd(coop: Coop, group: Sequence[Machine], seller: Machine | None = None) -> Iterator[list[Order]]:
     """Let several buyers check out on the group's public sites while the block runs. Most buy from `seller`.
 
     A buyer whose site goes down tries again in `complete_orders`.
@@ -59,7 +59,7 @@ def crowd(coop: Coop, group: Sequence[Machine], seller: Machine | None = None) -
     with ThreadPoolExecutor(CROWD_SIZE) as pool:
         buyers = [pool.submit(buy, order) for order in orders]
         wait(buyers[: coop.rng.randrange(CROWD_SIZE)])  # so that an accident meets the orders at different steps
-        yield
+        yield orders
     for buyer in buyers:
         buyer.result()
 

@@ -116,7 +116,10 @@ def describe_conflicts(tx: Transaction) -> Iterator[Message]:
         )
     if report.changed_twice:
         orders = _name_orders(tx, report.changed_twice)
-        yield Message("Both copies changed the orders {orders}. Check their history.", orders=orders)
+        yield Message(
+            "Both copies changed the orders {orders}. Check their history and the stock of their products.",
+            orders=orders,
+        )
 
 
 def _name_orders(tx: Transaction, order_ids: Iterable[str]) -> str:
