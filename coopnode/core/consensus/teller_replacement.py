@@ -1,6 +1,6 @@
 """Replacement of lost tellers: when a node calls to reconvene, and what follows once a majority has.
 
-Working tellers answer a call with a block, which voids it. Nodes join a call that stays unanswered. Once a majority has
+Working tellers answer a call with a block, which voids it. Nodes join calls that stay unanswered. Once a majority has
 called, each node times the waiting period with its own clock. At its end, the callers' nodes agree on the group that
 takes over: each announces the group in a heartbeat, and confirms it once enough others announce the same. A
 confirmation is irrevocable; the announcements keep nodes from spending it on a group that the others do not see, or
@@ -18,7 +18,7 @@ from coopnode.core.ingest.statement_rules import ValidationContext
 from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.governance import reconvene, statements
 from coopnode.protocol.governance.reconvene import ReconveneRule
-from coopnode.protocol.governance.simplex import quorum_size
+from coopnode.protocol.governance.simplex import max_faulty, quorum_size
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.governance.statements import RECONVENE, SignedStatement
 from coopnode.storage import Transaction
@@ -57,8 +57,10 @@ class ReconveneCalls(Struct):
 
     @property
     def join_ms(self) -> int | None:
-        """When this node joins the calls if the tellers have not answered, by the local clock; None without calls."""
-        return min(self.received_ms.values()) + self.rule.wait_ms // 4 if self.calls else None
+        """When this node joins the calls if they stay unanswered, by the local clock; None if they are too few."""
+        if len(self.calls) < self.rule.join_threshold:
+            return None
+        return sorted(self.received_ms.values())[self.rule.join_threshold - 1] + self.rule.wait_ms // 4
 
     def get_confirmed_group(self, member_id: bytes) -> bytes | None:
         """Return the ID of the group that a member has confirmed, or None."""
@@ -129,12 +131,13 @@ class ReconveneCalls(Struct):
 def can_call_unprompted(state: CoopState, is_silent: Callable[[bytes], bool]) -> bool:
     """Return whether a node makes the first call by itself: the tellers are lost, and most members are not.
 
-    A node cannot tell lost tellers from a partition. Where that mistake could split the co-op, a member has to decide.
+    A node cannot tell lost tellers from a partition, which a dishonest member who relays for the others can cause.
+    Where that mistake could split a co-op that otherwise tolerates them, people have to decide.
     """
     if sum(not is_silent(teller) for teller in state.tellers) >= quorum_size(len(state.tellers)):
         return False
     rule = reconvene.get_rule(state)
-    if not rule.is_partition_safe:
+    if not rule.is_partition_safe or max_faulty(rule.teller_count) > 0:
         return False
     return 2 * sum(not is_silent(member_id) for member_id in rule.electorate) > len(rule.electorate)
 

@@ -41,12 +41,14 @@ def plan_reconvening(missing: list[NamedMember], progress: ReconveneProgress, re
         return Continuation("wait", text)
     is_supermajority = remaining_count >= progress.supermajority_calls
     wait = format_duration(progress.supermajority_wait_ms if is_supermajority else progress.wait_ms)
+    lacking_count = progress.join_threshold - len(progress.callers)
     if progress.can_call:
         text = Message(
-            "The co-op can go on without {names}. Once you ask for that, the other members' nodes join by themselves, "
-            "and decisions resume {wait} after {required} have. Those left out get their vote back when they return, "
-            "and nothing changes if they are back in time. Ask only if their nodes are off, not just unreachable.",
+            "The co-op can go on without {names}. {next_step} Decisions resume {wait} after {required} members' nodes "
+            "have asked. Those left out get their vote back when they return, and nothing changes if they are back in "
+            "time. Ask only if their nodes are off, not just unreachable.",
             names=names,
+            next_step=_describe_next_step(lacking_count - 1),
             wait=wait,
             required=progress.supermajority_calls if is_supermajority else progress.required_calls,
         )
@@ -56,6 +58,15 @@ def plan_reconvening(missing: list[NamedMember], progress: ReconveneProgress, re
             "Only a voting member whose node was running before can ask to go on without {names}. Ask one of them, "
             "and keep this node running.",
             names=names,
+        )
+        return Continuation("wait", text)
+    if lacking_count > 0:
+        text = Message(
+            "{callers} asked to go on without {names}. Get {count} more of the members to run `coopnode coop "
+            "continue`; the other nodes then join by themselves.",
+            callers=join_names(progress.callers),
+            names=names,
+            count=lacking_count,
         )
         return Continuation("wait", text)
     text = Message(
@@ -68,6 +79,16 @@ def plan_reconvening(missing: list[NamedMember], progress: ReconveneProgress, re
         delay=format_duration(progress.supermajority_wait_ms // 4),
     )
     return Continuation("wait", text)
+
+
+def _describe_next_step(lacking_count: int) -> Message:
+    """Say what this member's call leads to. `lacking_count` more are needed after it before nodes join."""
+    if lacking_count > 0:
+        return Message(
+            "Once you and {count} more of the members ask for that, the other nodes join by themselves.",
+            count=lacking_count,
+        )
+    return Message("Once you ask for that, the other nodes join by themselves.")
 
 
 def plan_successor(missing: list[NamedMember], *, are_gone: bool) -> Continuation:

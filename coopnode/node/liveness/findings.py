@@ -82,6 +82,12 @@ def describe_calls(reconvene: models.ReconveneProgress) -> models.LivenessFindin
     names = join_names(reconvene.callers)
     if reconvene.is_overdue:
         text = Message("Going on without the other members is overdue: ask {names} to be online together.", names=names)
+    elif reconvene.resumes_at_ms is None and reconvene.can_call and len(reconvene.callers) < reconvene.join_threshold:
+        text = Message(
+            "{names} asked to go on without the members who are offline: if you agree, ask too "
+            "(`coopnode coop continue`).",
+            names=names,
+        )
     elif reconvene.resumes_at_ms is None:
         text = Message(
             "{names} asked to go on without the members who are offline: keep your node running.", names=names

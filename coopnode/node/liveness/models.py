@@ -58,6 +58,8 @@ class ReconveneProgress(Struct, frozen=True):
     callers: list[NamedMember]
     required_calls: int
     """The smallest majority: more than half, or exactly half if the longest-standing member is not missing."""
+    join_threshold: int
+    """How many members must call before the other nodes join by themselves."""
     wait_ms: int
     """How long the tellers have to return once a majority has called."""
     supermajority_calls: int

@@ -155,6 +155,7 @@ def describe_calls(
     return models.ReconveneProgress(
         callers=_name_members(tx, context, callers),
         required_calls=rule.get_majority_size(has_senior=rule.senior in callers or rule.senior not in missing),
+        join_threshold=rule.join_threshold,
         wait_ms=rule.majority_wait_ms,
         supermajority_calls=rule.supermajority_size,
         supermajority_wait_ms=rule.wait_ms,

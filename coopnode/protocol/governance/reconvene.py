@@ -46,6 +46,14 @@ class ReconveneRule:
         shared = quorum_size(self.teller_count) + self.get_majority_size(has_senior=True) - len(self.electorate)
         return shared > max_faulty(self.teller_count)
 
+    @property
+    def join_threshold(self) -> int:
+        """How many calls a node must hold before it joins them: f + 1, so that an honest member has asked.
+
+        This is the amplification step of Bracha's reliable broadcast (1987).
+        """
+        return max_faulty(self.teller_count) + 1
+
     def get_majority_size(self, *, has_senior: bool) -> int:
         """Return the size of the smallest majority with or without the longest-standing member."""
         return (len(self.electorate) + (1 if has_senior else 2)) // 2

@@ -306,7 +306,8 @@ class ReconveneRun:
             return
         if self._is_unattended and self._first_call_step == TOTAL_STEPS:
             has_quorum = len(survivors.intersection(self._state.tellers)) >= quorum_size(len(self._state.tellers))
-            if self._rule.is_partition_safe and not has_quorum and 2 * len(survivors) > len(self._state.members):
+            is_unprompted = self._rule.is_partition_safe and len(self._state.tellers) <= 3
+            if is_unprompted and not has_quorum and 2 * len(survivors) > len(self._state.members):
                 raise InvariantViolationError("stuck: most members remain, and no node has called")
         elif not self._rule.is_majority(survivors):
             self.coverage["minority_stopped"] += 1

@@ -94,6 +94,26 @@ def take_notices(net: InMemoryCoop, name: str) -> list[str]:
     return [notice.body["kind"] for notice in notices]
 
 
+def test_two_of_five_are_told_that_both_must_ask(net: InMemoryCoop) -> None:
+    def get_advice(name: str) -> str:
+        plan = get_report(net, name).continuation
+        assert plan is not None
+        return str(plan.text)
+
+    create_coop(net, *NAMES[:5])
+    for name in ("dora", "emil"):
+        net.stop(name)
+    propose(net)
+    assert "Once you and 1 more of the members ask" in get_advice("anna")
+
+    net.run_operation("anna", rpc(CallToReconvene))
+    wait_minutes(net, 1)
+
+    assert "Get 1 more of the members to run `coopnode coop continue`" in get_advice("anna")
+    assert "Once you ask for that, the other nodes join" in get_advice("bert")
+    assert "if you agree, ask too" in str(get_report(net, "bert").findings[-1].text)
+
+
 def test_waiting_for_members_is_no_stall(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
     set_initial_policy(monkeypatch, {"seconders": 1})
     create_coop(net, *NAMES[:4])
@@ -137,7 +157,7 @@ def test_two_of_three_are_guided_through_reconvening(net: InMemoryCoop) -> None:
     assert (report.stall.since_ms, report.stall.remedy, get_missing(report)) == (proposed_ms, "reconvene", ["cora"])
     assert report.continuation is not None
     assert "go on without cora" in str(report.continuation.text)
-    assert "resume 5 seconds after 2 have" in str(report.continuation.text)
+    assert "resume 5 seconds after 2 members' nodes have asked" in str(report.continuation.text)
     alone = get_report(net, connected=()).stall
     assert alone is not None
     assert (alone.remedy, alone.can_reconvene) == ("connect", False)

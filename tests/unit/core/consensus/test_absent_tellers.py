@@ -134,7 +134,9 @@ def test_returners_cannot_stall_together_and_are_seated_once_they_stay(net: InMe
     net.create_coop(*NAMES[:5])
     for name in ("dora", "emil"):
         net.stop(name)
-    wait_minutes(net, 22)
+    for name in ("anna", "bert"):
+        call_reconvene(net, name)
+    wait_minutes(net, 20)
     run_briefly(net, "dora", "emil")
     assert len(get_tellers(net)) == 4
     assert_decides(net)
@@ -151,8 +153,9 @@ def test_returners_cannot_stall_together_and_are_seated_once_they_stay(net: InMe
 def test_partition_of_a_small_coop_leaves_one_chain(net: InMemoryCoop) -> None:
     net.create_coop(*NAMES[:5])
     partition_network(net, "abc", "de")
-    call_reconvene(net, "dora")
-    wait_minutes(net, 22)
+    for name in ("anna", "bert", "dora", "emil"):
+        call_reconvene(net, name)
+    wait_minutes(net, 20)
     assert get_tellers(net) == {"anna", "bert", "cora"}
     assert get_tellers(net, "dora") == set(NAMES[:5])
     heal_network(net)
@@ -160,7 +163,7 @@ def test_partition_of_a_small_coop_leaves_one_chain(net: InMemoryCoop) -> None:
     assert_chain_consistent(net)
 
 
-def test_large_coop_waits_for_one_member_and_no_more(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_large_coop_waits_for_one_honest_member_and_no_more(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
     """To the others, the lost tellers look like a partition in which those go on deciding."""
     set_initial_policy(monkeypatch, {**PERIODS, "teller_seats": 4})
     net.create_coop(*NAMES[:9])
@@ -169,10 +172,11 @@ def test_large_coop_waits_for_one_member_and_no_more(net: InMemoryCoop, monkeypa
     rest = [name for name in NAMES[:9] if name not in lost]
     for name in lost:
         net.stop(name)
-    wait_minutes(net, 6)
-    assert get_sent_statements(net, RECONVENE) == []
-
     call_reconvene(net, rest[0])
+    wait_minutes(net, 6)
+    assert len(get_sent_statements(net, RECONVENE)) == 1, "one of four tellers may be dishonest"
+
+    call_reconvene(net, rest[1])
     wait_minutes(net, 19)
 
     assert get_tellers(net, rest[0]) == set(rest)

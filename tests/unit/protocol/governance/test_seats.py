@@ -58,3 +58,8 @@ def test_snapshots_have_the_same_tellers() -> None:
 )
 def test_partition_is_harmless_only_where_majorities_share_an_honest_teller(size: int, is_safe: bool) -> None:
     assert reconvene.get_rule(STATES[size]).is_partition_safe is is_safe
+
+
+@pytest.mark.parametrize(("size", "threshold"), [(2, 1), (3, 1), (4, 2), (6, 2), (7, 3), (14, 3)])
+def test_nodes_join_more_calls_than_there_can_be_dishonest_tellers(size: int, threshold: int) -> None:
+    assert reconvene.get_rule(STATES[size]).join_threshold == threshold
