@@ -192,7 +192,7 @@ def _run_second_copy(coop: Coop, victim: Machine) -> None:
     copy.start()
     trade.sell_at_counter(coop, victim, copy=copy)
     victim.start()
-    with trade.crowd(coop, coop.find_group(victim), victim) as orders:
+    with trade.crowd(coop, coop.find_group(victim), victim, may_halt=True) as orders:
         for machine in (victim, copy):
             coop.clock.wait_for(partial(_has_found_duplicate, machine), f"{machine} to find the other copy")
     copy.stop()
