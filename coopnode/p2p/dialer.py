@@ -188,10 +188,12 @@ class PeerDialer:
             if connection.url is not None and connection.is_open and not connection.session.is_unresponsive
         }
         neighbors = self._gossip.get_neighbors()
+        open_urls = {connection.url for connection in self._gossip.connections if connection.is_open}
         pending = {
             attempt.address.member_id: url
             for url, attempt in self._dialing.items()
             if attempt.address.member_id not in neighbors
+            and url not in open_urls  # an invitation's address names no member, even once it is connected
             and (is_circuit_url(url) or not attempt.address.is_hint)  # anyone can forge hints
         }
         # Direct addresses get one attempt before the circuits; their later retries hold nothing up.

@@ -177,6 +177,18 @@ async def test_relays_stay_connected_without_a_full_mesh_and_circuits_only_fill_
         await wait_until(lambda: emil.context.member_id in dora.node.get_connections(), "for a circuit")
 
 
+async def test_connection_to_an_invitations_address_counts_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(overlay, "MIN_CONNECTIONS", 2)
+    async with run_cluster(tmp_path) as cluster:
+        (anna,) = await cluster.create_coop("anna")
+        invitation = await invite(anna, anna.node.url)
+        dora = await cluster.join("dora", invitation, **HIDDEN)
+        emil = await cluster.join("emil", invitation, **HIDDEN)
+        await wait_until(lambda: emil.context.member_id in dora.node.get_connections(), "for a circuit")
+
+
 def knows_all_addresses(node: LiveNode) -> bool:
     return all(row.member_id for row in node.context.database.read(lambda tx: tx.peers.list_addresses()))
 
