@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from coopnode.core.context import NodeContext
 from coopnode.core.isolation import set_aside
-from coopnode.p2p.messaging import receipts
+from coopnode.p2p.messaging import receipts, recovery
 from coopnode.p2p.messaging.addresses_and_relays import get_contact, get_member_addresses, list_relays
 from coopnode.p2p.messaging.send_receive import OUTBOX_JOB, decode_stored_message
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -158,10 +158,13 @@ def record_delivery_results(
                 detail = f"rejected by the recipient: {data.decode(errors='replace')} ({status})"
                 raise ProtocolError(RejectionReason.WRONG_RELAY, detail)
             if entry.receipt is None:
-                receipts.verify_receipt(
+                receipt = receipts.verify_receipt(
                     membership, data, entry.message_id, sender=entry.member_id, to=context.member_id
                 )
-            tx.messages.mark_delivered(entry.message_id, entry.member_id, None if entry.receipt is not None else data)
+                if not recovery.record_receipt(tx, receipt):
+                    raise ProtocolError(RejectionReason.WRONG_RELAY, "received by an earlier copy of their node")
+            else:
+                tx.messages.mark_delivered(entry.message_id, entry.member_id, None)
             if entry.attempts:
                 tx.jobs.delete(kind=OUTBOX_JOB, key=entry.message_id.hex())
         except ProtocolError as rejection:

@@ -9,7 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from coopnode.core.context import NodeContext
+from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.protocol.governance import statements
+from coopnode.protocol.messaging.envelopes import MessagePacket
 from coopnode.storage import Transaction
 
 LAST_COUNTED_KEY = "last_counted_message"
@@ -31,9 +33,25 @@ def serve_recovery_requests(tx: Transaction, context: NodeContext, requests: Ite
             tx.post_commit.has_outgoing_messages = True
 
 
-def has_requested_recovery(tx: Transaction, member_id: bytes) -> bool:
-    """Return whether a member has ever asked for direct messages to be resent after restoring a backup."""
-    return tx.meta.get_int(_get_request_key(member_id)) != 0
+def predates_restore(tx: Transaction, member_id: bytes, epoch: int) -> bool:
+    """Return whether a member has restored a backup since signing in *epoch*, and may have lost what they held then."""
+    if not tx.meta.get_int(_get_request_key(member_id)):
+        return False
+    contact = get_contact(tx, member_id)
+    return contact is not None and "recover_since_ms" in contact.fields and epoch < contact.epoch
+
+
+def record_receipt(tx: Transaction, receipt: MessagePacket) -> bool:
+    """Store a verified receipt, and return whether that completes the message's delivery.
+
+    It does not if a lost machine or a thief signed it: the member's request to resend can overtake such a receipt.
+    """
+    message_id = receipt.fields["message_id"]
+    if predates_restore(tx, receipt.member_id, receipt.epoch):
+        tx.messages.save_receipt(message_id, receipt.member_id, receipt.to_bytes())
+        return False
+    tx.messages.mark_delivered(message_id, receipt.member_id, receipt.to_bytes())
+    return True
 
 
 def _get_request_key(member_id: bytes) -> str:

@@ -25,7 +25,6 @@ from coopnode.core.isolation import set_aside
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.publisher import RESTORED_AT_KEY, PublisherPhase
 from coopnode.p2p.messaging import keys, receipts, recovery
-from coopnode.p2p.messaging.addresses_and_relays import get_contact
 from coopnode.p2p.messaging.relay import MessageRelay
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import envelopes, messages
@@ -290,7 +289,7 @@ class MessageBox:
             self._relay.store(envelope)
             return STORED, b""
         if envelope.kind == RECEIPT:
-            self.record_receipt(envelope)
+            recovery.record_receipt(self.tx, envelope)
             return RECEIVED, b""
         if envelope.kind != ENVELOPE:
             raise ProtocolError(RejectionReason.UNKNOWN_KIND, "relay fetch requests use a different endpoint")
@@ -361,16 +360,9 @@ class MessageBox:
                 suspect_threads.record_recovered_message(tx, message.thread_id, context.env.now_ms())
             # Proved by our signature on the message or on its receipt.
             context.publisher.report_data_loss(tx, context.member_id)
-        if not is_own and self._predates_restore(message):
+        if not is_own and recovery.predates_restore(tx, message.member_id, message.epoch):
             self.resend_thread(message.thread_id, message.member_id)
         self.dispatch(message.kind, message.thread_id)
-
-    def _predates_restore(self, message: DirectMessage) -> bool:
-        """Return whether a message's author has restored a backup since sending it, and so may no longer have it."""
-        if not recovery.has_requested_recovery(self.tx, message.member_id):
-            return False
-        contact = get_contact(self.tx, message.member_id)
-        return contact is not None and "recover_since_ms" in contact.fields and message.epoch < contact.epoch
 
     def _get_first_received_ms(
         self, envelope: MessagePacket, message: DirectMessage, membership: CoopMembership
@@ -388,7 +380,7 @@ class MessageBox:
         sender, to = (other, own_id) if is_own else (own_id, other)
         receipt = receipts.verify_receipt(membership, data, message.message_id, sender=sender, to=to)
         if is_own:
-            self.record_receipt(receipt)
+            recovery.record_receipt(self.tx, receipt)
         return message.sent_at_ms if is_own else int(receipt.fields["at_ms"])
 
     def _displace_message(self, own_message_id: bytes, sender_id: bytes) -> None:
@@ -420,12 +412,6 @@ class MessageBox:
                 seat=message.author[-1],
                 private=private or None,
             )
-
-    # Receipts
-
-    def record_receipt(self, receipt: MessagePacket) -> None:
-        """Mark one of our messages as delivered. The receipt's signature must already be verified."""
-        self.tx.messages.mark_delivered(receipt.fields["message_id"], receipt.member_id, receipt.to_bytes())
 
     # Recovery
 

@@ -266,7 +266,11 @@ class MessageTable(Table):
         """Remove a delivered message from the outbox, and store the recipient's *receipt* if there is one."""
         self._execute("DELETE FROM outbox WHERE message_id = ? AND member_id = ?", (message_id, member_id))
         if receipt is not None:
-            self._execute("INSERT OR IGNORE INTO receipts VALUES (?, ?, ?)", (message_id, member_id, receipt))
+            self.save_receipt(message_id, member_id, receipt)
+
+    def save_receipt(self, message_id: bytes, member_id: bytes, receipt: bytes) -> None:
+        """Store a member's first delivery receipt for a direct message. The outbox is unchanged."""
+        self._execute("INSERT OR IGNORE INTO receipts VALUES (?, ?, ?)", (message_id, member_id, receipt))
 
     def get_receipt(self, message_id: bytes, member_id: bytes) -> bytes | None:
         """Return a member's delivery receipt for a direct message, or None."""

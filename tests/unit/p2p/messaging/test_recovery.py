@@ -10,9 +10,10 @@ import pytest
 
 from coopnode.core.publisher import RECOVER_SINCE_KEY, PublisherPhase
 from coopnode.inventory.rpc_schemas import AddListing, ListInventory, SetStock
-from coopnode.p2p.messaging import recovery
+from coopnode.p2p.messaging import outbox, recovery
 from coopnode.p2p.request_handlers import indicates_rollback
 from coopnode.protocol.p2p.messages import ChangesRequest
+from coopnode.sales.orders.rpc_schemas import SubmitOrderAction
 from tests.support import members
 from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
@@ -146,6 +147,28 @@ def test_message_sent_after_restore_follows_recovered_ones(market: OrderEnvironm
     catch_up(market, "anna")
     texts = [item["text"] for item in market.view_order("bert", order)["history"] if item["action"] == "comment"]
     assert texts == ["Before.", "After."]
+    assert order_summary(market, "anna", order) == order_summary(market, "bert", order)
+
+
+def test_late_receipt_of_a_lost_machine_does_not_cancel_the_resending(market: OrderEnvironment) -> None:
+    order = market.buy()
+    back_up(market, "anna")
+    bert = market.net["bert"].context
+    market.net.run_operation(
+        "bert", rpc(SubmitOrderAction), order=order, action="comment", data={"text": "Ring twice."}
+    )
+    (batch,) = bert.database.read(outbox.build_due_batches, bert, ())
+    late_results = market.post.receive("anna", [envelope.data for envelope in batch.envelopes])
+    market.net.stop("anna")
+    market.net.restore("anna", "backup")
+    market.net.start("anna")
+    market.net.connect("anna")
+    market.post.publish_contacts()
+    assert bert.database.read(recovery.load_recovery_requests)
+
+    bert.write(outbox.record_delivery_results, bert, batch, late_results)
+    catch_up(market, "anna")
+
     assert order_summary(market, "anna", order) == order_summary(market, "bert", order)
 
 
