@@ -347,7 +347,7 @@ def _enable_recovered_modules(tx: Transaction, context: NodeContext) -> None:
 def _load_own_relays(tx: Transaction, context: NodeContext) -> tuple[dict[bytes, tuple[PeerAddressRow, ...]], bool]:
     """Return the addresses of the nodes that store messages for us (relays), and whether we lack a public address."""
     contact = None if context.membership is None else get_contact(tx, context.member_id)
-    if contact is None:
+    if contact is None or context.publisher.halt_reason is not None:  # leave them to the copy that goes on
         return {}, False
     relays = {relay_id: tuple(get_member_addresses(tx, relay_id)) for relay_id in contact.fields["relays"]}
     return relays, not contact.fields["endpoints"]

@@ -293,6 +293,9 @@ class MessageBox:
             return RECEIVED, b""
         if envelope.kind != ENVELOPE:
             raise ProtocolError(RejectionReason.UNKNOWN_KIND, "relay fetch requests use a different endpoint")
+        if self.context.publisher.phase is PublisherPhase.HALTED:
+            # This copy may be the one that is switched off for good. The sender retries until one has taken over.
+            raise ProtocolError(RejectionReason.WRONG_RELAY, "this node has halted until its operator repairs it")
         self._receive_message(envelope, membership)
         message_id, now_ms = envelope.fields["message_id"], self.context.env.now_ms()
         self.tx.jobs.delete(kind=INBOX_JOB, key=message_id.hex())

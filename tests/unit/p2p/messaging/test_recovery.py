@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from coopnode.core.publisher import RECOVER_SINCE_KEY, PublisherPhase
+from coopnode.core.publisher import RECOVER_SINCE_KEY, HaltReason, PublisherPhase
 from coopnode.inventory.rpc_schemas import AddListing, ListInventory, SetStock
 from coopnode.p2p.messaging import outbox, recovery
 from coopnode.p2p.request_handlers import indicates_rollback
@@ -159,6 +159,8 @@ def test_late_receipt_of_a_lost_machine_does_not_cancel_the_resending(market: Or
     )
     (batch,) = bert.database.read(outbox.build_due_batches, bert, ())
     late_results = market.post.receive("anna", [envelope.data for envelope in batch.envelopes])
+    market.post.run_maintenance()
+    market.net.connect("anna")
     market.net.stop("anna")
     market.net.restore("anna", "backup")
     market.net.start("anna")
@@ -170,6 +172,22 @@ def test_late_receipt_of_a_lost_machine_does_not_cancel_the_resending(market: Or
     catch_up(market, "anna")
 
     assert order_summary(market, "anna", order) == order_summary(market, "bert", order)
+
+
+def test_halted_copy_leaves_an_order_with_its_buyer(market: OrderEnvironment) -> None:
+    back_up(market, "anna")
+    old_copy = market.net["anna"].context
+    old_copy.write(old_copy.publisher.halt, HaltReason.DUPLICATE_NODE)
+    order = market.buy(("flour", 1))
+    assert market.list_orders("anna")["total"] == 0
+    assert market.net["bert"].context.database.read(lambda tx: tx.messages.list_unacknowledged())
+
+    market.net.stop("anna")
+    market.net.restore("anna", "backup")
+    market.net.start("anna")
+    catch_up(market, "anna")
+
+    assert market.view_order("bert", order)["status"] == "accepted"
 
 
 def test_restarted_node_sells_before_it_has_caught_up(market: OrderEnvironment) -> None:

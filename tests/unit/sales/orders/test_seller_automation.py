@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from coopnode.core.publisher import HaltReason
 from coopnode.inventory.rpc_schemas import AddListing, SetStock
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging.messages import DirectMessage
 from coopnode.sales.orders.handlers import HANDLERS
@@ -83,10 +83,12 @@ def test_clock_skew_of_a_day_has_no_effect(order_env: OrderEnvironment, days: in
 def test_order_with_a_full_thread_does_not_block_others(
     order_env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    context, handler = order_env.net["anna"].context, HANDLERS["order"]
-    context.write(context.publisher.halt, HaltReason.DUPLICATE_NODE)  # so that both requests are deferred
-    full, other = order_env.buy(("flour", 1)), order_env.buy(("salt", 1))
-    context.write(context.publisher.take_over)
+    handler = HANDLERS["order"]
+    with monkeypatch.context() as patch:
+        patch.setattr(MessageBox, "can_auto_reply_in", lambda *_: False)  # so that both requests are deferred
+        full = order_env.buy(("flour", 1))
+        other = order_env.buy(("salt", 1))
+    assert [order_env.view_order("anna", order)["status"] for order in (full, other)] == ["requested"] * 2
 
     def check(message: DirectMessage, first: DirectMessage | None) -> None:
         if message.thread_id.hex() == full:
