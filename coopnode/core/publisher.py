@@ -88,7 +88,7 @@ class HaltReason(Enum):
         """What has happened and what to do."""
         if self is HaltReason.DUPLICATE_NODE:
             return Message(
-                "Publishing has stopped: {reason}. Stop the other node, then run `coopnode recover` here.",
+                "Publishing has stopped: {reason}. Stop one of the two, then run `coopnode recover` on the other.",
                 reason=self.label,
             )
         return Message("The co-op no longer accepts this node's key, so run `coopnode recover`.")
@@ -315,7 +315,8 @@ class CatalogPublisher:
             with fork_report.edit_report(tx) as report:
                 report.other_copy_ms = max(report.other_copy_ms, active_ms)
             self.state.may_have_voted = True
-        if all(until_ms < active_ms for _, until_ms in restore_detection.list_missing_periods(tx)):
+        is_later = all(until_ms < active_ms for _, until_ms in restore_detection.list_missing_periods(tx))
+        if is_later and self.halt_reason is not HaltReason.DUPLICATE_NODE:  # a second copy is not a restore
             restore_detection.record_missing_period(tx, min(self._last_known_ms, active_ms), self._env.now_ms())
         database_rollback_reports.confirm_loss(tx.meta, self._env.now_ms())
         if active_ms > tx.meta.get_int(RESTORED_AT_KEY) and self.phase is not PublisherPhase.HALTED:

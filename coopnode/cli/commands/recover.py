@@ -300,7 +300,7 @@ _REMEDIES: Mapping[AccidentCode, Remedy] = {
     "outdated_copy": Remedy("Add its orders to this shop?", _add_orders),
     "damaged_data": Remedy("Repair it now?", _repair_data),
     "stolen_keys": Remedy("Replace the keys with your recovery sheet?", _replace_keys),
-    "duplicate_node": Remedy("Is the other copy stopped?", _take_over),
+    "duplicate_node": Remedy("Is the other copy stopped, and should this one go on?", _take_over),
     "cut_off": Remedy("Do you have an address or an invitation to try?", _reconnect),
     "future_minutes": Remedy("Is the clock right, so that those minutes can be discarded?", _discard_future_minutes),
 }

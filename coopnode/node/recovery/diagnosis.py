@@ -88,7 +88,10 @@ def _diagnose_copies(context: NodeContext) -> Iterator[NodeAccident]:
         yield NodeAccident(
             "duplicate_node",
             Message("A second copy of this node has been running."),
-            Message("Stop the other copy, and continue with this one."),
+            Message(
+                "If you have moved the shop, stop this copy and add its orders on the new machine with `coopnode "
+                "recover --from DIRECTORY`. Otherwise stop the other copy, and continue with this one."
+            ),
         )
 
 
