@@ -29,7 +29,7 @@ from tests.conformance.reference.identity import (
     parse_statement,
     successor_priority,
 )
-from tests.conformance.reference.polls import count_poll, end_trustee_step, open_poll
+from tests.conformance.reference.polls import count_poll, end_trustee_step, get_voters, open_poll
 from tests.conformance.reference.state import QUORUM_SIZES, ReferenceState, parse_genesis, state_from_input
 
 SIGNED = binary(65, 16448)
@@ -160,12 +160,24 @@ def apply_status_change(state: ReferenceState, kind: str, data: bytes) -> None:
         state.departures[member] = state.time_ms + state.get_number("leave_ms")
     if kind == "reactivate":
         require(state.departures.pop(member, None) is not None or member_row["status"] == "dormant", "bad_action")
+    if kind != "leave" and member_row["status"] == "dormant":
+        add_returning_voter(state, member)
     if kind == "reactivate" and member_row["status"] == "dormant":
         member_row.update(status="active", absent_ms=0)
     if kind == "ready":
+        require(state.supports(member, state.get_number("rules_version")), "bad_action")
         apply_readiness(state, member_row, parsed["until_ms"])
     else:
         member_row["since_slot"] = state.slot
+
+
+def add_returning_voter(state: ReferenceState, member: bytes) -> None:
+    for poll in state.polls.values():
+        effect = get_proposal(poll)["effect"]
+        is_named = member == effect.get("payee" if effect["kind"] == "spend" else "member")
+        is_interested = is_named and effect["kind"] in ("spend", "suspend", "hold", "expel", "recall")
+        if "rules" in poll and poll["secret"] is None and state.time_ms < poll["opens"] and not is_interested:
+            poll["voters"] = b"".join(sorted({*get_voters(poll), member}))
 
 
 def apply_readiness(state: ReferenceState, member_row: dict[str, Any], until_ms: int) -> None:

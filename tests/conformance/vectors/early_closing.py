@@ -1,4 +1,4 @@
-"""Vectors for polls under rules version 2: early closing, and proxies in a poll that needs two yes votes."""
+"""Vectors for polls under rules version 2: early closing, returning voters, and the two yes votes."""
 
 from __future__ import annotations
 
@@ -7,9 +7,10 @@ from typing import Any
 from msgspec import structs
 
 from coopnode.protocol.governance.polls import InterimResult, PollState
-from coopnode.protocol.governance.state import ProxyEntry
+from coopnode.protocol.governance.state import DORMANT, ProxyEntry, VersionEntry
 from tests.conformance.vectors.actions import AT_MS, BASE_STATE, COOP, add_block_vector
 from tests.conformance.vectors.builders import Vector, make_member_id, make_vector
+from tests.conformance.vectors.coop_builders import make_member_entry
 from tests.conformance.vectors.proposals import make_election_effect, make_member_effect, make_poll, make_proposal
 from tests.conformance.vectors.voting import make_ballot, make_count_action
 
@@ -89,5 +90,39 @@ def build_own_yes_vectors() -> list[Vector]:
     return vectors
 
 
+def build_returning_voter_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+    outdated = STATE.with_changes(make_member_entry("dora", status=DORMANT, ready_ms=None))
+    fixture = outdated.with_changes(versions={make_member_id("dora"): VersionEntry(2, 0, 0)})
+    slot = fixture.state.slot
+    ready = COOP.sign_statement("ready", "dora", {"slot": slot, "until_ms": AT_MS + 1})
+    offer = {"kind": "ready", "statement": ready}
+    reactivate = COOP.sign_statement("reactivate", "dora", {"slot": slot})
+
+    def announce(effect: dict[str, Any]) -> PollState:
+        return make_poll(make_proposal(effect, "anna", secret=False), fixture)
+
+    poll = announce({"kind": "resolve"})
+    payment = {"kind": "spend", "amount_minor": 100, "currency": "EUR", "to": "Dora", "payee": make_member_id("dora")}
+    for name, text, case in (
+        ("notice period", "they become a voter", poll),
+        ("voting has started", "the voters stay", structs.replace(poll, opens_at_ms=AT_MS)),
+        ("their expulsion", "the voters stay", announce(make_member_effect("expel", "dora"))),
+        ("a payment to them", "the voters stay", announce(payment)),
+        ("older poll", "it opened under version 1", structs.replace(poll, rules_version=1)),
+    ):
+        add_block_vector(vectors, f"returning voter: {name}", text, [offer], fixture=fixture.with_polls(case))
+    text = "their node does not support version 2"
+    add_block_vector(vectors, "returning voter: not upgraded", text, [offer], "bad_action", fixture=outdated)
+    action = {"kind": "reactivate", "statement": reactivate}
+    add_block_vector(vectors, "returning voter: reactivated", "likewise", [action], fixture=fixture.with_polls(poll))
+    return vectors
+
+
 def build_early_closing_vectors() -> list[Vector]:
-    return build_early_count_vectors() + build_final_ballot_vectors() + build_own_yes_vectors()
+    return [
+        *build_early_count_vectors(),
+        *build_final_ballot_vectors(),
+        *build_own_yes_vectors(),
+        *build_returning_voter_vectors(),
+    ]

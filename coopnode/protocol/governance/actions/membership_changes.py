@@ -9,11 +9,22 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+from msgspec import structs
+
 from coopnode.protocol import validation
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import admission, parameters, presence, probation, reconvene, seats, statements
+from coopnode.protocol.governance import (
+    admission,
+    parameters,
+    presence,
+    probation,
+    reconvene,
+    recusal,
+    seats,
+    statements,
+)
 from coopnode.protocol.governance.actions.validation_inputs import BlockContext
 from coopnode.protocol.governance.member_effects import record_key_change
 from coopnode.protocol.governance.state import ACTIVE, DORMANT, CoopState
@@ -101,6 +112,7 @@ def apply_reactivate(action: Action, state: CoopState, block_context: BlockConte
         raise ProtocolError(RejectionReason.BAD_ACTION, "the member is not dormant")
     if entry.status == DORMANT:
         entry = replace(entry, status=ACTIVE, absent_since_ms=0)
+        state = _join_announced_polls(state, entry.member_id)
     return state.with_member(replace(entry, since_slot=state.slot)).with_departure(entry.member_id, None)
 
 
@@ -112,7 +124,21 @@ def apply_ready(action: Action, state: CoopState, block_context: BlockContext) -
         raise ProtocolError(RejectionReason.BAD_ACTION, "the statement has expired, or the member cannot become ready")
     if entry.status == DORMANT:
         entry = replace(entry, status=ACTIVE, since_slot=state.slot)
+        state = _join_announced_polls(state, entry.member_id)
     return state.with_member(replace(entry, ready_ms=state.time_ms))
+
+
+def _join_announced_polls(state: CoopState, member_id: bytes) -> CoopState:
+    """Let a member who returns from dormancy vote in the polls that are still in their notice period.
+
+    See protocol/spec/voting.md, section 12.2.
+    """
+    for poll in state.polls.values():
+        # The setup of a secret poll depends on its voters.
+        is_joinable = poll.rules_version >= 2 and poll.secret is None and state.time_ms < poll.opens_at_ms
+        if is_joinable and member_id != recusal.get_interested_id(poll.effect):
+            state = state.with_poll(structs.replace(poll, voters=tuple(sorted({*poll.voters, member_id}))))
+    return state
 
 
 def apply_rename(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:

@@ -263,3 +263,20 @@ def test_restarted_nodes_sign_heartbeats_without_a_quorum(net: InMemoryCoop) -> 
     wait_minutes(net, 2)
     authors = {heartbeat.member_id for heartbeat in get_sent_statements(net, HEARTBEAT)}
     assert authors == {net["anna"].member_id, net["bert"].member_id}
+
+
+@pytest.mark.usefixtures("short_periods")
+def test_member_who_returns_during_the_notice_period_is_heard(net: InMemoryCoop) -> None:
+    net.create_coop(*NAMES[:3])
+    net.stop("cora")
+    wait_minutes(net, 13)
+    poll_id = open_poll(net, "anna", opens="1h")
+    net.start("cora")
+    sync_all(net)
+    advance_time(net, 20)
+
+    cast_ballots(net, poll_id, anna="yes", bert="yes", cora="no")
+    advance_time(net, 20)
+
+    poll = get_coop_state(net).polls[bytes.fromhex(poll_id)]
+    assert (len(poll.voters), poll.has_closed) == (3, False)
