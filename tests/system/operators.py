@@ -75,6 +75,7 @@ def continue_without_absentees(coop: Coop, group: Iterable[Machine]) -> None:
         if liveness["stall"] and liveness["continuation"]["step"] == "call":
             coop.log(f"{member} continues without the absent members")
             member.cli("coop", "continue", "--yes")
+            coop.first_call_ms = coop.first_call_ms or coop.clock.now_ms()
 
 
 def restore_with_sheet(coop: Coop, member: Machine, group: Iterable[Machine]) -> None:

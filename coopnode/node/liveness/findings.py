@@ -24,6 +24,9 @@ def describe_liveness(
     all_tellers: Sequence[NamedMember],
 ) -> Iterator[models.LivenessFinding]:
     """Describe a stall or else the risk of one, and any calls to reconvene."""
+    if stall is not None and stall.remedy == "wait" and not tellers.missing:
+        yield _describe_late_return(reconvene)
+        return
     if stall is not None:
         yield _describe_stall(stall, tellers, all_tellers)
     elif tellers.missing and tellers.spare <= 0:
@@ -51,6 +54,16 @@ def _describe_stall(
         names=join_names(tellers.missing),
     )
     return models.LivenessFinding("stalled", "error", text, _describe_quorum(tellers.quorum, tellers.total))
+
+
+def _describe_late_return(reconvene: models.ReconveneProgress) -> models.LivenessFinding:
+    text = Message(
+        "Nobody is missing any more, and decisions resume by {time:datetime}: ask {names} to keep their nodes running.",
+        time=reconvene.resumes_at_ms,
+        names=join_names(reconvene.callers),
+    )
+    advice = Message("Shortly before the members reconvene, the old tellers stop signing, to rule out a split.")
+    return models.LivenessFinding("stalled", "error", text, advice)
 
 
 def _describe_quorum(quorum: int, total: int) -> Message:

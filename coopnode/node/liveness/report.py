@@ -188,6 +188,8 @@ def _find_stall(
     if due_ms is None or not _is_overdue(ctx, due_ms):
         return None, missing
     silent = find_silent_tellers(ctx) - {own_id}
+    if calls is not None and calls.start_ms is not None:
+        silent -= set(connected)  # Late in the waiting period, even tellers who are back sign nothing.
     # A restored teller is silent because it waits for the others to record its return, so it is they who are missing.
     if waiting := _find_restored_tellers(ctx).intersection(connected):
         return due_ms, (silent | missing) - waiting
@@ -208,7 +210,7 @@ def _choose_remedy(
     tellers: models.TellerAvailability, reconvene: models.ReconveneProgress, *, can_reconvene: bool, is_connected: bool
 ) -> models.Remedy:
     if not tellers.missing:
-        return "diagnose"
+        return "diagnose" if reconvene.resumes_at_ms is None or reconvene.is_overdue else "wait"
     if can_reconvene:
         return "reconvene" if reconvene.resumes_at_ms is None else "wait"
     return "return" if is_connected else "connect"

@@ -31,7 +31,7 @@ from tests.support.members import InMemoryCoop, set_initial_policy, sign_stateme
 from tests.support.metrics import parse_unlabeled_metrics
 from tests.support.network import LiveCluster, LiveNode, run_cluster, wait_until
 from tests.support.rpc import rpc
-from tests.support.voting import advance_time, get_coop_state, open_poll, sync_all
+from tests.support.voting import advance_time, get_coop_state, get_member_name, open_poll, sync_all
 from tests.unit.cli.runner import NodeCli
 from tests.unit.web.admin.test_admin_pages import log_in_admin
 from tests.unit.web.harness import RunningNode
@@ -112,6 +112,30 @@ def test_two_of_five_are_told_that_both_must_ask(net: InMemoryCoop) -> None:
     assert "Get 1 more of the members to run `coopnode coop continue`" in get_advice("anna")
     assert "Once you ask for that, the other nodes join" in get_advice("bert")
     assert "if you agree, ask too" in str(get_report(net, "bert").findings[-1].text)
+
+
+def test_members_who_return_late_in_the_wait_are_not_blamed(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    set_initial_policy(monkeypatch, {"reconvene_ms": HOUR_MS, "reconvene_majority_ms": HOUR_MS})
+    create_coop(net, *NAMES[:4])
+    by_seniority = [get_member_name(net, member_id) for member_id in get_coop_state(net).members.seniors]
+    for name in by_seniority[2:]:
+        net.stop(name)
+    net.run_operation(by_seniority[0], rpc(CreateProposal), title="Open on Mondays?", window_ms=HOUR_MS)
+    for name in by_seniority[:2]:
+        net.run_operation(name, rpc(CallToReconvene))
+    net.clock.tick(40)
+    net.run_checks()
+    for name in by_seniority[2:]:
+        net.start(name)
+    sync_all(net)
+    wait_minutes(net, 1)
+
+    for name in NAMES[:4]:
+        (finding,) = get_report(net, name).findings
+        assert str(finding.text).startswith("Nobody is missing any more, and decisions resume by")
+
+    wait_minutes(net, 21)
+    assert get_coop_state(net).polls
 
 
 def test_waiting_for_members_is_no_stall(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
