@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -31,8 +32,12 @@ def test_joiner_who_never_starts_does_not_block_the_next(start_shop: StartShop, 
     assert "Cannot be tellers until their nodes run: " in anna.cli("coop", "tellers")
 
 
-@pytest.mark.parametrize(("size", "remaining"), [(2, 1), (3, 2), (5, 3)])
-def test_majority_continues_after_a_restart(start_shop: StartShop, size: int, remaining: int) -> None:
+def _is_offered_a_call(shop: ShopProcess) -> bool:
+    return bool(shop.rpc("status")["liveness"]["continuation"]["step"] == "call")
+
+
+@pytest.mark.parametrize(("size", "remaining", "askers"), [(2, 1, 1), (3, 2, 1), (5, 3, 2)])
+def test_majority_continues_after_a_restart(start_shop: StartShop, size: int, remaining: int, askers: int) -> None:
     shops = [start_shop(name) for name in "abcde"[:size]]
     create_coop(shops)
     survivors, lost = shops[:remaining], shops[remaining:]
@@ -42,9 +47,10 @@ def test_majority_continues_after_a_restart(start_shop: StartShop, size: int, re
     poll = survivors[0].rpc("vote.propose", title="Carry on?", window_ms=3_600_000)["id"]
     survivors[-1].stop()
     survivors[-1].start()
-    # One member acts, once their node has seen the others again.
-    wait_until(lambda: survivors[0].rpc("status")["liveness"]["continuation"]["step"] == "call", "a way to go on")
-    assert survivors[0].cli_json("coop", "continue", "--yes")["step"] == "call"
+    # As few members act as must, once their nodes have seen the others again.
+    for shop in survivors[:askers]:
+        wait_until(partial(_is_offered_a_call, shop), "a way to go on")
+        assert shop.cli_json("coop", "continue", "--yes")["step"] == "call"
     wait_for_proposal_state(survivors, poll, "open")
     wait_for_tellers(survivors[0], *survivors)
 

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import cast
 
 import pytest
+from msgspec import structs
 
 from coopnode.core.context import NodeContext
 from coopnode.p2p.host import PeerHost
@@ -124,7 +125,12 @@ def test_only_recipient_receipt_clears_outbox(transport: FakeTransport, monkeypa
     assert pending_after_forged_receipt() == 1
     assert "receipt" in pending_messages(transport)[0].last_error
     transport.net.clock.tick(1)
-    monkeypatch.setattr(receipts, "verify_receipt", lambda *_, **__: None)
+    bert_id = transport.net["bert"].member_id
+
+    def trust_receipt(_: object, data: bytes, *__: object, **___: object) -> envelopes.MessagePacket:
+        return structs.replace(envelopes.decode_packet(data), member_id=bert_id)
+
+    monkeypatch.setattr(receipts, "verify_receipt", trust_receipt)
     assert pending_after_forged_receipt() == 0, "without the check, the message is lost"
 
 
