@@ -192,14 +192,11 @@ def _run_second_copy(coop: Coop, victim: Machine) -> None:
     copy.start()
     trade.sell_at_counter(coop, victim, copy=copy)
     victim.start()
-    with trade.crowd(coop, coop.find_group(victim), victim, may_halt=True) as orders:
+    with trade.crowd(coop, coop.find_group(victim), victim):
         for machine in (victim, copy):
             coop.clock.wait_for(partial(_has_found_duplicate, machine), f"{machine} to find the other copy")
     copy.stop()
     operators.recover(coop, victim, "--from", str(copy.home))
-    # An order from another member's site can have reached both copies before they met.
-    if any(order.seller == victim.name != order.site for order in orders):
-        operators.settle_orders_of_both_copies(coop, victim)
     checks.check_shop(coop, victim)
 
 

@@ -11,7 +11,6 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Any
 
-from coopnode.protocol.durations import DAY_MS
 from tests.system import trade
 from tests.system.clock import POLL_INTERVAL_S, measure_starvation_s
 from tests.system.coop import Coop, list_names
@@ -131,19 +130,8 @@ def _check_access(member: Machine, group: Sequence[Machine], access: Any) -> Non
 def _check_liveness(coop: Coop, member: Machine, group: Sequence[Machine], liveness: Any) -> None:
     blamed = _get_names(liveness["tellers"]["missing"]).intersection(list_names(coop.list_voters(group)))
     assert not blamed, f"{member} misses {blamed}, who are there"
-    if len(group) == len(coop.members) and not find_reconvening_ms(coop, liveness):
+    if len(group) == len(coop.members):
         assert liveness["stall"] is None, f"{member} reports a stall, though everyone is there: {liveness}"
-
-
-def find_reconvening_ms(coop: Coop, liveness: Any) -> int | None:
-    """Return the time that a node says decisions wait for, if that can be true even with everyone there.
-
-    In a co-op of four, the old tellers stop a week before the callers take over (protocol/spec/consensus.md §10.2).
-    """
-    has_waited = coop.first_call_ms is not None and coop.clock.now_ms() >= coop.first_call_ms + 7 * DAY_MS
-    if len(coop.members) < 4 or not has_waited or not liveness["stall"] or liveness["stall"]["remedy"] != "wait":
-        return None
-    return int(liveness["reconvene"]["resumes_at_ms"])
 
 
 def check_backup_claim(member: Machine, unsent_ms: int) -> None:

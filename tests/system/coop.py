@@ -43,8 +43,6 @@ class Coop:
         self.contacts = ContactModel(profile.name for profile in world.members if profile.is_reachable)
         self.sales = SalesModel()
         self.polls: list[Poll] = []
-        self.first_call_ms: int | None = None
-        """When an operator first asked to go on without absent members."""
         self.left_behind: Machine | None = None
         """A member whose release lacks the active rules, and who therefore only trades."""
         self.interrupt: Callable[[], None] = lambda: None

@@ -23,10 +23,6 @@ from tests.system.sandbox import Sandbox
 HTTP_TIMEOUT_S = 120
 
 
-class SiteUnavailableError(AssertionError):
-    """A site has answered that it cannot take the request now."""
-
-
 class Machine:
     """A data directory with its clock, uplink and log, and the node while it runs.
 
@@ -186,7 +182,5 @@ class Machine:
             text = response.read().decode()
         if response.status == HTTPStatus.NOT_FOUND:
             return None
-        if response.status == HTTPStatus.SERVICE_UNAVAILABLE:
-            raise SiteUnavailableError(f"{self} refuses {path}: {text}")
         assert response.status < HTTPStatus.BAD_REQUEST, f"{self} answers {path} with {response.status}: {text}"
         return json.loads(text)

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from functools import partial
 
 from coopnode.protocol.durations import HOUR_MS
-from tests.system import checks, trade
+from tests.system import checks
 from tests.system.coop import Coop
 from tests.system.machine import Machine
 from tests.system.model import BOX_SKU, CAKE_SKU, INITIAL_STOCK, PRICE_MINOR
@@ -75,7 +75,6 @@ def continue_without_absentees(coop: Coop, group: Iterable[Machine]) -> None:
         if liveness["stall"] and liveness["continuation"]["step"] == "call":
             coop.log(f"{member} continues without the absent members")
             member.cli("coop", "continue", "--yes")
-            coop.first_call_ms = coop.first_call_ms or coop.clock.now_ms()
 
 
 def restore_with_sheet(coop: Coop, member: Machine, group: Iterable[Machine]) -> None:
@@ -116,15 +115,3 @@ def dismiss_reports(coop: Coop, member: Machine) -> None:
         assert "recover --dismiss" in advice, f"{member} offers no way out: {advice}"
         coop.log(f"{member} dismisses {alerts}")
         member.cli("recover", "--dismiss")
-
-
-def settle_orders_of_both_copies(coop: Coop, member: Machine) -> None:
-    """If both copies have accepted an order, count the stock as the node asks, and dismiss its report."""
-    if "conflicting_orders" not in member.list_alerts():
-        return
-    advice = member.try_cli("recover").stdout
-    assert advice.startswith("Both copies changed the orders"), f"{member} reports without cause: {advice}"
-    coop.log(f"{member} settles the orders that both copies accepted")
-    trade.complete_orders(coop, coop.find_group(member))
-    member.call("stock.set", sku=BOX_SKU, quantity_milli=coop.sales.get_stock(member.name) * 1_000)
-    member.cli("recover", "--dismiss")

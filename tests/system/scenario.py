@@ -138,7 +138,6 @@ def _reunite(coop: Coop) -> None:
     _switch_nodes(coop, members, DAY_MS // 2)
     coop.log("everyone is back")
     _open_shops(coop)
-    _await_reconvening(coop, members)
     for member in members:
         coop.clock.wait_for(partial(votes.is_active, member), f"{member} to get their vote back")
     last_poll = votes.propose(coop, members, "Last motion")
@@ -149,16 +148,3 @@ def _reunite(coop: Coop) -> None:
         coop.clock.jump(4 * DAY_MS)
     assert all(poll.is_decided for poll in coop.polls), f"polls do not end: {coop.polls}"
     assert last_poll.ballots.keys() == coop.members.keys(), f"not everyone could vote in {last_poll}"
-
-
-def _await_reconvening(coop: Coop, members: Sequence[Machine]) -> None:
-    """If the nodes say that decisions resume on a certain day, keep them running until then and check that they do."""
-    resumes_ms = checks.find_reconvening_ms(coop, members[0].call("status")["liveness"])
-    if resumes_ms is None:
-        return
-    coop.log("everyone waits for the reconvening")
-    while coop.clock.now_ms() < resumes_ms + DAY_MS:
-        coop.clock.jump(DAY_MS)
-        coop.clock.sleep(BACKUP_ROUND_S)
-    coop.first_call_ms = None
-    checks.check_groups(coop)

@@ -11,7 +11,7 @@ from http.client import HTTPException
 from typing import Any
 
 from tests.system.coop import Coop
-from tests.system.machine import Machine, SiteUnavailableError
+from tests.system.machine import Machine
 from tests.system.model import BOX_SKU, INITIAL_STOCK, PRICE_MINOR, Order
 from tests.system.network import PUBLIC_PREFIX
 
@@ -43,30 +43,23 @@ def check_out(coop: Coop, order: Order) -> None:
 
 
 @contextmanager
-def crowd(
-    coop: Coop, group: Sequence[Machine], seller: Machine | None = None, *, may_halt: bool = False
-) -> Iterator[list[Order]]:
+def crowd(coop: Coop, group: Sequence[Machine], seller: Machine | None = None) -> Iterator[None]:
     """Let several buyers check out on the group's public sites while the block runs. Most buy from `seller`.
 
-    A buyer whose site goes down tries again in `complete_orders`. So does one whom the seller's site turns away, if
-    that node `may_halt`.
+    A buyer whose site goes down tries again in `complete_orders`.
     """
     sites = [member for member in group if member.is_reachable]
     sellers = [*group, *[seller] * len(group)] if seller else group
     orders = [create_order(coop, coop.rng.choice(sellers), coop.rng.choice(sites)) for _ in range(CROWD_SIZE) if sites]
 
     def buy(order: Order) -> None:
-        try:
-            with suppress(OSError, HTTPException):
-                check_out(coop, order)
-        except SiteUnavailableError:
-            if not (may_halt and coop.members[order.site] is seller):
-                raise
+        with suppress(OSError, HTTPException):
+            check_out(coop, order)
 
     with ThreadPoolExecutor(CROWD_SIZE) as pool:
         buyers = [pool.submit(buy, order) for order in orders]
         wait(buyers[: coop.rng.randrange(CROWD_SIZE)])  # so that an accident meets the orders at different steps
-        yield orders
+        yield
     for buyer in buyers:
         buyer.result()
 

@@ -7,7 +7,6 @@ from functools import partial
 from typing import Any
 
 from tests.e2e.shop_process import count_yes_no
-from tests.system.checks import find_reconvening_ms
 from tests.system.coop import Coop, list_names
 from tests.system.machine import Machine
 from tests.system.model import Ballot, Poll
@@ -77,10 +76,9 @@ def _check_progress(coop: Coop, poll: Poll, voters: Sequence[Machine]) -> Any:
             return view
         seconders[0].call("vote.second", proposal=poll.proposal_id)
     if view["state"] in ("proposed", "counting"):
-        is_complete = len(voters) == len(coop.list_voters(coop.members.values()))
+        assert len(voters) < len(coop.list_voters(coop.members.values())), f"everyone is there, but {poll} is {states}"
         for member in voters:
             liveness = member.call("status")["liveness"]
-            assert not is_complete or find_reconvening_ms(coop, liveness), f"everyone is there, but {poll} is {states}"
             assert liveness["stall"], f"{poll} is stuck as {states}, but {member} reports {liveness}"
     return view
 
