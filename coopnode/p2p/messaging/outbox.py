@@ -155,14 +155,15 @@ def record_delivery_results(
         entry = envelope.entry
         try:
             if status != RECEIVED:
-                detail = f"rejected by the recipient: {data.decode(errors='replace')} ({status})"
+                detail = f"{DeliveryFailure.REJECTED}: {data.decode(errors='replace')} ({status})"
                 raise ProtocolError(RejectionReason.WRONG_RELAY, detail)
             if entry.receipt is None:
                 receipt = receipts.verify_receipt(
                     membership, data, entry.message_id, sender=entry.member_id, to=context.member_id
                 )
                 if not recovery.record_receipt(tx, receipt):
-                    raise ProtocolError(RejectionReason.WRONG_RELAY, "received by an earlier copy of their node")
+                    detail = f"{DeliveryFailure.REJECTED}: an earlier copy of their node answered"
+                    raise ProtocolError(RejectionReason.WRONG_RELAY, detail)
             else:
                 tx.messages.mark_delivered(entry.message_id, entry.member_id, None)
             if entry.attempts:

@@ -33,6 +33,7 @@ _DELIVERY_ERRORS: dict[str, Message] = {
     DeliveryFailure.TIMED_OUT: Message("their server is not responding"),
     DeliveryFailure.UNREACHABLE: Message("their server is unreachable"),
     DeliveryFailure.NO_ENCRYPTION_KEY: Message("their server has not published an encryption key yet"),
+    DeliveryFailure.REJECTED: Message("their server cannot accept it at the moment"),
 }
 """Buyer-facing texts for undelivered messages, by the failure reason stored in the outbox."""
 _EVENT_LABELS = {
@@ -248,11 +249,12 @@ def describe_pending_delivery(delivery: OutboxEntry, name: str, *, is_cut_off: b
         )
     if not delivery.attempts:
         return Message("Sending an update to {name} (queued {since:datetime}).", name=name, since=delivery.since_ms)
+    failure = delivery.last_error.partition(":")[0]
     summary = Message(
         "Not yet delivered to {name} (since {since:datetime}): {reason}.",
         name=name,
         since=delivery.since_ms,
-        reason=_DELIVERY_ERRORS.get(delivery.last_error, delivery.last_error.rstrip(".")),
+        reason=_DELIVERY_ERRORS.get(failure, delivery.last_error.rstrip(".")),
     )
     if not delivery.relay_count:
         return summary

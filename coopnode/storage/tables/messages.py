@@ -24,6 +24,8 @@ class DeliveryFailure(StrEnum):
     TIMED_OUT = "the recipient's node timed out"
     UNREACHABLE = "the recipient's node cannot be reached"
     NO_ENCRYPTION_KEY = "the recipient's node has not published an encryption key yet"
+    REJECTED = "rejected by the recipient"
+    """Followed by a colon and the technical reason."""
 
 
 class OutboxEntry(Struct, frozen=True):

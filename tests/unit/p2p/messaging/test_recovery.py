@@ -13,6 +13,7 @@ from coopnode.inventory.rpc_schemas import AddListing, ListInventory, SetStock
 from coopnode.p2p.messaging import outbox, recovery
 from coopnode.p2p.request_handlers import indicates_rollback
 from coopnode.protocol.p2p.messages import ChangesRequest
+from coopnode.sales.orders.descriptions import describe_pending_delivery
 from coopnode.sales.orders.rpc_schemas import SubmitOrderAction
 from tests.support import members
 from tests.support.rpc import rpc
@@ -180,7 +181,9 @@ def test_halted_copy_leaves_an_order_with_its_buyer(market: OrderEnvironment) ->
     old_copy.write(old_copy.publisher.halt, HaltReason.DUPLICATE_NODE)
     order = market.buy(("flour", 1))
     assert market.list_orders("anna")["total"] == 0
-    assert market.net["bert"].context.database.read(lambda tx: tx.messages.list_unacknowledged())
+    (pending,) = market.net["bert"].context.database.read(lambda tx: tx.messages.list_unacknowledged())
+    notice = describe_pending_delivery(pending, "Anna", is_cut_off=False)
+    assert str(notice).endswith("their server cannot accept it at the moment.")
 
     market.net.stop("anna")
     market.net.restore("anna", "backup")
