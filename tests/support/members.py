@@ -493,6 +493,8 @@ class InMemoryCoop:
         for name, peer in pairs:
             context = self.members[name].context
             own_heads = self.members[peer].context.database.read(_get_heads, context.member_id)
+            if not context.database.read(context.find_unknown_heads, own_heads):
+                continue
             unknown, post_commit = context.commit(context.notice_branches, own_heads)
             self.run_post_commit(name, post_commit)
             for head in unknown:
@@ -508,7 +510,8 @@ class InMemoryCoop:
             changes = self.request(peer, since)
             assert isinstance(changes, messages.ChangesResponse)
             for kind in (ItemKind.IDENTITY, ItemKind.STATEMENT, ItemKind.HEAD):
-                self.submit_items(name, peer, kind, *getattr(changes, kind.value))
+                if items := getattr(changes, kind.value):
+                    self.submit_items(name, peer, kind, *items)
             context.write(_save_cursor, self.members[peer].member_id, changes.store_nonce, changes.cursor)
         for name, peer in pairs:
             context = self.members[name].context

@@ -108,8 +108,8 @@ def sync_all(net: InMemoryCoop) -> None:
     """Let every online node catch up with every other."""
     for _ in range(2):
         net.sync_blocks()
-        for name in net.get_online_names():
-            net.connect(name)
+        for first, second in combinations(net.get_online_names(), 2):
+            net.connect(first, second)
 
 
 def assert_chain_consistent(net: InMemoryCoop) -> None:
