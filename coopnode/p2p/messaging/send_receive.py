@@ -23,7 +23,7 @@ from coopnode.core import suspect_threads
 from coopnode.core.context import NodeContext
 from coopnode.core.isolation import set_aside
 from coopnode.core.local_coop_state import CoopMembership
-from coopnode.core.publisher import RESTORED_AT_KEY, PublisherPhase
+from coopnode.core.publisher import RESTORED_AT_KEY, HaltReason, PublisherPhase
 from coopnode.p2p.messaging import keys, receipts, recovery
 from coopnode.p2p.messaging.relay import MessageRelay
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -122,6 +122,11 @@ class MessageBox:
         return True
 
     @property
+    def can_send_for_guests(self) -> bool:
+        """Like `can_send`, but also true while a second copy runs. Their orders then wait as for an absent seller."""
+        return self.can_send or self.context.publisher.halt_reason is HaltReason.DUPLICATE_NODE
+
+    @property
     def can_auto_reply(self) -> bool:
         """Whether this node may currently send automatic replies to direct messages."""
         elapsed_ms = self.context.env.now_ms() - self.tx.meta.get_int(RESTORED_AT_KEY)
@@ -178,7 +183,8 @@ class MessageBox:
         """
         context = self.context
         membership = context.require_membership()
-        require_can_send(context)
+        if not (seat and self.can_send_for_guests):
+            require_can_send(context)
         author, thread = messages.make_party_id(context.member_id, seat), self.load_thread(thread_id)
         private_data = None
         if private is not None:

@@ -16,7 +16,7 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders import reducer
-from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND
+from coopnode.protocol.orders.events import ORDER_MESSAGE_KIND, OrderEventKind
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.transitions import OrderSide
 from coopnode.sales.orders import handlers, numbering, reservations, sending
@@ -59,6 +59,8 @@ def _merge_order(mailbox: MessageBox, source: MessageBox, thread_id: bytes) -> b
     if not _has_forked(mailbox, thread_id, theirs):
         for message in missing:
             order_rows.copy_message(tx, source.tx, message.message_id)
+    elif _is_only_answered_twice(mailbox, source, thread_id, theirs):
+        return False
     else:
         with fork_report.edit_report(tx) as report:
             report.changed_twice = sorted({*report.changed_twice, thread_id.hex()})
@@ -90,6 +92,40 @@ def _has_forked(mailbox: MessageBox, thread_id: bytes, theirs: OrderState) -> bo
     return any(
         mailbox.tx.messages.get_id_at(thread_id, message.author, message.number) not in (None, message.message_id)
         for message in (event.message for event in theirs.history)
+    )
+
+
+def _is_only_answered_twice(mailbox: MessageBox, source: MessageBox, thread_id: bytes, theirs: OrderState) -> bool:
+    """Settle a sale that both copies have quoted or accepted, and return whether that leaves nothing to report.
+
+    Two running copies fetch the same messages from a relay. The answers that reached the buyer stand.
+    """
+    tx, buyer_id = mailbox.tx, get_party_member_id(theirs.buyer)
+    if buyer_id == mailbox.context.member_id:
+        return False
+    their_thread = source.load_thread(thread_id)
+    our_messages = mailbox.load_thread(thread_id).by_author.get(theirs.seller, ())
+    only_ours = [message for message in our_messages if not _has_message(source.tx, message)]
+    only_theirs = [message for message in their_thread.by_author[theirs.seller] if not _has_message(tx, message)]
+    if _has_reached(source.tx, only_theirs, buyer_id):
+        return _are_automatic(only_ours)  # The buyer returns theirs, as after a restore.
+    if _has_reached(tx, only_ours, buyer_id) and _are_automatic(only_theirs):
+        # Stock that both copies have deducted goes back on the shelf.
+        reservations.reconcile_after_restore(mailbox, thread_id, _reduce_without(their_thread, only_theirs), theirs)
+        for message in only_theirs:
+            tx.meta.set(_REPLAYED_PREFIX + message.message_id.hex(), b"1")
+        mailbox.dispatch(ORDER_MESSAGE_KIND, thread_id)
+        return True
+    return not any(map(handlers.should_resend, (*only_ours, *only_theirs)))
+
+
+def _has_reached(tx: Transaction, sent: Sequence[DirectMessage], member_id: bytes) -> bool:
+    return any(tx.messages.get_receipt(message.message_id, member_id) is not None for message in sent)
+
+
+def _are_automatic(sent: Sequence[DirectMessage]) -> bool:
+    return all(
+        message.body.get("event") == OrderEventKind.ACCEPT or not handlers.should_resend(message) for message in sent
     )
 
 

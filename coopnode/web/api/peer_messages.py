@@ -43,6 +43,10 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
         """Accept a batch of encrypted messages and return the delivery result for each."""
         envelopes = messaging_envelopes.decode_packet_batch(await _read_body(request))
         verdicts = await node.delivery_loop.receive(envelopes)
+        is_refused = any(status == RejectionReason.WRONG_RELAY for status, _ in verdicts)
+        if is_refused and node.context.publisher.halt_reason is not None:
+            # The sender then tries our other addresses and our relays, where the copy that goes on gets the messages.
+            raise web.HTTPServiceUnavailable
         return web.Response(body=messaging_envelopes.encode_delivery_results(verdicts), content_type=MSGPACK)
 
     async def poll_envelopes(request: web.Request) -> web.Response:

@@ -11,7 +11,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError
 from coopnode.core import fork_report
-from coopnode.core.publisher import PublisherPhase
+from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.governance.operator_alerts import get_alerts
 from coopnode.inventory.rpc_schemas import AddListing, ListInventory, RemoveListing, SetStock
@@ -29,7 +29,8 @@ from coopnode.protocol.catalog.head import StreamVersion
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.sales.cart import checkout
 from coopnode.sales.orders.buyer_automation import PriceLimit
-from coopnode.sales.orders.rpc_schemas import CreateOrder
+from coopnode.sales.orders.rpc_schemas import CreateOrder, SubmitOrderAction
+from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
 from tests.support.members import sign_head
 from tests.support.rpc import rpc
 from tests.unit.sales.order_environment import CUSTOMER, FLOUR, OrderEnvironment, create_environment
@@ -310,3 +311,53 @@ def test_survivor_of_two_running_copies_gets_the_others_orders(market: OrderEnvi
     sell(market, 3)
     assert merge(market, "image").orders == [other]
     assert (get_stock(market)["flour"], list_alerts(market)) == (43, set())
+
+
+def halt(market: OrderEnvironment, name: str) -> None:
+    context = market.net[name].context
+    context.write(context.publisher.halt, HaltReason.DUPLICATE_NODE)
+
+
+@pytest.mark.parametrize("seller", ["anna", "bert"])
+def test_halted_copy_keeps_a_guests_order_for_the_survivor(market: OrderEnvironment, seller: str) -> None:
+    market.net.run_operation("bert", rpc(AddListing), sku="flour", listing=FLOUR, quantity_milli=50_000)
+    market.net.run_operation("bert", rpc(SetShippingMethod), name="parcel", fee_minor=0, currency="EUR")
+    halt(market, "anna")
+    draft = checkout.SellerOrderDraft(market.net[seller].member_id, (("flour", 3),), PriceLimit(9_000, "EUR", "parcel"))
+    customer = {**CUSTOMER, "email": "guest@example.org"}
+    market.net.run_operation("anna", checkout.check_out, "the guest's token", [draft], customer, {})
+    market.post.deliver_all()
+    assert get_stock(market, seller)["flour"] == 50
+
+    boot_image(market)
+    merge(market, "lost")
+    meet_peers(market)
+
+    assert [order["status"] for order in market.list_orders(seller, side="seller")["orders"]] == ["accepted"]
+    assert get_stock(market, seller)["flour"] == 47
+
+
+@pytest.mark.parametrize("is_lost_copy_first", [True, False])
+def test_order_that_both_copies_accepted_counts_once(market: OrderEnvironment, *, is_lost_copy_first: bool) -> None:
+    order = market.buy(("flour", 3), price_limit=None)
+    shutil.rmtree(market.net.path / "image")
+    market.net.back_up("anna", "image")
+    start(market, "anna")
+    meet_peers(market)
+    market.net.run_operation("bert", rpc(SubmitOrderAction), order=order, action="place_order")
+    market.post.deliver_from("bert")
+    placement = market.post.sent[-1][2]
+    if is_lost_copy_first:
+        market.post.deliver_all()
+    boot_image(market)
+    market.post.receive("anna", [placement])
+    assert market.view_order("anna", order)["status"] == "accepted"
+    if not is_lost_copy_first:
+        meet_peers(market)
+
+    for _ in range(2):
+        assert merge(market, "lost").conflicts == []
+    meet_peers(market)
+
+    assert market.view_order("anna", order)["history"] == market.view_order("bert", order)["history"]
+    assert (get_stock(market)["flour"], list_alerts(market)) == (47, set())

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.core.context import NodeContext
+from coopnode.core.publisher import HaltReason
 from coopnode.p2p.messaging import addresses_and_relays, keys
 from coopnode.p2p.messaging.delivery import MESSAGES_PATH, RELAY_FETCH_PATH
 from coopnode.p2p.peer_client import MSGPACK_CONTENT_TYPE
@@ -32,7 +33,12 @@ def coop(tmp_path: Path) -> LocalCoop:
         fields = {"encryption_key": keys.ensure_current_key(tx, bert.context), "relays": [anna.context.member_id]}
         bert.context.publish_contact(tx, [], fields)
 
+    def publish_key(tx: Transaction) -> None:
+        fields = {"encryption_key": keys.ensure_current_key(tx, anna.context), "relays": []}
+        anna.context.publish_contact(tx, [], fields)
+
     bert.context.write(publish_contact)
+    anna.context.write(publish_key)
     local_coop.sync()
     return local_coop
 
@@ -147,3 +153,11 @@ async def test_invalid_message_post_is_rejected(anna: RunningNode) -> None:
     _, receipts = await post(anna, MESSAGES_PATH, envelopes.encode_packet_batch([bytes(100)]))
     ((verdict, _),) = envelopes.decode_delivery_results(receipts)
     assert verdict not in (envelopes.RECEIVED, envelopes.STORED)
+
+
+async def test_halted_copy_sends_the_sender_on_but_still_relays(coop: LocalCoop, anna: RunningNode) -> None:
+    context, bert, cora = anna.node.context, coop.shops[1].context, coop.shops[2].context
+    await anna.node.write(lambda tx: context.publisher.halt(tx, HaltReason.DUPLICATE_NODE))
+    for recipient, expected in ((context, 503), (bert, 200)):
+        batch = envelopes.encode_packet_batch([encrypted_envelope(cora, recipient)])
+        assert (await post(anna, MESSAGES_PATH, batch))[0] == expected
