@@ -2,20 +2,26 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.governance import labels
 from coopnode.governance.procedure.history import load_final_proposals
 from coopnode.governance.schemas import PolicyHistoryEntrySchema
-from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance import parameters, scheduled_effects
 from coopnode.protocol.governance.parameters import PolicyValue
 from coopnode.protocol.governance.polls import PollResult
+from coopnode.protocol.governance.state import CoopState
 from coopnode.storage import Transaction
 
 
 def get_parameter_history(
-    tx: Transaction, membership: CoopMembership, name: str
+    tx: Transaction, membership: CoopMembership, name: str, now_ms: int
 ) -> tuple[PolicyHistoryEntrySchema, ...]:
-    """Return a policy parameter's values since the co-op was founded, oldest first. Empty if never set."""
+    """Return a policy parameter's values since the co-op was founded, oldest first. Empty if never set.
+
+    The sales fee includes changes that are in force at *now_ms*, but that no block has recorded yet.
+    """
     initial = membership.genesis.policy.get(name)
     parameter = parameters.PARAMETERS.get(name)
     if initial is None and parameter is not None:
@@ -30,7 +36,18 @@ def get_parameter_history(
             if effect["kind"] in ("set_parameter", "set_by_median") and effect["name"] == name:
                 value = effect["value"] if effect["kind"] == "set_parameter" else outcome.chosen[0]
                 history.append(_build_entry(name, value, outcome.slot, outcome.time_ms, outcome.poll_id))
+    if name == parameters.FEE:
+        history.extend(_iter_unrecorded_fees(membership.roster, now_ms))
     return tuple(history)
+
+
+def _iter_unrecorded_fees(state: CoopState, now_ms: int) -> Iterator[PolicyHistoryEntrySchema]:
+    for time_ms in sorted({poll.enact_at_ms for poll in state.polls.values() if poll.enact_at_ms is not None}):
+        after = scheduled_effects.anticipate_fee(state, min(time_ms, now_ms))
+        fee = after.policy_entries.get(parameters.FEE)
+        if fee is not None and fee != state.policy_entries.get(parameters.FEE):
+            yield _build_entry(parameters.FEE, fee.value, fee.slot, fee.since_ms, None)
+        state = after
 
 
 def _build_entry(

@@ -26,6 +26,7 @@ from coopnode.protocol.governance.tally.ties import TieBreakRule, TieStage
 
 PolicyValueField = int | str
 TallyRound = tuple[str, tuple[int, ...], tuple[int, ...], tuple[int, ...]]
+EnactmentStage = Literal["scheduled", "in_force", "overdue"]
 ProposalStateName = Literal[
     "proposed",
     "notice",
@@ -141,6 +142,13 @@ class ProposalSchema(ApiResponse, frozen=True, kw_only=True):
     closes_ms: int | None
     time_zone: Annotated[str | None, describe_field("The IANA zone or UTC offset in which to show these two.")]
     enact_ms: int | None
+    enactment: Annotated[
+        EnactmentStage | None,
+        describe_field(
+            "For a `passed` proposal. After `enact_ms`, a fee is `in_force` at once; other decisions are `overdue` "
+            "until a block records them."
+        ),
+    ]
     block: Annotated[int | None, describe_field("Number of the block that records the result.")]
     is_final: Annotated[bool, describe_field("Whether the result is finalized.")]
     tally: TallySchema | None

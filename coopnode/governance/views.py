@@ -29,7 +29,7 @@ from coopnode.governance import (
 )
 from coopnode.governance.procedure.history import load_final_proposals
 from coopnode.protocol.errors import ProtocolError
-from coopnode.protocol.governance import early_closing, effects, parameters, statements, visibility
+from coopnode.protocol.governance import early_closing, effects, parameters, scheduled_effects, statements, visibility
 from coopnode.protocol.governance.actions import poll_lifecycle
 from coopnode.protocol.governance.polls import PollResult, PollState
 from coopnode.protocol.governance.simplex import quorum_size
@@ -115,6 +115,7 @@ class GovernanceView:
             closes_ms=None if poll is None else poll.closes_at_ms,
             time_zone=fields.get("time_zone"),
             enact_ms=None if poll is None else poll.enact_at_ms,
+            enactment=self._get_enactment(poll),
             block=None if outcome is None else outcome.slot,
             is_final=outcome is not None,
             tally=tally,
@@ -205,10 +206,18 @@ class GovernanceView:
             return own_ballots.load_ballot(self._tx, poll.poll_id) is not None
         return state == "open"
 
+    def _get_enactment(self, poll: PollState | None) -> schemas.EnactmentStage | None:
+        if poll is None or poll.enact_at_ms is None:
+            return None
+        if self._now_ms < poll.enact_at_ms:
+            return "scheduled"
+        return "in_force" if scheduled_effects.is_fee_in_force(poll, self._state, self._now_ms) else "overdue"
+
     def count_elapsed_deadlines(self) -> int:
-        """Count the poll opening and closing times that have passed. Cached views are stale when the number changes."""
-        moments = [ms for poll in self._state.polls.values() for ms in (poll.opens_at_ms, poll.closes_at_ms)]
-        return sum(ms <= self._now_ms for ms in moments)
+        """Count the deadlines of polls that have passed. Cached views are stale when the number changes."""
+        polls = self._state.polls.values()
+        moments = [ms for poll in polls for ms in (poll.opens_at_ms, poll.closes_at_ms, poll.enact_at_ms)]
+        return sum(ms is not None and ms <= self._now_ms for ms in moments)
 
     # Policy and membership
 
@@ -221,7 +230,8 @@ class GovernanceView:
         """Return a policy parameter with its history, or None if it does not exist."""
         if name not in parameters.PARAMETERS and name not in self._state.policy_entries:
             return None
-        history = parameter_history.get_parameter_history(self._tx, self._context.require_membership(), name)
+        membership = self._context.require_membership()
+        history = parameter_history.get_parameter_history(self._tx, membership, name, self._now_ms)
         return schemas.PolicyHistoryResponse(**asdict(self._serialize_parameter(name)), history=history)
 
     def list_charter_rules(self, *, is_yes_no: bool = True) -> tuple[schemas.CharterRuleSchema, ...]:
@@ -312,7 +322,8 @@ class GovernanceView:
         return secret_polls.serialize_secrecy(self._tx, poll, self._state, self.get_member_name)
 
     def _serialize_parameter(self, name: str) -> schemas.PolicyParameterSchema:
-        parameter, current = parameters.PARAMETERS.get(name), self._state.policy_entries.get(name)
+        state = scheduled_effects.anticipate_fee(self._state, self._now_ms) if name == parameters.FEE else self._state
+        parameter, current = parameters.PARAMETERS.get(name), state.policy_entries.get(name)
         value = parameters.PARAMETERS[name].default if current is None else current.value
         allowed_range = bounds = None
         if parameter is not None and isinstance(parameter.default, int):

@@ -62,7 +62,7 @@ def compute_refunds(
     paid = [row for row in entries if row.kind is JournalEntryKind.PATRONAGE_REFUND]
     if first := next((row for row in paid if period.contains(row.accounting_month)), None):
         for name in ("refund_basis", "reserve_bp"):
-            history = parameter_history.get_parameter_history(tx, membership, name)
+            history = parameter_history.get_parameter_history(tx, membership, name, first.at_ms)
             if history[-1].since_ms > first.at_ms >= history[0].since_ms:
                 policy[name] = [change.value for change in history if change.since_ms <= first.at_ms][-1]
     if (basis := parameters.get_choice_parameter(policy, "refund_basis")) == "none":

@@ -10,7 +10,7 @@ from msgspec.structs import asdict
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.core.context import NodeContext
-from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance import parameters, scheduled_effects
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.sales_reports import AccountDiscrepancy, MemberTotals, TradeKey
 from coopnode.storage import Transaction
@@ -48,7 +48,7 @@ class TreasuryReport:
         return rpc_schemas.TreasuryReportView(
             first_month=self._period.first,
             last_month=self._period.last,
-            fee_bp=parameters.get_int_parameter(roster.policy, "fee_bp"),
+            fee_bp=scheduled_effects.get_fee_bp(roster, self._context.env.now_ms()),
             refund_basis=parameters.get_choice_parameter(roster.policy, "refund_basis"),
             member_count=len(roster.current),
             is_treasurer=reports.is_treasurer(self._tx, self._context),

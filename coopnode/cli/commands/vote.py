@@ -20,7 +20,6 @@ from coopnode.governance import rpc_schemas
 from coopnode.governance.procedure import rpc_schemas as procedure_schemas
 from coopnode.governance.rpc_schemas import ProposalView
 from coopnode.governance.schemas import ProposalSchema
-from coopnode.node.rpc_schemas import GetStatus
 
 STATE_LABELS = {
     "proposed": "proposed",
@@ -104,8 +103,7 @@ def show_vote(state: CliContext, proposal: str | None) -> None:
         output.print_line(result.text, multiline=True)
     output.print_line()
     vote_output.print_poll_status(result)
-    if not result.is_final and (liveness := state.execute(GetStatus()).liveness).stall:
-        output.print_liveness(liveness.findings)
+    vote_output.print_stall(state, result)
     vote_output.print_procedure(result)
     for number, option in enumerate(() if result.procedure.candidates else result.options, 1):
         output.print_line(f"  {number}  {option}")
@@ -251,9 +249,11 @@ def _print_proposals(result: rpc_schemas.ProposalList, *, include_finished: bool
     output.print_line(_format_summary(len(visible), len(proposals) - len(visible), len(awaiting_ids)))
 
 
-def _print_seconded(result: rpc_schemas.ProposalView) -> None:
+@click.pass_obj
+def _print_seconded(state: CliContext, result: rpc_schemas.ProposalView) -> None:
     output.print_line(f"You have seconded '{result.title}'.")
     output.print_line(vote_output.describe_stage(result))
+    vote_output.print_stall(state, result)
 
 
 def _print_commented(result: rpc_schemas.ProposalView) -> None:

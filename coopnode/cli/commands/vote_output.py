@@ -6,6 +6,7 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext
 from coopnode.governance.rpc_schemas import ProposalView
 from coopnode.governance.schemas import ProposalSchema
+from coopnode.node.rpc_schemas import GetStatus
 from coopnode.treasury.rpc_schemas import GetSpendingCover, SpendingCover
 
 SHORT_ID_LENGTH = 8
@@ -60,6 +61,12 @@ def print_warnings(state: CliContext, proposal: ProposalView) -> None:
         output.print_line(f"Warning: {warning}")
 
 
+def print_stall(state: CliContext, proposal: ProposalView) -> None:
+    """Say whom decisions are waiting for, if that holds up a proposal."""
+    if not proposal.is_final and (liveness := state.execute(GetStatus()).liveness).stall:
+        output.print_liveness(liveness.findings)
+
+
 def print_poll_status(proposal: ProposalView) -> None:
     """Print a proposal's stage, the rule for passing it, and its final or provisional tally."""
     output.print_line(describe_stage(proposal))
@@ -108,7 +115,7 @@ def describe_stage(proposal: ProposalView) -> str:
         case "proposed":
             missing = proposal.required_seconders - len(proposal.seconders)
             if missing <= 0:
-                return "The poll is scheduled as soon as the co-op has recorded the proposal, usually within seconds."
+                return "The poll is scheduled as soon as the co-op has recorded the proposal."
             condition = f"{output.pluralize(missing, 'more member')} second{'s' if missing == 1 else ''} it"
             return f"The poll opens when {condition}: coopnode vote second {short_id}"
         case "notice" if proposal.is_awaiting_key:
@@ -125,6 +132,10 @@ def describe_stage(proposal: ProposalView) -> str:
             return f"Open until {format_deadline(proposal, proposal.closes_ms)}."
         case "counting":
             return f"Closed since {format_deadline(proposal, proposal.closes_ms)}; the ballots are being counted."
+        case "passed" if proposal.enactment == "in_force":
+            return f"Passed; applies to sales since {format_deadline(proposal, proposal.enact_ms)}."
+        case "passed" if proposal.enactment == "overdue":
+            return f"Passed; due since {format_deadline(proposal, proposal.enact_ms)}, but not yet in force."
         case "passed":
             return f"Passed; takes effect on {format_deadline(proposal, proposal.enact_ms)}."
         case "enacted" if proposal.superseded_by:

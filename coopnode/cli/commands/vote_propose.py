@@ -10,7 +10,13 @@ from typing import Any
 import click
 
 from coopnode.cli import output
-from coopnode.cli.commands.vote_output import print_effect, print_poll_status, print_procedure, print_warnings
+from coopnode.cli.commands.vote_output import (
+    print_effect,
+    print_poll_status,
+    print_procedure,
+    print_stall,
+    print_warnings,
+)
 from coopnode.cli.context import CliContext, define_command
 from coopnode.common.errors import InvalidInputError
 from coopnode.governance import parsing as governance_parsing
@@ -205,6 +211,7 @@ def propose(
             "message: visit or call the member and have them read the fingerprint to you."
         )
     print_poll_status(result)
+    print_stall(state, result)
     print_procedure(result)
     print_warnings(state, result)
     output.print_line("Proposal ID:")

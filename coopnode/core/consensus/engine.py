@@ -388,7 +388,7 @@ class ConsensusEngine:
             return self.heartbeats.publish_heartbeat(ctx, confirmed_id or b"")
         group_id = reconvene.hash_group(calls.state.block_id, group)
         items = self.heartbeats.publish_heartbeat(ctx, group_id)
-        if self.heartbeats.is_node_running and calls.can_confirm(group, self.heartbeats.get_group):
+        if self.heartbeats.is_node_running and calls.can_confirm(group, self.heartbeats.get_group, ctx.now_ms):
             save_confirmed_calls(ctx.tx, (calls.calls[caller] for caller in sorted(group)))
             fields = {**calls.calls[self._member_id].fields, "group": group_id}
             items.append(self.publish_statement(ctx.tx, statements.RECONVENE, fields))
@@ -420,7 +420,7 @@ class ConsensusEngine:
         if current is None or (current.base_state.block_id, current.callers) != (rounds.parent.block_id, callers):
             try:
                 base_state = reconvene.apply_calls(
-                    rounds.parent, proof, ctx.now_ms, self._make_block_context(ctx).get_identity
+                    rounds.parent, proof, ctx.now_ms, self._make_block_context(ctx).get_identity, ctx.roster
                 )
             except ProtocolError as error:
                 log.info("Members cannot reconvene yet: %s", error)

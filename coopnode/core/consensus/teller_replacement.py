@@ -60,7 +60,20 @@ class ReconveneCalls(Struct):
         """When this node joins the calls if they stay unanswered, by the local clock; None if they are too few."""
         if len(self.calls) < self.rule.join_threshold:
             return None
-        return sorted(self.received_ms.values())[self.rule.join_threshold - 1] + self.rule.wait_ms // 4
+        join_ms = sorted(self.received_ms.values())[self.rule.join_threshold - 1] + self.rule.wait_ms // 4
+        # A majority includes an honest caller, whose call is then older than that wait, however late we got it.
+        start_ms = self.rule.get_start_ms(self._get_dates_ms(self.calls))
+        if start_ms is not None and self._needs_unanimity:
+            return min(join_ms, start_ms - self.rule.wait_ms // 2)
+        return join_ms
+
+    @property
+    def _needs_unanimity(self) -> bool:
+        """Whether tellers stop before the wait is over, so that only the whole electorate can end it sooner."""
+        return self.rule.can_skip_wait and not self.rule.is_partition_safe
+
+    def _get_dates_ms(self, callers: Iterable[bytes]) -> dict[bytes, int]:
+        return {caller: max(self.calls[caller].fields["updated_at_ms"], self.state.time_ms) for caller in callers}
 
     def get_confirmed_group(self, member_id: bytes) -> bytes | None:
         """Return the ID of the group that a member has confirmed, or None."""
@@ -79,12 +92,16 @@ class ReconveneCalls(Struct):
         """Return the callers who should take over now, or None if they are too few or must still wait.
 
         Silent callers are left out, and so are calls from the last half of `reconvene_ms`, which some nodes may lack.
+        Before the wait is over, only the whole electorate can take over.
         """
-        dates_ms = {
-            member_id: max(call.fields["updated_at_ms"], self.state.time_ms)
-            for member_id, call in self.calls.items()
-            if not is_silent(member_id)
-        }
+        present = frozenset(caller for caller in self.calls if not is_silent(caller))
+        group = self._choose_after_wait(present, now_ms)
+        if group is None and self._needs_unanimity and present == self.rule.electorate:
+            return present
+        return group
+
+    def _choose_after_wait(self, callers: Iterable[bytes], now_ms: int) -> frozenset[bytes] | None:
+        dates_ms = self._get_dates_ms(callers)
         start_ms = self.rule.get_start_ms(dates_ms)
         if start_ms is None or now_ms < start_ms:
             return None
@@ -94,10 +111,12 @@ class ReconveneCalls(Struct):
         local_start_ms = self.rule.get_start_ms({caller: self.received_ms[caller] for caller in group})
         return group if local_start_ms is not None and now_ms >= local_start_ms else None
 
-    def can_confirm(self, group: Collection[bytes], get_announced: Callable[[bytes], bytes]) -> bool:
-        """Return whether a majority, and a quorum of the group's tellers, announce this group."""
+    def can_confirm(self, group: Collection[bytes], get_announced: Callable[[bytes], bytes], now_ms: int) -> bool:
+        """Return whether a majority, and a quorum of the group's tellers, announce it. Within the wait, all must."""
         group_id = reconvene.hash_group(self.state.block_id, group)
         present = {caller for caller in group if get_announced(caller) == group_id}
+        if self._choose_after_wait(group, now_ms) is None:
+            return present == self.rule.electorate
         if not self.rule.is_majority(present):
             return False
         tellers = reconvene.build_state(self.state, group).tellers

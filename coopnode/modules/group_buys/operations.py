@@ -26,7 +26,7 @@ from coopnode.modules.group_buys.queries import GroupBuyEntry
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.decimals import Quantity, decode_decimal
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.governance.parameters import get_int_parameter
+from coopnode.protocol.governance import scheduled_effects
 from coopnode.protocol.limits import MAX_TITLE_BYTES
 from coopnode.protocol.orders.bodies import RequestBody
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
@@ -323,7 +323,7 @@ def _compute_piece_price(draft: QuoteDraft, pieces: Quantity) -> int:
 
 
 def _get_fee_bp(context: NodeContext) -> int:
-    return get_int_parameter(context.require_membership().roster.policy, "fee_bp")
+    return scheduled_effects.get_fee_bp(context.require_roster(), context.env.now_ms())
 
 
 def _reload_view(mailbox: MessageBox, entry: GroupBuyEntry) -> schemas.GroupBuyView:

@@ -39,7 +39,7 @@ from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.catalog import records
 from coopnode.protocol.decimals import Quantity, encode_decimal
 from coopnode.protocol.durations import DAY_MS
-from coopnode.protocol.governance.parameters import get_int_parameter
+from coopnode.protocol.governance import scheduled_effects
 from coopnode.protocol.limits import MAX_GROUP_BUY_PRODUCTS, MAX_GROUP_BUY_SHARES, MAX_ORDER_LINES
 from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
 from coopnode.protocol.orders import events
@@ -489,7 +489,7 @@ def _build_share_quote(
         "lines": lines,
         "shipping_methods": [method],
         "until_ms": mailbox.context.env.now_ms() + SHARE_QUOTE_TTL_MS,
-        "fee_bp": get_int_parameter(roster.policy, "fee_bp"),
+        "fee_bp": scheduled_effects.get_fee_bp(roster, mailbox.context.env.now_ms()),
         "block": roster.slot,
         **({"on_statement": True} if statements.is_central_billing_enabled(roster.policy) else {}),
     }

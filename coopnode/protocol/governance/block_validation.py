@@ -128,7 +128,7 @@ def verify_certificate(certificate: FinalityCertificate, before: CoopState, bloc
     new_identities: list[tuple[bytes, IdentityStatement]] = []
     for index, block in enumerate(certificate.blocks):
         if index == reconvene_index:
-            state = reconvene.apply_calls(state, certificate.calls, block.time_ms, block_context.get_identity)
+            state = reconvene.apply_calls(state, certificate.calls, block.time_ms, block_context.get_identity, before)
             # Nothing shows that a quorum accepted the earlier blocks, so their leader could have picked the electorate.
             callers = {call.member_id for call in certificate.calls}
             reconvene.check_confirmed(replace(before, block_id=state.block_id), callers, certificate.calls)

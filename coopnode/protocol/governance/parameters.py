@@ -23,6 +23,7 @@ CATEGORY_PREFIX = "category_"
 SECRECY_PREFIX = "secret_"
 """Followed by a class of decision, the parameter that says whether its ballots are secret."""
 
+FEE = "fee_bp"
 SHARE_PRICE = "share_price"
 """The parameter that holds an amount and its currency, such as "250.00 EUR". Any other text means a free share."""
 RULES_VERSION, MAX_RULES_VERSION = "rules_version", 65_535
@@ -99,7 +100,7 @@ RANKING_PARAMETERS: dict[str, PolicyParameter] = {
 """Search ranking weights, applied alongside the buyer's preferences. Ties are broken randomly."""
 
 PARAMETERS: dict[str, PolicyParameter] = {
-    "fee_bp": PolicyParameter(0, "fee on members' sales, in basis points (0.01%)", 0, 2_000, 100, decision=NUMBER),
+    FEE: PolicyParameter(0, "fee on members' sales, in basis points (0.01%)", 0, 2_000, 100, decision=NUMBER),
     "refund_basis": PolicyParameter(
         "none",
         "basis for distributing the annual surplus as patronage refunds",

@@ -3,6 +3,7 @@
 Members sign *calls* that name the last block. More than two thirds wait `reconvene_ms`; a majority waits
 `reconvene_majority_ms`. After the wait, a majority *confirms* the group of callers that takes over. Any two majorities
 share a member, so two groups can take over from one block only if a member confirms both, which is provable.
+The wait protects those who have not confirmed, so since rules version 2 there is none if everyone has.
 """
 
 from __future__ import annotations
@@ -35,6 +36,8 @@ class ReconveneRule:
     supermajority_size: int
     """How many members wait only `wait_ms`: more than two thirds, or two of three since rules version 2."""
     teller_count: int
+    can_skip_wait: bool
+    """Whether the whole electorate takes over as soon as all of them have confirmed."""
 
     @property
     def is_partition_safe(self) -> bool:
@@ -80,10 +83,19 @@ def get_rule(state: CoopState) -> ReconveneRule:
     majority_wait_ms = max(wait_ms, parameters.get_int_parameter(state.policy, "reconvene_majority_ms"))
     electorate = state.members.teller_candidates
     # The longer wait guards against a dishonest member, and three tellers tolerate none in any case.
-    is_two_of_three = len(electorate) == 3 and state.rules_version >= seats.SINCE_VERSION
+    is_version_2 = state.rules_version >= seats.SINCE_VERSION
+    is_two_of_three = len(electorate) == 3 and is_version_2
     supermajority_size = 2 if is_two_of_three else len(electorate) * 2 // 3 + 1
     senior = state.members.seniors[0]
-    return ReconveneRule(electorate, senior, wait_ms, majority_wait_ms, supermajority_size, len(state.tellers))
+    return ReconveneRule(
+        electorate=electorate,
+        senior=senior,
+        wait_ms=wait_ms,
+        majority_wait_ms=majority_wait_ms,
+        supermajority_size=supermajority_size,
+        teller_count=len(state.tellers),
+        can_skip_wait=is_version_2,
+    )
 
 
 def hash_group(parent: bytes, callers: Iterable[bytes]) -> bytes:
@@ -106,9 +118,15 @@ def build_state(before: CoopState, callers: Collection[bytes]) -> CoopState:
 
 
 def apply_calls(
-    before: CoopState, calls: Sequence[SignedStatement], time_ms: int, get_identity: IdentityLookup
+    before: CoopState,
+    calls: Sequence[SignedStatement],
+    time_ms: int,
+    get_identity: IdentityLookup,
+    finalized: CoopState | None = None,
 ) -> CoopState:
     """Verify calls and confirmations, and return the state on which a first new block dated `time_ms` builds.
+
+    If the block of `before` is not final, pass the state after the latest one that is as `finalized`.
 
     Raises ProtocolError (wrong_parent, not_entitled, not_enough_finals, wrong_time), or for an invalid signature.
     """
@@ -124,16 +142,24 @@ def apply_calls(
         call_times_ms[call.member_id] = max(
             call.fields["updated_at_ms"], call_times_ms.get(call.member_id, before.time_ms)
         )
-    check_confirmed(before, call_times_ms, calls)
+    confirmers = check_confirmed(before, call_times_ms, calls)
+    # A block that is not final may have declared members silent without anyone's consent.
+    everyone = rule.electorate | (finalized or before).members.teller_candidates
+    is_unanimous = rule.can_skip_wait and confirmers == everyone
     start_ms = rule.get_start_ms(call_times_ms)
     assert start_ms is not None, "the confirmers are callers"
-    if time_ms < start_ms:
+    if time_ms < start_ms and not is_unanimous:
         raise ProtocolError(RejectionReason.WRONG_TIME, "the waiting period for the old tellers has not ended")
     return build_state(before, call_times_ms)
 
 
-def check_confirmed(before: CoopState, callers: Iterable[bytes], verified: Iterable[SignedStatement]) -> None:
-    """Raise ProtocolError (not_enough_finals) unless a majority confirms `callers` in the `verified` statements."""
+def check_confirmed(
+    before: CoopState, callers: Iterable[bytes], verified: Iterable[SignedStatement]
+) -> frozenset[bytes]:
+    """Return who confirms `callers` in the `verified` statements.
+
+    Raises ProtocolError (not_enough_finals) unless they are a majority.
+    """
     rule, group = get_rule(before), hash_group(before.block_id, callers)
     confirmers = rule.electorate & {call.member_id for call in verified if call.fields["group"] == group}
     if not rule.is_majority(confirmers):
@@ -141,3 +167,4 @@ def check_confirmed(before: CoopState, callers: Iterable[bytes], verified: Itera
             RejectionReason.NOT_ENOUGH_FINALS,
             f"{len(confirmers)} of {len(rule.electorate)} members confirmed these callers, which is not a majority",
         )
+    return confirmers

@@ -43,6 +43,29 @@ def end_block(state: CoopState) -> CoopState:
     return after if after.rules_version == state.rules_version else versions.unseat_outdated_members(after)
 
 
+def anticipate_fee(state: CoopState, now_ms: int) -> CoopState:
+    """Return a state whose sales fee is the one in force at `now_ms`, even if the tellers have not recorded it yet.
+
+    Trade does not wait for blocks. Whenever the next one comes, it enacts the same fee with the same date. Read only
+    the fee from the result. See protocol/spec/treasury.md, section 1.
+    """
+    if not any(is_fee_in_force(poll, state, now_ms) for poll in state.polls.values()):
+        return state
+    return apply_due_effects(replace(state, time_ms=max(now_ms, state.time_ms)))
+
+
+def get_fee_bp(state: CoopState, now_ms: int) -> int:
+    """Return the sales fee in force at `now_ms`, in basis points."""
+    return parameters.get_int_parameter(anticipate_fee(state, now_ms).policy, parameters.FEE)
+
+
+def is_fee_in_force(poll: PollState, state: CoopState, now_ms: int) -> bool:
+    """Return whether the poll has passed a fee that applies at `now_ms`, with or without a block."""
+    if state.rules_version < 2 or poll.enact_at_ms is None or now_ms < poll.enact_at_ms:
+        return False
+    return poll.effect["kind"] in ("set_parameter", "set_by_median") and poll.effect["name"] == parameters.FEE
+
+
 def _is_activation(poll: PollState) -> bool:
     return versions.get_proposed_version(poll.effect) > 0
 
@@ -143,7 +166,10 @@ def _is_due(poll: PollState, state: CoopState) -> bool:
 
 def _enact_or_void(poll: PollState, state: CoopState) -> CoopState:
     """Enact a poll, or mark it void if its effect is no longer valid."""
+    assert poll.enact_at_ms is not None, "the poll is due"
+    dated = replace(state, time_ms=poll.enact_at_ms) if is_fee_in_force(poll, state, state.time_ms) else state
     try:
-        return effects.enact_poll(poll, state).with_outcome(poll, PollResult.PASSED)
+        after = effects.enact_poll(poll, dated).with_outcome(poll, PollResult.PASSED)
     except ProtocolError:
         return state.with_outcome(poll, PollResult.VOID)
+    return replace(after, time_ms=state.time_ms)

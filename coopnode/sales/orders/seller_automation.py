@@ -13,7 +13,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.p2p.messaging.send_receive import MessageBox, require_can_send
 from coopnode.protocol.decimals import Quantity
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance import scheduled_effects
 from coopnode.protocol.orders import reducer as order_reducer
 from coopnode.protocol.orders.bodies import EventBody, QuoteBody
 from coopnode.protocol.orders.events import OrderEventKind
@@ -179,7 +179,7 @@ def send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState, extra_f
         now_ms + QUOTE_TTL_MS, reservations.reserve_for_quote(tx, terms, thread_id, order, draft.lines)
     )
     body |= _apply_discount_code(terms, order, draft) | (extra_fields or {})
-    body |= {"fee_bp": parameters.get_int_parameter(roster.policy, "fee_bp"), "block": roster.slot}
+    body |= {"fee_bp": scheduled_effects.get_fee_bp(roster, now_ms), "block": roster.slot}
     if statements.is_central_billing_enabled(roster.policy):
         if not order.buyer[-1]:
             body["on_statement"] = True

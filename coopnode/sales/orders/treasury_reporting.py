@@ -17,7 +17,7 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import decode_record
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance import parameters, scheduled_effects
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.limits import STREAM_MEMBERS
 from coopnode.protocol.messaging.messages import DirectMessage
@@ -27,8 +27,6 @@ from coopnode.protocol.treasury.models import RecognizedSale
 from coopnode.storage import Transaction
 
 PUBLISH_INTERVAL_MS = 3_600_000
-FEE_PARAMETER = "fee_bp"
-"""The policy parameter for the sales fee."""
 LAST_PUBLISHED_KEY = "accounts_published_at_ms"
 """`meta` key for the time of the last publication."""
 
@@ -125,13 +123,14 @@ def _do_agree(first: sales_reports.AccountEntry, second: sales_reports.AccountEn
 def get_lowest_fee_bp(tx: Transaction, context: NodeContext, at_ms: int) -> int:
     """Return the co-op's lowest sales fee, in basis points, during the 24 hours before *at_ms*."""
     membership, window_start_ms = context.require_membership(), at_ms - DAY_MS
-    current = membership.roster.policy_entries.get(FEE_PARAMETER)
+    state = scheduled_effects.anticipate_fee(membership.roster, at_ms)
+    current = state.policy_entries.get(parameters.FEE)
     if current is None or current.since_ms <= window_start_ms:
-        return parameters.get_int_parameter(membership.roster.policy, FEE_PARAMETER)
-    values = parameter_history.get_parameter_history(tx, membership, FEE_PARAMETER)
+        return parameters.get_int_parameter(state.policy, parameters.FEE)
+    values = parameter_history.get_parameter_history(tx, membership, parameters.FEE, at_ms)
     initial = [change for change in values if change.since_ms <= window_start_ms][-1:]
     in_force = [*initial, *(change for change in values if window_start_ms < change.since_ms <= at_ms)]
     return min(
-        (parameters.get_int_parameter({FEE_PARAMETER: change.value}, FEE_PARAMETER) for change in in_force),
+        (parameters.get_int_parameter({parameters.FEE: change.value}, parameters.FEE) for change in in_force),
         default=0,
     )

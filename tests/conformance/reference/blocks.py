@@ -387,7 +387,7 @@ def apply_certificate(before: ReferenceState, data: bytes) -> ReferenceState:
     waiting = bool(calls)
     for block in blocks:
         if waiting and (call_parent == state.block_id or call_parent not in ids):
-            state = latest = epoch_state = apply_reconvene(state, calls, block["time_ms"])
+            state = latest = epoch_state = apply_reconvene(state, before, calls, block["time_ms"])
             group = sha256(encode_canonical([call_parent, sorted({call["member"] for call in calls})]))
             confirmers = {call["member"] for call in calls if call["group"] == group}
             require(is_majority(before, confirmers & set(before.teller_candidates())), "not_enough_finals")
@@ -405,7 +405,9 @@ def apply_certificate(before: ReferenceState, data: bytes) -> ReferenceState:
     return latest
 
 
-def apply_reconvene(before: ReferenceState, calls: list[dict[str, Any]], time_ms: int) -> ReferenceState:
+def apply_reconvene(
+    before: ReferenceState, finalized: ReferenceState, calls: list[dict[str, Any]], time_ms: int
+) -> ReferenceState:
     active = before.teller_candidates()
     call_times: dict[bytes, int] = {}
     for call in calls:
@@ -414,6 +416,10 @@ def apply_reconvene(before: ReferenceState, calls: list[dict[str, Any]], time_ms
         before.verify(call)
         call_times[call["member"]] = max(call["updated_at_ms"], before.time_ms, call_times.get(call["member"], 0))
     state = hand_over(before, set(call_times), calls)
+    group = sha256(encode_canonical([before.block_id, sorted(call_times)]))
+    confirmers = {call["member"] for call in calls if call["group"] == group}
+    if before.get_number("rules_version") >= 2 and confirmers >= {*active, *finalized.teller_candidates()}:
+        return state
 
     def called_before(wait_ms: int) -> set[bytes]:
         return {member for member, called_ms in call_times.items() if called_ms + wait_ms <= time_ms}

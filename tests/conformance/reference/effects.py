@@ -192,6 +192,8 @@ def enact_poll(state: ReferenceState, poll_id: bytes) -> None:
         state.close_poll(poll_id, "void")
         return
     state.close_poll(poll_id, "passed")
+    if proposal["effect"].get("name") == "fee_bp" and state.get_number("rules_version") >= 2:
+        state.policy["fee_bp"][2] = state.outcomes[poll_id][3] = poll["enact"]
 
 
 def apply_effect(state: ReferenceState, proposal: dict[str, Any], chosen: list[int]) -> None:

@@ -419,12 +419,21 @@ def build_graded_reconvene_vectors() -> list[Vector]:
     senior, *others = sorted(four.names, key=make_member_id)  # founders rank by member ID
 
     def make_case(
-        name: str, description: str, expect: str, callers: list[str], after_ms: int, coop: VectorCoop = four
+        name: str,
+        description: str,
+        expect: str,
+        callers: list[str],
+        after_ms: int,
+        coop: VectorCoop = four,
+        unconfirmed: str = "",
     ) -> Vector:
         group = reconvene.hash_group(coop.coop_id, map(make_member_id, callers))
         fields = {"parent": coop.coop_id, "updated_at_ms": FOUNDED_MS, "group": group}
         builder = ChainBuilder(coop)
-        builder.calls = [coop.sign_statement("reconvene", caller, fields) for caller in callers]
+        builder.calls = [
+            coop.sign_statement("reconvene", caller, fields | {"group": b"" if caller == unconfirmed else group})
+            for caller in callers
+        ]
         builder.epoch_state = reconvene.build_state(builder.state, list(map(make_member_id, callers)))
         builder.state = replace(builder.epoch_state, time_ms=FOUNDED_MS + after_ms - 10)
         inputs: dict[str, Any] = {"bundle": coop.bundle.hex(), "coop": coop.coop_id.hex()}
@@ -435,7 +444,11 @@ def build_graded_reconvene_vectors() -> list[Vector]:
     half = [senior, others[0]]
     pair = ["anna", "bert"]
     three = VectorCoop(policy={"rules_version": 2})
+    everyone = [*pair, "cleo"]
     return [
+        make_case("everyone confirms, version 2", "nobody waits", "ok", everyone, 1_000, three),
+        make_case("everyone confirms, version 1", "they wait", "wrong_time", list(four.names), 1_000),
+        make_case("everyone calls, version 2", "one has not confirmed", "wrong_time", everyone, 1_000, three, "cleo"),
         make_case("three of four", "more than two thirds wait 14 days", "ok", others, 14 * DAY_MS),
         make_case("three of four, too early", "by a millisecond", "wrong_time", others, 14 * DAY_MS - 1),
         make_case("half with the senior", "a majority waits 30 days", "ok", half, 30 * DAY_MS),
@@ -484,7 +497,9 @@ def build_reconvene_vectors() -> list[Vector]:
             )
         )
 
-    def add_chain_case(name: str, description: str, certificates: Iterable[bytes], expect: str = "ok") -> None:
+    def add_chain_case(
+        name: str, description: str, certificates: Iterable[bytes], expect: str = "ok", coop: VectorCoop = coop
+    ) -> None:
         identities = [share_value(person, make_identity(person).hex()) for person in (*coop.names, "dora")]
         common = {"bundle": coop.bundle.hex(), "coop": coop.coop_id.hex()}
         vectors.append(
@@ -524,6 +539,21 @@ def build_reconvene_vectors() -> list[Vector]:
         "after a block of their own that declares the others silent",
         [coup.add_block().encode_certificate()],
         "not_enough_finals",
+    )
+    coup = ChainBuilder(VectorCoop(policy={"rules_version": 2}))
+    coup.state, leader = replace(coup.state, time_ms=FOUNDED_MS + wait_ms), coup.get_leader(1)
+    silenced, accomplice = (name for name in coop.names if name != leader)
+    coup.add_block({"kind": "silent", "members": [make_member_id(silenced)], "dormant": True})
+    parent = get_block_id(coup.blocks[0])
+    group_id = reconvene.hash_group(parent, map(make_member_id, (leader, accomplice)))
+    fields = {"parent": parent, "updated_at_ms": coup.state.time_ms, "group": group_id}
+    coup.reconvene(*(coup.coop.sign_statement("reconvene", name, fields) for name in (leader, accomplice)), after_ms=1)
+    add_chain_case(
+        "everyone confirms but a silenced member, version 2",
+        "the block that declares them silent is not final",
+        [coup.add_block().encode_certificate()],
+        "wrong_time",
+        coup.coop,
     )
     without_successor = ChainBuilder(coop).add_block()
     without_successor.calls = unfinished

@@ -1,4 +1,4 @@
-"""Vectors for polls under rules version 2: early closing, returning voters, and the two yes votes."""
+"""Vectors for polls under rules version 2: early closing, returning voters, the two yes votes and dated fees."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from coopnode.protocol.governance.polls import InterimResult, PollState
 from coopnode.protocol.governance.state import DORMANT, ProxyEntry, VersionEntry
 from tests.conformance.vectors.actions import AT_MS, BASE_STATE, COOP, add_block_vector
 from tests.conformance.vectors.builders import Vector, make_member_id, make_vector
-from tests.conformance.vectors.coop_builders import make_member_entry
+from tests.conformance.vectors.coop_builders import DAY_MS, make_member_entry, mark_passed
 from tests.conformance.vectors.proposals import make_election_effect, make_member_effect, make_poll, make_proposal
 from tests.conformance.vectors.voting import make_ballot, make_count_action
 
@@ -100,7 +100,7 @@ def build_returning_voter_vectors() -> list[Vector]:
     reactivate = COOP.sign_statement("reactivate", "dora", {"slot": slot})
 
     def announce(effect: dict[str, Any]) -> PollState:
-        return make_poll(make_proposal(effect, "anna", secret=False), fixture)
+        return structs.replace(make_poll(make_proposal(effect, "anna", secret=False), fixture), opens_at_ms=AT_MS + 1)
 
     poll = announce({"kind": "resolve"})
     payment = {"kind": "spend", "amount_minor": 100, "currency": "EUR", "to": "Dora", "payee": make_member_id("dora")}
@@ -119,10 +119,27 @@ def build_returning_voter_vectors() -> list[Vector]:
     return vectors
 
 
+def build_late_enactment_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+    fee = {"kind": "set_parameter", "name": "fee_bp", "value": 50}
+    for name, text, effect, fixture in (
+        ("fee", "it is dated at its enactment time", fee, STATE),
+        ("median fee", "likewise", {"kind": "set_by_median", "name": "fee_bp"}, STATE),
+        ("fee, version 1", "it is dated at the block", fee, BASE_STATE),
+        ("other parameter", "it is dated at the block", {**fee, "name": "seconders", "value": 2}, STATE),
+    ):
+        poll = mark_passed(make_poll(make_proposal(effect, "anna", secret=False), fixture), AT_MS, (50,))
+        add_block_vector(
+            vectors, f"late enactment: {name}", text, [], fixture=fixture.with_polls(poll), at_ms=AT_MS + DAY_MS
+        )
+    return vectors
+
+
 def build_early_closing_vectors() -> list[Vector]:
     return [
         *build_early_count_vectors(),
         *build_final_ballot_vectors(),
         *build_own_yes_vectors(),
         *build_returning_voter_vectors(),
+        *build_late_enactment_vectors(),
     ]

@@ -242,7 +242,7 @@ class ReconveneRun:
         for signer in signers:
             if member.get_announced(signer) != group_id:
                 self._publish(member, _sign(HEARTBEAT, signer, group=group_id))
-        if calls.can_confirm(group, member.get_announced):
+        if calls.can_confirm(group, member.get_announced, self._step * STEP_MS):
             for signer in signers:
                 has_confirmed = any(self._iter_confirmations(signer))
                 if not has_confirmed or (self._equivocates and signer in self._byzantine):

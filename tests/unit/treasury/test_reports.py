@@ -9,10 +9,13 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from msgspec import structs
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import own_records
+from coopnode.core.charter_presets import CHARTER_PRESETS
 from coopnode.core.context import NodeContext
+from coopnode.governance.rpc_schemas import GetPolicyParameter
 from coopnode.inventory.rpc_schemas import AddListing
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.governance.parameters import PolicyValue
@@ -23,8 +26,9 @@ from coopnode.sales.orders.rpc_schemas import BuyItems, GetOrder, SubmitOrderAct
 from coopnode.storage import Transaction
 from coopnode.treasury import reports
 from coopnode.treasury.rpc_schemas import ExportJournal, GetTreasuryReport, RecordJournalEntry, SetNodeCost
-from tests.support.members import InMemoryCoop
+from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
+from tests.support.voting import advance_time, cast_ballots, get_poll, open_poll, sync_all
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 
 FLOUR = {"title": "Flour 1 kg", "price_minor": 1_070, "currency": "EUR", "tax_bp": 700}
@@ -110,6 +114,46 @@ def test_quoted_fee_applies_despite_later_fee_change(transport: FakeTransport) -
     publish_all_accounts(transport)
     report = net.run_operation("bert", rpc(GetTreasuryReport))
     assert (get_member_totals(report, "anna")["fee"], report["discrepancies"]) == ("0.60 EUR", [])
+
+
+@pytest.mark.parametrize(("fee_bp", "owed"), [(300, "0.90 EUR"), (100, "0.30 EUR")])
+def test_passed_fee_starts_on_its_date_while_a_member_is_off(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, fee_bp: int, owed: str
+) -> None:
+    set_initial_policy(monkeypatch, {"fee_bp": 200})
+    rules = CHARTER_PRESETS["fast"].rules
+    monkeypatch.setitem(rules, "number", structs.replace(rules["number"], timelock_ms=60_000))  # type: ignore[arg-type]
+    net.create_coop("anna", "bert", "cara")
+    transport = FakeTransport(net)
+    transport.publish_contacts()
+    net.run_operation("anna", rpc(AddListing), sku="flour", listing=FLOUR, quantity_milli=100_000)
+    poll = open_poll(net, effect={"kind": "set_parameter", "name": "fee_bp", "value": fee_bp})
+    cast_ballots(net, poll, anna="yes", bert="yes", cara="yes")
+    advance_time(net, 1)
+    passed = get_poll(net, poll)
+    assert passed["enactment"] == "scheduled"
+    net.stop("cara")
+
+    net.clock.tick(60)
+    buy_flour(transport, "bert", 3)
+    publish_all_accounts(transport)
+
+    assert (get_poll(net, poll)["state"], get_poll(net, poll)["enactment"]) == ("passed", "in_force")
+    before = net.run_operation("bert", rpc(GetTreasuryReport))
+    assert (before["fee_bp"], get_member_totals(before, "anna")["fee"], before["discrepancies"]) == (fee_bp, owed, [])
+    history = net.run_operation("bert", rpc(GetPolicyParameter), name="fee_bp")["history"]
+    assert (history[-1]["value"], history[-1]["since_ms"]) == (fee_bp, passed["enact_ms"])
+
+    net.start("cara")
+    sync_all(net)
+    advance_time(net, 20)
+
+    assert get_poll(net, poll)["state"] == "enacted"
+    recorded = net.run_operation("cara", rpc(GetPolicyParameter), name="fee_bp")["history"]
+    assert [(entry["value"], entry["since_ms"]) for entry in recorded] == [
+        (entry["value"], entry["since_ms"]) for entry in history
+    ]
+    assert net.run_operation("cara", rpc(GetTreasuryReport))["currencies"] == before["currencies"]
 
 
 def test_fee_is_owed_even_if_the_quote_omits_it(transport: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:

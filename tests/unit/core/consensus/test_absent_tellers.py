@@ -15,6 +15,7 @@ from tests.support.voting import (
     assert_chain_consistent,
     cast_ballots,
     get_coop_state,
+    get_member_name,
     get_sent_statements,
     heal_network,
     open_poll,
@@ -280,3 +281,24 @@ def test_member_who_returns_during_the_notice_period_is_heard(net: InMemoryCoop)
 
     poll = get_coop_state(net).polls[bytes.fromhex(poll_id)]
     assert (len(poll.voters), poll.has_closed) == (3, False)
+
+
+@pytest.mark.usefixtures("short_periods")
+def test_four_members_decide_at_once_if_everyone_is_back_late_in_the_wait(net: InMemoryCoop) -> None:
+    net.create_coop(*NAMES[:4])
+    senior, second, *absent = (get_member_name(net, member_id) for member_id in get_coop_state(net).members.seniors)
+    for name in absent:
+        net.stop(name)
+    call_reconvene(net, senior, second)
+    wait_minutes(net, 13)  # The callers have stopped signing as tellers.
+    slot = get_coop_state(net, senior).slot
+
+    for name in absent:
+        assert get_coop_state(net, senior).slot == slot
+        net.start(name)
+        sync_all(net)
+        advance_time(net, 5)
+
+    assert get_coop_state(net).teller_epoch >= 1_000
+    assert len(get_coop_state(net).active) == 4
+    assert_decides(net)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import scheduled_effects
 from coopnode.protocol.governance.state import DORMANT
@@ -30,6 +32,15 @@ def test_every_expiry_schedules_a_block() -> None:
     assert scheduled_effects.next_due_ms(harness.state) is None
     poll = harness.decide_poll("set_parameter", name="fee_bp", value=200)
     assert scheduled_effects.next_due_ms(harness.state) == poll.enact_at_ms
+
+
+@pytest.mark.parametrize(("version", "fee_bp"), [(1, 100), (2, 200)])
+def test_passed_fee_needs_no_block_since_version_2(version: int, fee_bp: int) -> None:
+    harness = make_coop(3, rules_version=version)
+    due_ms = harness.decide_poll("set_parameter", name="fee_bp", value=200).enact_at_ms
+    assert due_ms is not None
+    assert scheduled_effects.get_fee_bp(harness.state, due_ms - 1) == 100
+    assert scheduled_effects.get_fee_bp(harness.state, due_ms) == fee_bp
 
 
 def test_office_ends_with_term_or_membership() -> None:
