@@ -122,7 +122,7 @@ def test_passed_fee_starts_on_its_date_while_a_member_is_off(
 ) -> None:
     set_initial_policy(monkeypatch, {"fee_bp": 200})
     rules = CHARTER_PRESETS["fast"].rules
-    monkeypatch.setitem(rules, "number", structs.replace(rules["number"], timelock_ms=60_000))  # type: ignore[arg-type]
+    monkeypatch.setitem(rules, "number", structs.replace(rules["number"], timelock_ms=60_000))
     net.create_coop("anna", "bert", "cara")
     transport = FakeTransport(net)
     transport.publish_contacts()
