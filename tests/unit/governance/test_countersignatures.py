@@ -128,6 +128,16 @@ def test_new_member_sees_entries_of_departed_treasurer(coop: InMemoryCoop) -> No
     assert get_balances(coop) == ["12.00 EUR"] * 5
 
 
+def test_entries_stay_if_the_treasurer_leaves_during_their_term(coop: InMemoryCoop) -> None:
+    coop.run_operation("bert", rpc(RecordJournalEntry), kind="contribution", amount="3", name="Mill")
+    coop.run_operation("bert", rpc(LeaveCoop))
+    advance_time(coop)
+    coop.stop("bert")
+    assert get_balances(coop) == ["15.00 EUR"] * 4
+    run_countersigning(coop)
+    assert get_balances(coop) == ["15.00 EUR"] * 4
+
+
 def test_late_witness_confirms_what_others_countersigned(coop: InMemoryCoop) -> None:
     coop.clock.tick(11)
     first, second, third = sorted(("anna", "bert", "dora"))
