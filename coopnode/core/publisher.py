@@ -189,9 +189,11 @@ class CatalogPublisher:
         self._start_instance(tx, tx.own_heads.get_last_id())
         if tx.meta.get("store_nonce") is None:
             tx.meta.set("store_nonce", self._env.random_bytes(8))
-        self._last_known_ms = tx.gossip_items.get_last_received_ms(self.stream.member_id)
-        self.state.rollback_reporters = frozenset(database_rollback_reports.get_reporters(tx.meta))
         latest = self._get_latest_version(tx)
+        # If only the keys were recovered, everything is missing, however recent our statements from peers are.
+        has_data = latest > StreamVersion(0, 0) or catalog_history.has_history(tx)
+        self._last_known_ms = tx.gossip_items.get_last_received_ms(self.stream.member_id) if has_data else 0
+        self.state.rollback_reporters = frozenset(database_rollback_reports.get_reporters(tx.meta))
         mark = high_water_mark.load_mark(self._data_dir.high_water)
         if mark is None:
             is_restored = latest > StreamVersion(0, 0)
@@ -618,7 +620,8 @@ class CatalogPublisher:
         ):  # some peers may not have seen the previous request yet
             since_ms = min(since_ms, tx.meta.get_int(RECOVER_SINCE_KEY))
         # Randomize the time, or peers would mistake a second request for the first.
-        tx.meta.set_int(RECOVER_SINCE_KEY, max(1, since_ms - int.from_bytes(self._env.random_bytes(2), "big")))
+        jitter_ms = int.from_bytes(self._env.random_bytes(2), "big")
+        tx.meta.set_int(RECOVER_SINCE_KEY, max(since_ms, DAY_MS) - jitter_ms)
         tx.meta.set_int(RESTORED_AT_KEY, now_ms)
         # The time, because two copies that cannot see each other would choose the same epoch.
         tx.meta.set_int(NUMBER_SERIES_KEY, int(f"{datetime.fromtimestamp(now_ms // 1_000, UTC):%j%H%M%S}"))

@@ -9,7 +9,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core import fork_report, keystore
-from coopnode.core.publisher import PublisherPhase
+from coopnode.core.publisher import RECOVER_SINCE_KEY, PublisherPhase
 from coopnode.governance.members import keys
 from coopnode.governance.members.rpc_schemas import CreateCoop, GetKey, RecoverKeys, RotateKey
 from coopnode.governance.rpc_schemas import CreateProposal
@@ -103,6 +103,19 @@ def test_member_without_keys_is_recovered_by_vote(five_members: InMemoryCoop) ->
     sync_all(five_members)
     assert_chain_consistent(five_members)
     assert_quiescent(five_members)
+
+
+def test_member_recovered_by_vote_asks_for_all_their_orders(five_members: InMemoryCoop) -> None:
+    founded_ms = five_members.clock.now_us // 1_000
+    five_members.clock.tick(10 * 24 * 60)
+    five_members.publish_listings("anna", {"1": "Bread"})
+    five_members.run_operation("anna", lambda tx, context: context.publish_contact(tx, []))
+    lost = five_members["anna"].member_id
+    five_members.stop("anna")
+    claim = start_recovery(five_members, "new", lost)["claim"]
+    approve_poll(five_members, propose_rekey(five_members, claim["text"]), "bert", "cora", "dora", "emil")
+    since_ms = five_members["new"].context.database.read(lambda tx: tx.meta.get_int(RECOVER_SINCE_KEY))
+    assert 0 < since_ms < founded_ms
 
 
 def test_owner_is_warned_of_takeover_and_voids_it_by_rotating(five_members: InMemoryCoop) -> None:
