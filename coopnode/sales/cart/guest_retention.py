@@ -16,7 +16,6 @@ from coopnode.sales.cart.large_carts import CART_MAX_AGE_S
 from coopnode.sales.guests import emails
 from coopnode.sales.guests import hooks as guest_hooks
 from coopnode.sales.guests.hooks import Erasure
-from coopnode.sales.orders.buyer_automation import PRICE_LIMIT_DAYS
 from coopnode.storage import Transaction
 from coopnode.storage.tables.orders import GUEST_SIDE
 
@@ -45,8 +44,7 @@ def purge_expired_guests(mailbox: MessageBox) -> None:
     retained = cache(lambda: guest_hooks.list_retained_records.run_with_disabled(mailbox.tx))
     if account_ids and (account_ids := account_ids.difference(*(kept.account_ids for kept in retained()))):
         erase_records(mailbox, Erasure(account_ids=sorted(account_ids)))
-    requested_before_ms = now_ms - PRICE_LIMIT_DAYS * DAY_MS  # the guest was told that their order waits this long
-    order_ids = set(mailbox.tx.orders.list_expired_guest_orders(*get_cutoffs_ms(mailbox.context), requested_before_ms))
+    order_ids = set(mailbox.tx.orders.list_expired_guest_orders(*get_cutoffs_ms(mailbox.context)))
     if order_ids and (order_ids := order_ids.difference(*(kept.order_ids for kept in retained()))):
         erase_records(mailbox, Erasure(order_ids=sorted(order_ids)))
 

@@ -8,9 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.items import ItemKind
+from coopnode.sales.cart import guest_retention
 from coopnode.sales.orders.buyer_automation import PRICE_LIMIT_DAYS
 from coopnode.web.services import checkout
 from tests.support.members import set_initial_policy
@@ -104,6 +106,14 @@ async def test_seller_takes_no_orders_after_weeks_until_their_node_is_back(site:
     await site.receive_heartbeat(site.bert)
     assert await site.search() == {"Anna": "", "Bert": "", "Cora": ""}
     assert await site.order_from_bert() == 200
+
+
+async def test_waiting_order_outlasts_a_long_holiday(site: Site) -> None:
+    assert await site.order_from_bert() == 200
+    await site.pass_days(45)
+    context = site.node.node.context
+    await site.node.node.run_action(lambda tx: guest_retention.purge_expired_guests(MessageBox(tx, context)))
+    assert await site.node.node.read(lambda tx: len(tx.messages.list_unacknowledged())) == 1
 
 
 async def test_site_that_was_off_itself_first_catches_up(site: Site) -> None:
