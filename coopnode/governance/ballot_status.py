@@ -64,9 +64,10 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
         cause = None if poll is None else describe_unanswered_nominations(tx, context, poll)
         return _build_status("not_cast", _("Voting has not started.") if cause is None else cause.translate())
     ballot = own_ballots.get_pending_ballots(tx, member_id).get(poll_id)
-    if ballot is None:
+    has_old_key = ballot is not None and ballot.statement.epoch < context.keys.identity.current.epoch
+    if ballot is None or (is_open and has_old_key):
         text = _("You have not voted yet.") if is_open else _("You did not vote.")
-        if is_open and own_ballots.load_ballot(tx, poll_id):
+        if is_open and (ballot or own_ballots.load_ballot(tx, poll_id)):
             text = _("Your earlier ballot is void, because your key or the vote has changed. Please vote again.")
         return _build_status("not_cast", text, can_vote=is_open, can_close_early=can_close_early)
     stage, text = _describe_delivery(ballot, context.require_roster(), governance.get_member_name, is_open=is_open)

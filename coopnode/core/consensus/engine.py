@@ -9,7 +9,7 @@ See protocol/spec/consensus.md.
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -310,7 +310,7 @@ class ConsensusEngine:
             output.statements.extend(self.heartbeats.publish_heartbeat(ctx, b""))
             return False
         if is_caught_up:
-            output.statements.extend(resubmit_after_key_change.resubmit_statements(tx, self.publish_statement))
+            output.statements.extend(self._resubmit(ctx))
         output.statements.extend(self.trustee_service.publish_messages(ctx, self._member_id))
         if self._show_presence(ctx, calls, group, output):
             return True
@@ -319,6 +319,13 @@ class ConsensusEngine:
             output.statements.append(self.publish_statement(tx, statements.RECONVENE, fields))
             return True
         return rounds is not None and self._act_as_teller(ctx, rounds, output)
+
+    def _resubmit(self, ctx: ValidationContext) -> Iterator[GossipItem]:
+        """Sign again what a change of our key voids."""
+        yield from resubmit_after_key_change.resubmit_statements(ctx.tx, self.publish_statement)
+        key_epoch = self._publisher.keys.identity.current.epoch
+        if key_epoch and ctx.roster.members[self._member_id].epoch < key_epoch:
+            yield from resubmit_after_key_change.recast_ballots(ctx, key_epoch, self.publish_statement)
 
     def _act_as_teller(self, ctx: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput) -> bool:
         """Sign what is due from a teller, if this node is one. Return whether another step may be possible."""
@@ -518,7 +525,8 @@ class ConsensusEngine:
         silent = self._get_silent_actions(ctx, rounds)
         early_counts = self._get_early_counts(ctx)
         evidence_count = len(rounds.simplex.evidence)
-        cache_key = (parent.block_id, self._ingest.change_count, is_due, evidence_count, silent, early_counts)
+        block_ids = parent.block_id, ctx.roster.block_id
+        cache_key = (block_ids, self._ingest.change_count, is_due, evidence_count, silent, early_counts)
         if self._mempool_cache[0] != cache_key:
             self._mempool_cache = cache_key, bool(self._select_actions(ctx, rounds))
         return self._mempool_cache[1]

@@ -120,8 +120,24 @@ def _iter_key_actions(ctx: ValidationContext) -> Iterator[Action]:
         identity = ctx.membership.get_identity(entry.member_id)
         if identity is None or identity.current.statement_id == entry.identity_id:
             continue
-        if log := [statement for statement in identity.log if statement.epoch > entry.epoch][:8]:
+        log = [statement for statement in identity.log if statement.epoch > entry.epoch][:8]
+        if log and not _awaits_count(ctx, entry.member_id, log[0].statement_id):
             yield {"kind": "key", "member": entry.member_id, "log": [statement.signed.to_bytes() for statement in log]}
+
+
+def _awaits_count(ctx: ValidationContext, member_id: bytes, key_change_id: bytes) -> bool:
+    """Return whether the member has a ballot in a poll that closed before their key changed, and is not counted yet.
+
+    Recording the key would void a ballot that they can no longer cast again, only because the count is late.
+    """
+    key_change = ctx.tx.gossip_items.get_by_id(key_change_id)
+    changed_ms = 0 if key_change is None else key_change.received_ms
+    return any(
+        ballot.member_id == member_id
+        for poll in ctx.roster.polls.values()
+        if poll.due_ms is not None and poll.closes_at_ms <= changed_ms
+        for ballot in ctx.iter_statements(poll.poll_id, statements.BALLOT)
+    )
 
 
 def _get_valid_seconds(proposal: SignedStatement, ctx: ValidationContext) -> list[bytes]:

@@ -6,9 +6,10 @@ statements that this node remembers signing itself are signed again. See protoco
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from typing import Any
+from collections.abc import Iterable, Iterator
 
+from coopnode.core.consensus.tally import PublishStatement
+from coopnode.core.ingest.statement_rules import ValidationContext
 from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import statements
@@ -29,8 +30,16 @@ def track_statement(tx: Transaction, statement: SignedStatement) -> None:
     """Record that this node signed a statement, so that it can be signed again after a key change."""
     if statement.kind in RESUBMITTED_KINDS:
         withdrawn_id = statement.fields["proposal"] if statement.kind == statements.WITHDRAWAL else None
-        pending_ids = [own.statement_id for own in _load_own_statements(tx) if own.statement_id != withdrawn_id]
+        pending_ids = [
+            own.statement_id
+            for own in _load_own_statements(tx)
+            if own.statement_id != withdrawn_id and not _are_in_same_poll(own, statement)
+        ]
         tx.meta.set(OWN_PENDING_KEY, b"".join([*pending_ids, statement.statement_id]))
+
+
+def _are_in_same_poll(first: SignedStatement, second: SignedStatement) -> bool:
+    return first.kind == second.kind == BALLOT and first.fields["proposal"] == second.fields["proposal"]
 
 
 def queue_voided_statements(tx: Transaction, epoch: int) -> None:
@@ -42,17 +51,28 @@ def queue_voided_statements(tx: Transaction, epoch: int) -> None:
     tx.meta.set(RESUBMIT_QUEUE_KEY, encode(voided) if voided else None)
 
 
-def resubmit_statements(
-    tx: Transaction, publish: Callable[[Transaction, str, dict[str, Any]], GossipItem]
-) -> Iterator[GossipItem]:
+def resubmit_statements(tx: Transaction, publish: PublishStatement) -> Iterator[GossipItem]:
     """Sign again the statements (such as ballots) that a key change voided, skipping any no longer valid."""
     queued = tx.meta.get(RESUBMIT_QUEUE_KEY)
     if queued is None:
         return
     tx.meta.set(RESUBMIT_QUEUE_KEY, None)
-    for statement in sorted(
-        map(statements.decode_statement, unpack(queued)), key=lambda entry: RESUBMITTED_KINDS.index(entry.kind)
-    ):
+    voided = map(statements.decode_statement, unpack(queued))
+    yield from _sign_again(tx, sorted(voided, key=lambda entry: RESUBMITTED_KINDS.index(entry.kind)), publish)
+
+
+def recast_ballots(ctx: ValidationContext, epoch: int, publish: PublishStatement) -> Iterator[GossipItem]:
+    """Sign our ballots in open polls with a new key at once: they may close before a block records that key.
+
+    `epoch` is the first major version number of the new key.
+    """
+    open_ids = {poll.poll_id for poll in ctx.roster.polls.values() if ctx.now_ms < poll.closes_at_ms}
+    ballots = [own for own in _load_own_statements(ctx.tx) if own.kind == BALLOT and own.epoch < epoch]
+    return _sign_again(ctx.tx, [ballot for ballot in ballots if ballot.fields["proposal"] in open_ids], publish)
+
+
+def _sign_again(tx: Transaction, own: Iterable[SignedStatement], publish: PublishStatement) -> Iterator[GossipItem]:
+    for statement in own:
         if "election" in statement.fields:
             continue  # A secret ballot's proofs name the old key, and only the voter knows the choice.
         fields = {name: value for name, value in statement.fields.items() if name != "earlier"}

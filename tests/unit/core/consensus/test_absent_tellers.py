@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.protocol.governance.statements import HEARTBEAT, RECONVENE
 from tests.support.members import InMemoryCoop, set_initial_policy
@@ -302,3 +303,21 @@ def test_four_members_decide_at_once_if_everyone_is_back_late_in_the_wait(net: I
     assert get_coop_state(net).teller_epoch >= 1_000
     assert len(get_coop_state(net).active) == 4
     assert_decides(net)
+
+
+@pytest.mark.usefixtures("short_periods")
+@pytest.mark.parametrize("minutes", [1, 3], ids=["while open", "after closing"])
+def test_ballot_outlasts_a_new_key_while_the_count_waits(net: InMemoryCoop, minutes: int) -> None:
+    net.create_coop(*NAMES[:3])
+    poll_id = open_poll(net, window_ms=2 * MINUTE_MS)
+    cast_ballots(net, poll_id, anna="no", bert="yes", cora="yes")
+    net.stop("anna")
+    wait_minutes(net, minutes)
+    net.run_operation("cora", rpc(RotateKey))
+
+    wait_minutes(net, 22)
+
+    state = get_coop_state(net, "bert")
+    outcome = state.outcomes[bytes.fromhex(poll_id)]
+    assert (outcome.result, outcome.voters) == ("passed", 3)
+    assert state.members[net["cora"].member_id].epoch > 0

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from coopnode.core.consensus import mempool
 from coopnode.core.ingest.pipeline import IngestStatus
 from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.protocol.errors import RejectionReason
@@ -210,7 +211,10 @@ def test_teller_listing_unavailable_ballot_does_not_stall_tally(five_members: In
     assert_quiescent(five_members)
 
 
-def test_key_rotation_during_tally_voids_ballot_without_stalling(five_members: InMemoryCoop) -> None:
+def test_key_recorded_during_tally_voids_ballot_without_stalling(
+    five_members: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(mempool, "_awaits_count", lambda *_: False)  # as a leader on release 0.3 does
     poll = open_poll(five_members)
     cast_ballots(five_members, poll, anna="yes", emil="no")
     five_members.is_lost = lambda source, target, item: get_statement_kind(item) == BALLOT_LIST
