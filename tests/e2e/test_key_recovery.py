@@ -19,6 +19,11 @@ def test_lost_member_is_recovered_by_rekey_vote(start_shop: Callable[[str], Shop
     lost.cli("stock", "add", "1", "Rye bread", "--price", "3.50")
     wait_for_sync(shops)
     member = lost.rpc("status")["member"]
+    price_limit = {"max_total_minor": 1_000, "currency": "EUR"}
+    order = others[0].rpc(
+        "order.buy", member=member, items=[["1", 1]], customer={"name": "Bert"}, price_limit=price_limit
+    )
+    wait_until(lambda: others[0].rpc("order.show", order=order["id"])["status"] == "accepted", "the order's acceptance")
     lost.kill()
 
     new = ShopProcess.create(tmp_path, "new")
@@ -39,6 +44,7 @@ def test_lost_member_is_recovered_by_rekey_vote(start_shop: Callable[[str], Shop
         new.cli("stock", "add", "2", "Rolls", "--price", "0.50")
         assert [listing["sku"] for listing in new.rpc("stock.list")["listings"]] == ["1", "2"]
         wait_for_sync([new, *others])
+        wait_until(lambda: [sale["status"] for sale in new.rpc("order.list")["orders"]] == ["accepted"], "the order")
         verification = new.rpc("minutes.verify")
         assert (verification["is_valid"], verification["recounted"], verification["unverified"]) == (True, 1, []), (
             "ballots must be fetched from peers"

@@ -297,18 +297,24 @@ async def test_deletion_request_is_forwarded_to_sellers(shop: RunningNode) -> No
 async def test_guest_data_expires_after_retention_period(coop: LocalCoop, shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     order_path = await guest.buy((members[CORNER], "tin", 6), (members[MILL], "w1", 1))
+    waiting_path = await guest.buy((members[CORNER], "tin", 2))
+    orders = (await shop.json(order_path.replace("/order/", "/api/v1/orders/")))["orders"]
+    (thread_id,) = (order["id"] for order in orders if order["status"] == "requested")
+    assert (await guest.post(order_path, {"order": thread_id, "action": "cancel"})).status == 303
     days = shop.node.context.config.guest_retention_days
 
-    async def page_after_days(number: int) -> str:
+    async def page_after_days(number: int, path: str = order_path) -> str:
         coop.clock.ahead_ms = number * DAY_MS
         await run_retention(shop)
-        return (await guest.get(order_path)).text
+        return (await guest.get(path)).text
 
     assert "Peeled tomatoes" in await page_after_days(days - 1)
     text = await page_after_days(days + 1)
-    assert "Peeled tomatoes" not in text, "the order never progressed"
+    assert "Peeled tomatoes" not in text, "the order has ended"
     assert "Wheat flour" in text, "an accepted order is kept longer"
-    assert "No orders were found for this link" in await page_after_days(guest_retention.INACTIVE_DAYS + 1)
+    assert "Peeled tomatoes" in await page_after_days(days + 1, waiting_path), "and so is one whose seller is away"
+    for path in (order_path, waiting_path):
+        assert "No orders were found for this link" in await page_after_days(guest_retention.INACTIVE_DAYS + 1, path)
 
 
 # Log privacy
