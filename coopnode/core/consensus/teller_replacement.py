@@ -85,6 +85,8 @@ class ReconveneCalls(Struct):
             return True
         if self.rule.is_partition_safe:
             return False  # Confirming is fence enough, so a teller who returns late in the wait ends it at once.
+        if self._needs_unanimity and self.calls.keys() == self.rule.electorate:
+            return True  # Others confirm this group without waiting, as soon as we announce it.
         start_ms = self.start_ms
         return start_ms is not None and now_ms >= start_ms - self.rule.wait_ms // 2
 

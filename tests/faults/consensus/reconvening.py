@@ -265,7 +265,12 @@ class ReconveneRun:
                 raise InvariantViolationError(f"unproved: {error}") from error
         is_two_of_three = size == 3 and self._state.rules_version > 1
         if self._step < self._first_call_step + (WAIT if 3 * count > 2 * size or is_two_of_three else MAJORITY_WAIT):
-            raise InvariantViolationError(f"early: {count} of {size} took over in step {self._step}")
+            # Since version 2, nobody waits for a group that every member has announced.
+            group_id = reconvene.hash_group(b"parent", callers)
+            heartbeats = (statement for statement in self._statements if statement.kind == HEARTBEAT)
+            announcers = {statement.member_id for statement in heartbeats if statement.fields["group"] == group_id}
+            if self._state.rules_version == 1 or len(announcers) < size:
+                raise InvariantViolationError(f"early: {count} of {size} took over in step {self._step}")
         self._takeovers[callers] = proof
         self.coverage["unattended_takeover"] += self._is_unattended
         self.coverage["takeover_with_unseated_caller"] += not callers.isdisjoint(self._state.seats)

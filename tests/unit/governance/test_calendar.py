@@ -29,7 +29,7 @@ def make_proposal(state: str = "open", **overrides: Any) -> ProposalSchema:
         "is_final": False,
         "superseded_by": (),
         **dict.fromkeys(("is_public", "is_secret", "is_awaiting_key"), False),
-        **dict.fromkeys(("enact_ms", "block", "tally", "time_zone")),
+        **dict.fromkeys(("enact_ms", "enactment", "block", "tally", "time_zone")),
         **overrides,
     }
     return ProposalSchema(**fields)

@@ -158,7 +158,7 @@ def test_passed_fee_starts_on_its_date_while_a_member_is_off(
 
 def test_fee_is_owed_even_if_the_quote_omits_it(transport: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
     set_policy(transport.net, "fee_bp", 200)
-    monkeypatch.setattr(seller_automation, "parameters", SimpleNamespace(get_int_parameter=lambda *_: 0))
+    monkeypatch.setattr(seller_automation, "scheduled_effects", SimpleNamespace(get_fee_bp=lambda *_: 0))
     buy_flour(transport, "cara", 3)
     publish_all_accounts(transport)
     assert get_member_totals(transport.net.run_operation("bert", rpc(GetTreasuryReport)), "anna")["fee"] == "0.60 EUR"
