@@ -115,7 +115,8 @@ def test_two_of_five_are_told_that_both_must_ask(net: InMemoryCoop) -> None:
 
 
 def test_members_who_return_late_in_the_wait_are_not_blamed(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
-    set_initial_policy(monkeypatch, {"reconvene_ms": HOUR_MS, "reconvene_majority_ms": HOUR_MS})
+    # Since rules version 2, they end the wait instead.
+    set_initial_policy(monkeypatch, {"reconvene_ms": HOUR_MS, "reconvene_majority_ms": HOUR_MS, "rules_version": 1})
     create_coop(net, *NAMES[:4])
     by_seniority = [get_member_name(net, member_id) for member_id in get_coop_state(net).members.seniors]
     for name in by_seniority[2:]:
@@ -134,7 +135,10 @@ def test_members_who_return_late_in_the_wait_are_not_blamed(net: InMemoryCoop, m
         (finding,) = get_report(net, name).findings
         assert str(finding.text).startswith("Nobody is missing any more, and decisions resume by")
 
-    wait_minutes(net, 21)
+    progress = get_report(net).reconvene
+    assert progress is not None
+    assert progress.resumes_at_ms is not None
+    wait_minutes(net, (progress.resumes_at_ms - net.clock.now_us // 1_000) // 60_000 + 1)
     assert get_coop_state(net).polls
 
 
