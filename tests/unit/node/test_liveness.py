@@ -114,9 +114,12 @@ def test_two_of_five_are_told_that_both_must_ask(net: InMemoryCoop) -> None:
     assert "if you agree, ask too" in str(get_report(net, "bert").findings[-1].text)
 
 
-def test_members_who_return_late_in_the_wait_are_not_blamed(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
-    # Since rules version 2, they end the wait instead.
-    set_initial_policy(monkeypatch, {"reconvene_ms": HOUR_MS, "reconvene_majority_ms": HOUR_MS, "rules_version": 1})
+@pytest.mark.parametrize("version", [1, 2])
+def test_members_who_return_late_in_the_wait_are_not_blamed(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, version: int
+) -> None:
+    periods = {"reconvene_ms": HOUR_MS, "reconvene_majority_ms": HOUR_MS}
+    set_initial_policy(monkeypatch, {**periods, "rules_version": version})
     create_coop(net, *NAMES[:4])
     by_seniority = [get_member_name(net, member_id) for member_id in get_coop_state(net).members.seniors]
     for name in by_seniority[2:]:
@@ -131,15 +134,14 @@ def test_members_who_return_late_in_the_wait_are_not_blamed(net: InMemoryCoop, m
     sync_all(net)
     wait_minutes(net, 1)
 
-    for name in NAMES[:4]:
-        (finding,) = get_report(net, name).findings
-        assert str(finding.text).startswith("Nobody is missing any more, and decisions resume by")
+    if version == 1:  # Only version 2 lets them end the wait.
+        for name in NAMES[:4]:
+            (finding,) = get_report(net, name).findings
+            assert str(finding.text).startswith("Nobody is missing any more, and decisions resume by")
+        wait_minutes(net, 60)
 
-    progress = get_report(net).reconvene
-    assert progress is not None
-    assert progress.resumes_at_ms is not None
-    wait_minutes(net, (progress.resumes_at_ms - net.clock.now_us // 1_000) // 60_000 + 1)
     assert get_coop_state(net).polls
+    assert [get_report(net, name).stall for name in NAMES[:4]] == [None] * 4
 
 
 def test_waiting_for_members_is_no_stall(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
