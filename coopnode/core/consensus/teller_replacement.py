@@ -61,15 +61,15 @@ class ReconveneCalls(Struct):
         if len(self.calls) < self.rule.join_threshold:
             return None
         join_ms = sorted(self.received_ms.values())[self.rule.join_threshold - 1] + self.rule.wait_ms // 4
-        # A majority includes an honest caller, whose call is then older than that wait, however late we got it.
+        # A returner joins at once if the tellers have stopped. The dates are safe to use: a majority has an honest one.
         start_ms = self.rule.get_start_ms(self._get_dates_ms(self.calls))
-        if start_ms is not None and self._needs_unanimity:
+        if start_ms is not None and self._can_end_wait_early:
             return min(join_ms, start_ms - self.rule.wait_ms // 2)
         return join_ms
 
     @property
-    def _needs_unanimity(self) -> bool:
-        """Whether tellers stop before the wait is over, so that only the whole electorate can end it sooner."""
+    def _can_end_wait_early(self) -> bool:
+        """Whether the whole electorate may take over early. Only needed where tellers stop during the wait."""
         return self.rule.can_skip_wait and not self.rule.is_partition_safe
 
     def _get_dates_ms(self, callers: Iterable[bytes]) -> dict[bytes, int]:
@@ -85,7 +85,7 @@ class ReconveneCalls(Struct):
             return True
         if self.rule.is_partition_safe:
             return False  # Confirming is fence enough, so a teller who returns late in the wait ends it at once.
-        if self._needs_unanimity and self.calls.keys() == self.rule.electorate:
+        if self._can_end_wait_early and self.calls.keys() == self.rule.electorate:
             return True  # Others confirm this group without waiting, as soon as we announce it.
         start_ms = self.start_ms
         return start_ms is not None and now_ms >= start_ms - self.rule.wait_ms // 2
@@ -98,7 +98,7 @@ class ReconveneCalls(Struct):
         """
         present = frozenset(caller for caller in self.calls if not is_silent(caller))
         group = self._choose_after_wait(present, now_ms)
-        if group is None and self._needs_unanimity and present == self.rule.electorate:
+        if group is None and self._can_end_wait_early and present == self.rule.electorate:
             return present
         return group
 
