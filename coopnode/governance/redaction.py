@@ -32,7 +32,7 @@ ProposalT = TypeVar("ProposalT", bound=ProposalSchema)
 
 _PROGRESS_FIELDS = frozenset(
     {"id", "updated_at_ms", "method", "decision", "hidden", "state", "opens_ms", "closes_ms", "enact_ms", "block"}
-    | {"is_final", "seats", "rule", "required_seconders", "is_secret", "is_awaiting_key"}
+    | {"enactment", "is_final", "seats", "rule", "required_seconders", "is_secret", "is_awaiting_key"}
 )
 _WORDING_FIELDS = frozenset(
     {"title", "proposer", "proposer_name", "effect", "review_ms", "text", "options", "allowed_range", "warnings"}

@@ -5,7 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from msgspec import structs
 
+from coopnode.core.charter_presets import CHARTER_PRESETS
 from coopnode.governance.rpc_schemas import CommentOnProposal, ConcludeProposal
 from coopnode.governance.schemas import PolicyHistoryEntrySchema, TallySchema
 from coopnode.web.rendering import governance_filters
@@ -158,6 +160,25 @@ async def test_every_poll_state_has_a_distinct_label(four_members: InMemoryCoop)
     assert "closes in 5 h" in labels["open"]
     assert "takes effect in 3 days" in labels["passed"]
     assert len(set(labels.values())) == len(labels)
+
+
+async def test_public_page_says_which_overdue_decisions_apply(
+    net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    rules = CHARTER_PRESETS["fast"].rules
+    for name, rule in rules.items():
+        monkeypatch.setitem(rules, name, structs.replace(rule, timelock_ms=60_000))
+    net.create_coop("anna", "bert", "cara")
+    for effect in ({"kind": "set_parameter", "name": "fee_bp", "value": 100}, {"kind": "resolve"}):
+        cast_ballots(net, open_poll(net, effect=effect), anna="yes", bert="yes", cara="yes")
+        advance_time(net, 1)
+    net.stop("cara")
+    net.clock.tick(30)
+    async with serve_member(net) as node:
+        text = parse_page(await node.get("/votes")).text
+    assert "applies to sales since 15 Jan 2027, 08:01 UTC" in text
+    assert "due since 15 Jan 2027, 08:01 UTC" in text
+    assert "but not yet in force" in text
 
 
 async def test_about_policy_and_minutes_pages(four_members: InMemoryCoop) -> None:
