@@ -97,6 +97,11 @@ def is_known(tx: Transaction, head: SignedHead) -> bool:
     return head.version <= _get_floor(tx, head.stream.number) or tx.own_heads.contains(head.head_id)
 
 
+def has_version(tx: Transaction, number: int, version: StreamVersion) -> bool:
+    """Like `is_known`, for a head of which only the stream number and version are given."""
+    return tx.own_heads.contains_version(number, *version) or version <= _get_floor(tx, number)
+
+
 def is_wanted(tx: Transaction, head: SignedHead) -> bool:
     """Return whether to merge a head of our own catalog that a peer has shown."""
     return head.version.epoch >= tx.meta.get_int(_MIN_EPOCH_KEY) and not is_known(tx, head)

@@ -31,7 +31,7 @@ from coopnode.protocol.orders.models import OrderState, compute_quote_total, quo
 from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
 from coopnode.sales.cart.pricing_inputs import SellerTerms
 from coopnode.sales.legal import texts as legal_texts
-from coopnode.sales.orders import customers, sending
+from coopnode.sales.orders import catalog_versions, customers, sending
 from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
 from coopnode.sales.payments import methods as payment_methods
 from coopnode.sales.payments.status import iter_events
@@ -103,6 +103,7 @@ def request_quote(
     body |= legal_texts.build_event_fields(
         legal_texts.archive_current_texts(mailbox.tx, mailbox.context, seller, language)
     )
+    body |= catalog_versions.build_event_fields(mailbox, seller)
     if seat == GUEST_SEAT:
         body["guest"] = True
     if price_limit is not None and (price_limit.shipping_method or price_limit.collector_id):

@@ -31,6 +31,7 @@ from coopnode.sales.legal import texts as legal_texts
 from coopnode.sales.orders import (
     automatic_texts,
     buyer_automation,
+    catalog_versions,
     integration_events,
     loading,
     notifications,
@@ -67,6 +68,12 @@ def validate_order_message(message: DirectMessage, first: DirectMessage | None) 
         )
     if first is not None and first.parties != message.parties:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "the order belongs to other parties")
+
+
+def admit_order_message(mailbox: MessageBox, message: DirectMessage) -> None:
+    """Check an incoming message against this node's clock and catalog. Raises ProtocolError to have it sent again."""
+    treasury_reporting.check_message_date(mailbox, message)
+    catalog_versions.detect_rollback(mailbox, message)
 
 
 def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
@@ -286,7 +293,7 @@ HANDLERS = {
         handle_order_thread,
         run_order_tasks,
         should_resend,
-        treasury_reporting.check_message_date,
+        admit_order_message,
     )
 }
 

@@ -20,7 +20,7 @@ CREATE TABLE own_heads (
 class OwnHeadTable(Table):
     """Access to the `own_heads` table. A position is a row's ID, and 0 lies before every row.
 
-    It has no index, because it is written with every sale and searched only when an unknown head turns up.
+    It has no index, because it is written with every sale and nearly every search ends within the last few rows.
     """
 
     def add(self, stream: int, epoch: int, rev: int, head_id: bytes, instance: bytes, changes: bytes) -> int:
@@ -32,6 +32,11 @@ class OwnHeadTable(Table):
         """Return whether a head is in the log."""
         sql = "SELECT 1 FROM own_heads WHERE head_id = ? ORDER BY id DESC LIMIT 1"
         return self._exists(sql, (head_id,))
+
+    def contains_version(self, stream: int, epoch: int, rev: int) -> bool:
+        """Return whether the log has a head with this version."""
+        sql = "SELECT 1 FROM own_heads WHERE rev = ? AND epoch = ? AND stream = ? ORDER BY id DESC LIMIT 1"
+        return self._exists(sql, (rev, epoch, stream))
 
     def get_last_id(self) -> bytes | None:
         """Return the ID of the head that was signed last."""

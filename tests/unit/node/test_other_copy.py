@@ -28,6 +28,7 @@ from coopnode.node.scheduled_backups import snapshot_database
 from coopnode.protocol.catalog.head import StreamVersion
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.sales.cart import checkout
+from coopnode.sales.orders import catalog_versions
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import CreateOrder, SubmitOrderAction
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
@@ -165,6 +166,33 @@ def test_oversold_stock_and_reused_numbers_are_reported_with_their_orders(market
     assert market.view_order("anna", sell(market, 1))["number"].count("-") == 2, "a new series has begun"
     market.net.run_operation("anna", rpc(DismissOtherCopy))
     assert not list_alerts(market)
+
+
+def test_order_from_another_site_reveals_the_rollback_before_it_gets_a_number(market: OrderEnvironment) -> None:
+    lost = market.buy(("flour", 3))
+    market.net.connect("anna", "bert")
+    boot_image(market)
+    sell(market, 1)  # so that the image's own catalog is the newer one
+    market.net.offline.discard("anna")
+    new = market.buy(("flour", 2))
+    assert market.net["anna"].context.publisher.state.has_recovered
+    meet_peers(market)
+    market.net.clock.tick(60)
+    meet_peers(market)
+    assert market.view_order("bert", lost)["number"].count("-") == 1
+    assert market.view_order("bert", new)["number"].count("-") == 2, "a new series has begun"
+
+
+@pytest.mark.parametrize("named", ["current", "earlier", "malformed"])
+def test_order_is_no_rollback_report_on_a_normal_day(
+    market: OrderEnvironment, monkeypatch: pytest.MonkeyPatch, named: str
+) -> None:
+    if named == "earlier":
+        sell(market, 1)
+    elif named == "malformed":
+        monkeypatch.setattr(catalog_versions, "build_event_fields", lambda *_: {"catalog_version": "latest"})
+    assert market.view_order("bert", market.buy(("flour", 2)))["status"] == "accepted"
+    assert not market.net["anna"].context.publisher.state.has_recovered
 
 
 def test_forked_order_converges_and_is_sold_once(tmp_path: Path) -> None:
