@@ -36,7 +36,7 @@ from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.core.supervision import TaskWork, cancel_tasks, contain_errors, idle, repeat
 from coopnode.inventory import image_gc
 from coopnode.inventory.periodic_tasks import run_inventory_tasks
-from coopnode.node import disk_full, periodic_tasks, registry, secret_polls
+from coopnode.node import ballot_catch_up, disk_full, periodic_tasks, registry
 from coopnode.node.https.certificates import CERTIFICATES, NodeCertificates, ServedDomains
 from coopnode.node.job_runner import JobRunner
 from coopnode.node.map_servers import Geocoder
@@ -183,7 +183,7 @@ class NodeRuntime:
             ("anti-entropy", anti_entropy.run),
             ("first sync", repeat(AWAITED_VISIT_INTERVAL_S, anti_entropy.visit_awaited_peer)),
             ("ballot confirmation", partial(run_confirmations, self, self.gossiper, self._dialer.visit)),
-            ("trustee catch-up", partial(secret_polls.run_trustee_catch_up, self, self.forwarder)),
+            ("ballot catch-up", partial(ballot_catch_up.run_ballot_catch_up, self, self.forwarder)),
             ("join", partial(poll_for_admission, self, self.peer_client)),
             ("jobs", self.jobs.run_forever),
             ("message delivery", self.delivery_loop.run),

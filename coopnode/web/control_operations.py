@@ -18,13 +18,13 @@ from coopnode.governance import rpc_schemas as governance_schemas
 from coopnode.governance.members.rpc_schemas import CreatedInvitation, CreateInvitation
 from coopnode.inventory.rpc_schemas import BarcodeSuggestion, LookUpBarcode
 from coopnode.node import rpc_schemas
+from coopnode.node.ballot_catch_up import fetch_export_records
 from coopnode.node.connectivity import report as connectivity
 from coopnode.node.connectivity.findings import describe_invitation_problem
 from coopnode.node.liveness import report as liveness
 from coopnode.node.notifications.channels import send_test_notification
 from coopnode.node.registry import get_operation
 from coopnode.node.runtime import NodeRuntime
-from coopnode.node.secret_polls import fetch_export_records
 from coopnode.p2p.ballot_confirmation import confirm_ballots
 from coopnode.p2p.sync.ballots import fetch_ballots, fetch_trustee_messages
 from coopnode.p2p.sync.manual_sync import OnDemandSync

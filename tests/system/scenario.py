@@ -148,3 +148,5 @@ def _reunite(coop: Coop) -> None:
         coop.clock.jump(4 * DAY_MS)
     assert all(poll.is_decided for poll in coop.polls), f"polls do not end: {coop.polls}"
     assert last_poll.ballots.keys() == coop.members.keys(), f"not everyone could vote in {last_poll}"
+    for poll in coop.polls:  # also on the nodes that were away when it ended
+        votes.check_result(coop, poll, coop.list_voters(members))

@@ -111,6 +111,7 @@ def check_result(coop: Coop, poll: Poll, voters: Sequence[Machine]) -> None:
     """The final tally has every ballot that arrived in time, as it was cast, and no other."""
     for member in voters:
         coop.clock.wait_for(partial(_has_result, member, poll), f"the result of {poll} at {member}")
+        coop.clock.wait_for(partial(_has_ballots, member, poll), f"the ballots of {poll} at {member}")
         view = show(member, poll)
         if view["is_secret"]:
             counted = set(poll.ballots)
@@ -127,6 +128,12 @@ def check_result(coop: Coop, poll: Poll, voters: Sequence[Machine]) -> None:
         assert view["state"] in outcomes, f"{member} shows {yes} to {no} as {view['state']}"
     coop.log(f"{poll.proposal_id[:8]} is {view['state']}, {yes} to {no}")
     poll.is_decided = True
+
+
+def _has_ballots(member: Machine, poll: Poll) -> bool:
+    """A member who was away at the count gets the result first, and then the ballots behind it."""
+    view = show(member, poll)
+    return bool(view["is_secret"] or view["ballots"] or not any(count_yes_no(view["tally"])))
 
 
 def _has_result(member: Machine, poll: Poll) -> bool:

@@ -685,7 +685,7 @@ class ConsensusEngine:
         old_entry, new_entry = before.roster.members.get(self._member_id), after.roster.members.get(self._member_id)
         if old_entry is not None and new_entry is not None and old_entry.epoch < new_entry.epoch:
             resubmit_after_key_change.queue_voided_statements(tx, new_entry.epoch)
-        statement_pruning.archive_polls(ctx, certificate, get_ballots)
+        statement_pruning.archive_polls(ctx, certificate, get_ballots, self._member_id)
         self.trustee_service.on_finalized(ctx, certificate, before.roster, self._member_id)
         self.ballot_counter.prune_finished_counts(after.roster)
         double_votes.update_pairs(tx, before.roster, after.roster)

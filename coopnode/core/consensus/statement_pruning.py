@@ -6,15 +6,16 @@ anti-entropy would never converge. Proposals and counted ballots are archived fi
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
+from coopnode.core.consensus import missed_counts
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import get_object_id
 from coopnode.core.ingest.statement_rules import ValidationContext, check_author, validate_statement
 from coopnode.protocol.catalog import head
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements
-from coopnode.protocol.governance.actions import procedure
+from coopnode.protocol.governance.actions import Action, procedure
 from coopnode.protocol.governance.actions.validation_inputs import BallotLookup
 from coopnode.protocol.governance.blocks import FinalityCertificate
 from coopnode.protocol.governance.state import CoopState
@@ -47,7 +48,9 @@ TRANSIENT_REASONS = frozenset(
 )
 
 
-def archive_polls(ctx: ValidationContext, certificate: FinalityCertificate, get_ballots: BallotLookup) -> None:
+def archive_polls(
+    ctx: ValidationContext, certificate: FinalityCertificate, get_ballots: BallotLookup, own_id: bytes
+) -> None:
     """Archive the proposals that newly finalized blocks opened or revised, and the ballots of their final counts.
 
     `ctx` holds the co-op state after the blocks in `certificate`.
@@ -63,7 +66,18 @@ def archive_polls(ctx: ValidationContext, certificate: FinalityCertificate, get_
             elif action["kind"] == "count":
                 poll = ctx.roster.polls.get(action["poll"])
                 if poll is None or poll.due_ms is None:
-                    ctx.tx.poll_archive.add_statements(action["poll"], get_ballots(action) or ())
+                    _archive_count(ctx, action, get_ballots(action), own_id)
+
+
+def _archive_count(
+    ctx: ValidationContext, action: Action, ballots: Sequence[SignedStatement] | None, own_id: bytes
+) -> None:
+    """Archive a count's ballots, or have them fetched. A newcomer fetches those from before their time on request."""
+    if ballots is not None:
+        ctx.tx.poll_archive.add_statements(action["poll"], ballots)
+        missed_counts.forget_missed_count(ctx.tx, action["poll"])
+    elif any(action["voted"]) and ctx.roster.is_member(own_id):
+        missed_counts.record_missed_count(ctx.tx, action["poll"], action["ballots"])
 
 
 def prune_statements(

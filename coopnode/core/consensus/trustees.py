@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 
 from coopnode.common.parallel import check_in_parallel
-from coopnode.core.consensus import trustee_secrets
+from coopnode.core.consensus import missed_counts, trustee_secrets
 from coopnode.core.consensus.mempool import for_each_poll
 from coopnode.core.consensus.tally import PublishStatement
 from coopnode.core.consensus.trustee_secrets import TrusteeSecret
@@ -210,6 +210,7 @@ class TrusteeService:
             named_ids.update(message_id for _, message_id in action["messages"])
             if action["step"] == SecretStep.DECRYPT and "totals" not in action:
                 ctx.tx.poll_archive.delete_statements(action["poll"], BALLOT)
+                missed_counts.forget_missed_count(ctx.tx, action["poll"])
         for item in ctx.tx.gossip_items.list_by_topic(TRUSTEE_TOPIC) if named_ids else ():
             if item.item_id in named_ids:
                 message = statements.decode_statement(item.data)

@@ -1,7 +1,7 @@
-"""Fetch the ballots of polls that closed before this node joined, for a recount.
+"""Fetch the ballots of polls that closed while this node was away, or before it joined.
 
-Used when the operator verifies the chain, and for secret polls. Ballots are stored only if they hash to the root in the
-block, so the responding node cannot add, change or omit any. See protocol/spec/gossip.md.
+Ballots are stored only if they hash to the root in the block, so the responding node cannot add, change or omit any.
+See protocol/spec/gossip.md.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ import asyncio
 import hashlib
 from collections.abc import Awaitable, Callable, Sequence
 
+from coopnode.core.consensus import missed_counts
 from coopnode.core.consensus.trustees import verify_counted_ballots
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.p2p.host import PeerHost
@@ -41,7 +42,10 @@ async def fetch_ballots(
         ballots = await _fetch_pages(fetch, poll_id, BALLOT)
         is_complete = hashlib.sha256(b"".join(ballot.statement_id for ballot in ballots)).digest() == root
         if is_complete and await asyncio.to_thread(_can_decrypt, host.context.require_membership(), poll_id, ballots):
-            await host.write(_replace_ballots if is_last_count else _store_ballots, poll_id, ballots)
+            if is_last_count:
+                await host.write(_replace_ballots, poll_id, root, ballots)
+            else:
+                await host.write(_store_ballots, poll_id, ballots)
             return True
     return False
 
@@ -107,6 +111,8 @@ def _store_ballots(tx: Transaction, poll_id: bytes, ballots: Sequence[SignedStat
     tx.poll_archive.add_statements(poll_id, ballots)
 
 
-def _replace_ballots(tx: Transaction, poll_id: bytes, ballots: Sequence[SignedStatement]) -> None:
+def _replace_ballots(tx: Transaction, poll_id: bytes, root: bytes, ballots: Sequence[SignedStatement]) -> None:
     tx.poll_archive.delete_statements(poll_id, BALLOT)
     tx.poll_archive.add_statements(poll_id, ballots)
+    if missed_counts.load_missed_counts(tx).get(poll_id) == root:  # or the poll was counted again meanwhile
+        missed_counts.forget_missed_count(tx, poll_id)

@@ -25,7 +25,7 @@ from coopnode.governance.procedure.views import serialize_procedure
 from coopnode.governance.proposal_builder import list_own_expulsions
 from coopnode.governance.rpc_schemas import ProposalProcedure
 from coopnode.governance.views import GovernanceView
-from coopnode.node.secret_polls import fetch_export_records
+from coopnode.node.ballot_catch_up import fetch_export_records
 from coopnode.p2p.ballot_confirmation import confirm_ballots
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects

@@ -9,9 +9,11 @@ from typing import Any, cast
 import pytest
 from yarl import URL
 
+from coopnode.core.consensus.missed_counts import load_missed_counts
 from coopnode.core.consensus.trustees import TrusteeService, load_counted_ballots
 from coopnode.governance import audit
-from coopnode.node import secret_polls
+from coopnode.governance.rpc_schemas import GetProposal
+from coopnode.node import ballot_catch_up
 from coopnode.p2p.host import PeerHost
 from coopnode.p2p.query_forwarding import QueryForwarder
 from coopnode.p2p.sync.ballots import fetch_ballots
@@ -21,6 +23,7 @@ from coopnode.web.api import chain_and_joining
 from tests.support.lying_trustee import make_liar
 from tests.support.members import InMemoryCoop, MemberNode, sign_statement
 from tests.support.network import wait_until
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, get_coop_state, get_poll, open_poll, run_poll, sync_all
 
 FIVE = ("anna", "bert", "cora", "dora", "emil")
@@ -53,6 +56,15 @@ class FakeBallotFetcher:
         return self._own.context.write(function, *args)
 
 
+def list_ballots(net: InMemoryCoop, poll: str, name: str) -> Any:
+    return net.run_operation(name, rpc(GetProposal), proposal=poll)["ballots"]
+
+
+def start_catch_up(fetcher: Any, monkeypatch: pytest.MonkeyPatch) -> asyncio.Task[None]:
+    monkeypatch.setattr(ballot_catch_up, "CHECK_INTERVAL_S", 0.01)
+    return asyncio.create_task(ballot_catch_up.run_ballot_catch_up(fetcher, fetcher))
+
+
 @pytest.mark.parametrize(
     ("spoil", "is_kept"),
     [
@@ -83,6 +95,32 @@ def test_ballots_are_fetched_in_batches(net: InMemoryCoop, monkeypatch: pytest.M
     test_new_member_recounts_with_fetched_ballots(net, lambda response: response, True)
 
 
+async def test_member_who_missed_the_count_gets_the_ballots(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    net.create_coop(*FIVE)
+    net.offline = {"emil"}
+    poll = open_poll(net)
+    cast_ballots(net, poll, anna="yes", bert="no", cora="yes")
+    advance_time(net)
+    net.offline = set()
+    sync_all(net)
+    assert not list_ballots(net, poll, "emil")
+    assert not net["anna"].context.database.read(load_missed_counts)
+    answers: list[Any] = []
+
+    def fail_once(answer: Any) -> Any:
+        answers.append(answer)
+        return answer if len(answers) > 1 else "no"
+
+    catch_up = start_catch_up(FakeBallotFetcher(net["emil"], net["anna"], fail_once), monkeypatch)
+    await wait_until(lambda: bool(answers))
+    await asyncio.sleep(0.05)
+    assert len(answers) == 1, "it asks again only after a delay"
+    net.clock.tick(60)
+    await wait_until(lambda: not net["emil"].context.database.read(load_missed_counts))
+    catch_up.cancel()
+    assert list_ballots(net, poll, "emil") == list_ballots(net, poll, "anna") != []
+
+
 async def test_trustee_who_missed_the_count_fetches_the_ballots_and_decrypts(
     net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -103,8 +141,7 @@ async def test_trustee_who_missed_the_count_fetches_the_ballots_and_decrypts(
     )
 
     fetcher: Any = FakeBallotFetcher(net["emil"], net["anna"], lambda answer: answer)
-    monkeypatch.setattr(secret_polls, "CHECK_INTERVAL_S", 0.01)
-    catch_up = asyncio.create_task(secret_polls.run_trustee_catch_up(fetcher, fetcher))
+    catch_up = start_catch_up(fetcher, monkeypatch)
     state = get_coop_state(net).polls[bytes.fromhex(poll)]
     await wait_until(lambda: net["emil"].context.database.read(load_counted_ballots, state) is not None)
     catch_up.cancel()
