@@ -174,6 +174,15 @@ def test_hosts_behind_nat_participate_fully(start_on_hosts: StartOnHosts) -> Non
     wait_until(lambda: all(len(get_connected_peers(shop)) == 2 for shop in shops), "a circuit between the two")
 
 
+def buy(buyer: ShopProcess, seller: str, sku: str) -> str:
+    limit = {"max_total_minor": 1_000, "currency": "EUR"}
+    return str(buyer.rpc("order.buy", member=seller, items=[[sku, 1]], price_limit=limit)["id"])
+
+
+def wait_for_acceptance(buyer: ShopProcess, order: str) -> None:
+    wait_until(lambda: buyer.rpc("order.show", order=order)["status"] == "accepted", "the seller to accept the order")
+
+
 @pytest.mark.timeout(300)
 def test_coop_behind_routers_survives_its_only_reachable_members_accidents(
     bridge: VirtualBridge, tmp_path: Path
@@ -202,14 +211,17 @@ def test_coop_behind_routers_survives_its_only_reachable_members_accidents(
         assert list_skus(hub) == ["1"]
         hub.start()
         wait_for_full_mesh(shops)
+        hub.rpc("stock.add", sku="3", listing={"title": "Rolls", "price_minor": 50, "currency": "EUR"})
+        wait_for_sync(shops)
 
-        # It is off, and a member behind a router restarts and sells at the counter.
+        # It is off, and a member behind a router restarts and sells at the counter. Another orders from it.
         hub.stop()
         birch.stop()
         birch.start()
         birch.rpc("stock.add", sku="2", listing={"title": "Butter", "price_minor": 250, "currency": "EUR"})
         sale = birch.cli_json("order", "create", "2=1", "--paid", "--handed-over")
         assert [order["id"] for order in birch.cli_json("order", "list", "--status", "paid")["orders"]] == [sale["id"]]
+        waiting = buy(cedar, "ash", "3")
 
         # It comes back at another address.
         address = bridge.reassign_address(server)
@@ -222,6 +234,12 @@ def test_coop_behind_routers_survives_its_only_reachable_members_accidents(
         wait_for_full_mesh(shops)
         assert get_connectivity(hub)["address_change"] is None
         wait_for_sync(shops)
+
+        # Orders and backups find it there, and pass through it.
+        wait_for_acceptance(cedar, waiting)
+        wait_for_acceptance(cedar, buy(cedar, "birch", "2"))
+        for shop in shops:
+            wait_for_backup(shop, 2)
     finally:
         for shop in shops:
             shop.kill()
