@@ -145,7 +145,7 @@ def show_roster(state: CliContext, *, include_all: bool) -> None:
     output.exit_if_json(result)
     former = [entry for entry in result.members if entry.status in ("left", "expelled")]
     visible = [entry for entry in result.members if include_all or entry not in former]
-    columns = ("member", "id", "status", "since", "invited by", "confirmed criteria")
+    columns = ("member", "id", "status", "joined", "invited by", "confirmed criteria")
     output.print_table(columns, [_format_roster_row(entry) for entry in visible])
     voter_count = sum(entry.status == "active" for entry in result.members)
     output.print_line(
@@ -165,8 +165,8 @@ def _format_roster_row(entry: MembershipSchema) -> tuple[str, ...]:
         "dormant": "dormant, no vote",
         "suspended": f"suspended until {output.format_time(entry.suspended_until_ms or 0)}",
     }.get(entry.status, entry.status)
-    since, inviter = output.format_time(entry.since_ms), entry.invited_by or "founder"
-    return entry.name, entry.member[:SHORT_ID_LENGTH], status, since, inviter, ", ".join(entry.criteria)
+    joined, inviter = output.format_time(entry.since_ms), entry.invited_by or "founder"
+    return entry.name, entry.member[:SHORT_ID_LENGTH], status, joined, inviter, ", ".join(entry.criteria)
 
 
 @add_command(coop, "tellers")
