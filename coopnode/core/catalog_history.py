@@ -133,9 +133,9 @@ def forget_stream(tx: Transaction, number: int) -> None:
 def load_changes_since_fork(tx: Transaction, head: SignedHead) -> CatalogChanges:
     """Return the published changes that another branch's *head* does not include."""
     position = (
-        tx.own_heads.find_before(head.version.rev, head.instance)  # we are a snapshot of that very instance
+        tx.own_heads.find_before(*head.version, head.instance)  # we are a snapshot of that very instance
         or tx.own_heads.find_by_prefix(head.instance[-PARENT_BYTES:])
-        or tx.own_heads.find_before(head.version.rev)  # exact if the other branch ended before ours began
+        or tx.own_heads.find_before(*head.version)  # exact if ours began with a new epoch, or after the other ended
     )
     changes = CatalogChanges()
     for encoded in tx.own_heads.list_changes_after(position):

@@ -47,12 +47,12 @@ class OwnHeadTable(Table):
         sql = "SELECT coalesce(max(id), 0) FROM own_heads WHERE head_id BETWEEN ? AND ?"
         return self._get_int(sql, (prefix, prefix.ljust(32, b"\xff")))
 
-    def find_before(self, rev: int, instance: bytes | None = None) -> int:
-        """Return the position of the last head with a lower revision, optionally among those of one instance."""
-        sql = "SELECT coalesce(max(id), 0) FROM own_heads WHERE rev < ?"
+    def find_before(self, epoch: int, rev: int, instance: bytes | None = None) -> int:
+        """Return the position of the last head that can precede a version, optionally among those of one instance."""
+        sql = "SELECT coalesce(max(id), 0) FROM own_heads WHERE epoch <= ? AND rev < ?"
         if instance is None:
-            return self._get_int(sql, (rev,))
-        return self._get_int(f"{sql} AND instance = ?", (rev, instance))
+            return self._get_int(sql, (epoch, rev))
+        return self._get_int(f"{sql} AND instance = ?", (epoch, rev, instance))
 
     def list_changes_after(self, position: int) -> list[bytes]:
         """Return the encoded changes of the heads after a position, oldest first."""

@@ -326,6 +326,23 @@ def test_copies_that_are_never_online_together_find_each_other(market: OrderEnvi
     assert get_stock(market)["flour"] == 43
 
 
+def test_edits_on_a_new_machine_survive_an_old_one_that_restarts(market: OrderEnvironment) -> None:
+    """The old machine's later instances no longer name a head that the new one knows."""
+    net = market.net
+    (net.path / "image" / "high-water.json").unlink()  # like copied files, it knows that it is a copy
+    start(market, "image")
+    net.publish_listings("image", {"oats": "Oats"})
+    sell(market, 4, "image")
+    for _ in range(2):
+        net.stop("anna")
+        start(market, "anna")
+        sell(market, 1)
+    meet_peers(market)
+    net.offline = {"anna"}
+    net.connect("image", "bert")
+    assert (net["image"].get_titles().get("oats"), get_stock(market, "image")["flour"]) == ("Oats", 44)
+
+
 def test_survivor_of_two_running_copies_gets_the_others_orders(market: OrderEnvironment) -> None:
     start(market, "image")
     market.net.offline = {"anna"}
