@@ -488,6 +488,11 @@ class CatalogPublisher:
         """Return whether `mark_announced` has nothing to do. Thread-safe."""
         return self._marked_versions.get(head.stream.number) == head.version
 
+    def has_version(self, tx: Transaction, version: StreamVersion) -> bool:
+        """Return whether this database has signed or merged a version of the public catalog."""
+        is_latest = self._marked_versions.get(STREAM_PUBLIC) == version
+        return is_latest or catalog_history.has_version(tx, STREAM_PUBLIC, version)
+
     def mark_announced(self, tx: Transaction, head: SignedHead) -> None:
         """Record a catalog version outside the database, to detect a restore. Call before sending it to peers."""
         number = head.stream.number

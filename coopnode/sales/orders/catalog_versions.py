@@ -6,7 +6,6 @@ already used. See protocol/spec/orders.md, section 2.7.
 
 from __future__ import annotations
 
-from coopnode.core import catalog_history
 from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol import validation
@@ -37,7 +36,8 @@ def detect_rollback(mailbox: MessageBox, message: DirectMessage) -> None:
         version = StreamVersion(*validation.check_row(message.body[_FIELD], _SHAPE))
     except ProtocolError:
         return  # The field is only a hint, and the order is valid without it.
-    tx = mailbox.tx
-    is_explained = version.rev // 1_000 <= tx.meta.get_int(RESTORED_AT_KEY)
-    if not is_explained and not catalog_history.has_version(tx, STREAM_PUBLIC, version):
-        mailbox.context.publisher.report_data_loss(tx, message.member_id)
+    tx, publisher = mailbox.tx, mailbox.context.publisher
+    if publisher.has_version(tx, version):
+        return
+    if version.rev // 1_000 > tx.meta.get_int(RESTORED_AT_KEY):  # The last recovery has dealt with earlier ones.
+        publisher.report_data_loss(tx, message.member_id)
