@@ -36,11 +36,12 @@ StartOnHosts = Callable[..., tuple[list[ShopProcess], list[VirtualHost]]]
 
 
 @pytest.fixture
-def bridge() -> Iterator[VirtualBridge]:
+def bridge(request: pytest.FixtureRequest) -> Iterator[VirtualBridge]:
+    """The Internet, or a network whose prefix is the parameter."""
     skip_reason = get_skip_reason()
     if skip_reason is not None:
         pytest.skip(skip_reason)
-    virtual_bridge = VirtualBridge()
+    virtual_bridge = VirtualBridge(request.param) if hasattr(request, "param") else VirtualBridge()
     yield virtual_bridge
     virtual_bridge.close()
 
@@ -181,6 +182,22 @@ def buy(buyer: ShopProcess, seller: str, sku: str) -> str:
 
 def wait_for_acceptance(buyer: ShopProcess, order: str) -> None:
     wait_until(lambda: buyer.rpc("order.show", order=order)["status"] == "accepted", "the seller to accept the order")
+
+
+@pytest.mark.parametrize("bridge", ["192.168.1"], indirect=True)
+def test_member_behind_a_firewall_on_the_same_network_takes_a_relay(start_on_hosts: StartOnHosts) -> None:
+    """It advertises its local address and connects to the other member, who cannot connect to it."""
+    shops, hosts = start_on_hosts("ash", "birch")
+    ash, birch = shops
+    hosts[1].block_inbound_connections()
+    create_coop(shops)
+    birch.rpc("stock.add", sku="1", listing={"title": "Butter", "price_minor": 250, "currency": "EUR"})
+    wait_until(lambda: get_connectivity(birch)["peer_access"]["state"] == "relayed", "birch to take a relay")
+    assert "Check the firewall" in birch.try_cli("doctor").stdout
+    assert get_connectivity(ash)["peer_access"]["state"] == "local"
+    wait_for_sync(shops)
+    wait_for_acceptance(ash, buy(ash, "birch", "1"))
+    wait_for_backup(ash, 1)
 
 
 @pytest.mark.timeout(300)

@@ -1,8 +1,8 @@
 """Decides which URLs this node advertises, and whether other members can connect to it.
 
 The configured URL (`public_url` or the listen address) is always advertised. Discovered URLs (a port mapping, or a
-public address of this machine) are advertised only while dial-backs confirm them. Loopback and private URLs are never
-checked, so a co-op on one machine or one LAN sends no dial-backs.
+public address of this machine) are advertised only while dial-backs confirm them. A private URL is checked only while
+all members are on the local network, where a firewall may still block it. A loopback URL is never checked.
 """
 
 from __future__ import annotations
@@ -89,6 +89,8 @@ class ReachabilityService:
         self._announced_urls: list[str] = []
         self._invitation_urls: Sequence[str] = ()
         self._checks: dict[str, UrlCheck] = {}
+        self._local_check = UrlCheck(is_trusted=True)
+        """For a configured URL on the local network."""
         self._mapper: ForwardedPort | None = None
         self._router_address: IPv4Address | None = None
         self._has_searched = asyncio.Event()
@@ -116,7 +118,9 @@ class ReachabilityService:
     def is_reachable(self) -> bool | None:
         """Whether other members can connect to this node without a relay; None if that is not known yet."""
         checks = self._checks.values()
-        if any(check.verdict.is_reachable for check in checks) or (self._is_local and not self._has_internet_peers):
+        if any(check.verdict.is_reachable for check in checks):
+            return True
+        if self._is_among_local_peers and self._local_check.is_usable:
             return True
         # A discovered URL that no member is able to check is never advertised, so it is of no use.
         is_pending = any(
@@ -197,8 +201,8 @@ class ReachabilityService:
         self._reconnect()
 
     async def recheck_urls(self) -> None:
-        """Ask the connected members now to dial this node's public URLs."""
-        for check in self._checks.values():
+        """Ask the connected members now to dial this node's URLs."""
+        for check in self._select_checks().values():
             check.due_ms = 0
         await self.check_due_urls()
 
@@ -207,7 +211,7 @@ class ReachabilityService:
         connections = self._get_direct_connections()
         self._has_internet_peers = self._has_internet_peers or any(map(_is_from_internet, connections.values()))
         members, env = frozenset(connections), self._context.env
-        for url, check in list(self._checks.items()):
+        for url, check in self._select_checks().items():
             if not check.is_due(members, env.monotonic_ms()):
                 continue
             # Members that have dialed this node come first: they can also check a URL that leads through a CDN.
@@ -228,6 +232,13 @@ class ReachabilityService:
                 await self.announce_urls(self._invitation_urls)
             except StorageUnavailableError as error:  # the next call tries again
                 log.debug("Cannot publish this node's URLs: %s", error)
+
+    def _select_checks(self) -> dict[str, UrlCheck]:
+        """Return the URLs that members can check at present."""
+        checks = dict(self._checks)
+        if self._is_among_local_peers and classify_url(self.own_url) is not AddressKind.LOOPBACK:
+            checks[self.own_url] = self._local_check
+        return checks
 
     async def _is_behind_proxy(self, url: str, outcomes: Sequence[DialBackOutcome]) -> bool:
         """Return whether the configured URL leads here through another address, as with a CDN or a load balancer.
@@ -295,6 +306,10 @@ class ReachabilityService:
         urls = self.advertised_urls
         return bool(urls) and all(classify_url(url) is not AddressKind.PUBLIC for url in urls)
 
+    @property
+    def _is_among_local_peers(self) -> bool:
+        return self._is_local and not self._has_internet_peers
+
     def _get_direct_connections(self) -> dict[bytes, PeerConnection]:
         return {
             member_id: connection
@@ -308,6 +323,8 @@ class ReachabilityService:
             return Message("This node is reached through its host, {url}.", url=config.hosting_url)
         if self._is_search_pending:
             return Message("This node is looking for its public address.")
+        if self._is_among_local_peers and not self._local_check.is_usable:
+            return _describe_blocked_url(self.own_url)
         if self._mapper is not None and self._mapper.problem is not None:
             return self._mapper.problem
         if not self._checks:
@@ -344,7 +361,11 @@ class ReachabilityService:
                 "a wrong address, or there is a second router or a VPN. This node needs a relay.",
                 url=url,
             )
-        return Message("Other members cannot reach this node at {url}. Check the firewall and the router.", url=url)
+        return _describe_blocked_url(url)
+
+
+def _describe_blocked_url(url: str) -> Message:
+    return Message("Other members cannot reach this node at {url}. Check the firewall and the router.", url=url)
 
 
 def has_public_address(family: socket.AddressFamily) -> bool:
