@@ -42,8 +42,28 @@ def copy_order_rows(tx: Transaction, source: Transaction, thread_id: bytes) -> N
         _insert_missing(tx, table, _select(source, table, "thread", thread_id))
     sql = "SELECT DISTINCT cart_id FROM orders WHERE thread = ? AND cart_id IS NOT NULL"
     for (cart_id,) in source.connection.execute(sql, (thread_id,)).fetchall():
-        for table, column in _CHECKOUT_COLUMNS.items():
-            _insert_missing(tx, table, _select(source, table, column, cart_id))
+        _copy_checkout(tx, source, cart_id)
+
+
+def link_checkouts(tx: Transaction, source: Transaction) -> list[bytes]:
+    """Put purchases back into their checkouts, and return their IDs. Sellers return an order without its link."""
+    unlinked = tx.connection.execute("SELECT thread, side FROM orders WHERE cart_id IS NULL AND side <> 'seller'")
+    linked = []
+    for thread_id, side in unlinked.fetchall():
+        original = source.orders.get(thread_id, side)
+        if original is None or original.cart_id is None:
+            continue
+        sql = "UPDATE orders SET cart_id = ? WHERE thread = ? AND side = ?"
+        tx.connection.execute(sql, (original.cart_id, thread_id, side))
+        _insert_missing(tx, "price_limits", _select(source, "price_limits", "thread", thread_id))
+        _copy_checkout(tx, source, original.cart_id)
+        linked.append(thread_id)
+    return linked
+
+
+def _copy_checkout(tx: Transaction, source: Transaction, cart_id: bytes) -> None:
+    for table, column in _CHECKOUT_COLUMNS.items():
+        _insert_missing(tx, table, _select(source, table, column, cart_id))
 
 
 def _select(source: Transaction, table: str, column: str, value: bytes) -> sqlite3.Cursor:

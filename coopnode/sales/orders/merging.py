@@ -28,7 +28,7 @@ _REPLAYED_PREFIX = "replayed_message/"
 
 
 def add_missing_orders(tx: Transaction, context: NodeContext, source: Transaction) -> list[bytes]:
-    """Add the orders and order events that only *source* has, and return the IDs of the orders that changed.
+    """Add the orders, events and links that only *source* has, and return the IDs of the orders that changed.
 
     Idempotent. Numbers used twice and orders that both copies changed go into the `fork_report`. Raises ProtocolError
     if a message is damaged or forged, and NodeError if this node may not sign.
@@ -39,8 +39,11 @@ def add_missing_orders(tx: Transaction, context: NodeContext, source: Transactio
             if _merge_order(MessageBox(tx, context), MessageBox(source, context), thread_id):
                 changed.append(thread_id)
                 MessageBox(tx, context).dispatch(ORDER_MESSAGE_KIND, thread_id)
+        for thread_id in order_rows.link_checkouts(tx, source):
+            changed.append(thread_id)
+            MessageBox(tx, context).dispatch(ORDER_MESSAGE_KIND, thread_id)
     tx.post_commit.has_outgoing_messages |= bool(changed)
-    return changed
+    return list(dict.fromkeys(changed))
 
 
 def _merge_order(mailbox: MessageBox, source: MessageBox, thread_id: bytes) -> bool:

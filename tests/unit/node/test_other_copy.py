@@ -272,6 +272,39 @@ def test_orders_invoices_and_links_are_added_once(market: OrderEnvironment, has_
     assert get_stock(market)["flour"] == 46
 
 
+@pytest.mark.parametrize("has_met_peers", [False, True])
+@pytest.mark.parametrize("is_quoted", [False, True])
+def test_guest_keeps_the_link_to_an_order_with_another_seller(
+    market: OrderEnvironment, *, has_met_peers: bool, is_quoted: bool
+) -> None:
+    """The seller returns the order by itself, but only the other copy knows the link and the price limit."""
+    net = market.net
+    net.run_operation("bert", rpc(AddListing), sku="rye", listing=FLOUR, quantity_milli=9_000)
+    net.run_operation("bert", rpc(SetShippingMethod), name="parcel", fee_minor=0, currency="EUR")
+    draft = checkout.SellerOrderDraft(net["bert"].member_id, (("rye", 3),), PriceLimit(100_000, "EUR", "parcel"))
+    net.run_operation("anna", checkout.check_out, "the guest's token", [draft], CUSTOMER | {"phone": "030 123456"}, {})
+    if is_quoted:
+        market.post.deliver_all()
+    boot_image(market)
+    if has_met_peers:
+        meet_peers(market)
+    assert len(merge(market, "lost").orders) == 1
+    assert merge(market, "lost").orders == []
+    meet_peers(market)
+    (row,) = net["anna"].context.database.read(checkout.list_checkout_orders, "the guest's token")
+    assert row.status == "accepted"
+
+
+def test_returned_order_keeps_its_date(market: OrderEnvironment) -> None:
+    order = market.buy(("flour", 3))
+    (before,) = market.list_orders("anna")["orders"]
+    boot_image(market)
+    market.net.clock.tick(3 * 24 * 60)
+    meet_peers(market)
+    (after,) = market.list_orders("anna")["orders"]
+    assert (after["id"], after["created_at_ms"]) == (order, before["created_at_ms"])
+
+
 def test_order_changed_on_both_copies_keeps_both_changes(market: OrderEnvironment) -> None:
     order = sell(market, 3)
     shutil.rmtree(market.net.path / "image")
