@@ -205,7 +205,7 @@ def _has_replied_to_dispute(order: OrderState) -> bool:
 def _index_order(
     mailbox: MessageBox, thread_id: bytes, order: OrderState, side: OrderSide, counterparty: bytes
 ) -> None:
-    tx, now_ms = mailbox.tx, mailbox.context.env.now_ms()
+    tx = mailbox.tx
     side_name = GUEST_SIDE if side is OrderSide.BUYER and order.buyer[-1] == buyer_automation.GUEST_SEAT else side.value
     previous = tx.orders.get(thread_id, side_name)
     checkout_id = None if previous is None else previous.cart_id
@@ -232,7 +232,7 @@ def _index_order(
         order.total.total_minor,
         order.currency,
         get_next_action(order, side),
-        now_ms if previous is None else previous.created_at_ms,
+        tx.messages.get_first_activity_ms(thread_id) if previous is None else previous.created_at_ms,
         tx.messages.get_last_activity_ms(thread_id),
         checkout_id,
         customer.name,

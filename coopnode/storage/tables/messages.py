@@ -115,6 +115,10 @@ class MessageTable(Table):
         """Return the local sequence number of the most recently stored direct message, or 0."""
         return self._get_int("SELECT coalesce(max(id), 0) FROM messages")
 
+    def get_first_activity_ms(self, thread_id: bytes) -> int:
+        """Return when a thread's earliest message was first stored, even before a restore, or 0 if it has none."""
+        return min((at_ms for _, at_ms, _ in self._load_thread(thread_id)), default=0)
+
     def get_last_activity_ms(self, thread_id: bytes) -> int:
         """Return when a thread's latest message was stored, or 0 if it has none."""
         return max((at_ms for _, at_ms, _ in self._load_thread(thread_id)), default=0)
