@@ -26,6 +26,8 @@ def get_publication_status(tx: Transaction, context: NodeContext) -> Publication
         reason = _("this node has not joined a co-op yet")
     elif context.publisher.is_awaiting_key_vote(context.membership):
         reason = _("the members have not approved your new key yet; run `coopnode key show` for details")
+    elif (entry := context.membership.roster.members.get(context.member_id)) and not entry.is_current:
+        reason = _("this member has left the co-op, and the node only finishes open orders")
     elif not context.is_member:
         reason = _("this node has not been admitted yet")
     elif phase is PublisherPhase.MERGING:

@@ -141,6 +141,31 @@ def test_members_reconnect_after_only_reachable_member_moves(make_shop: ShopMake
     wait_for_sync(shops)
 
 
+def buy(buyer: ShopProcess, seller: str, sku: str) -> str:
+    limit = {"max_total_minor": 1_000, "currency": "EUR"}
+    return str(buyer.rpc("order.buy", member=seller, items=[[sku, 1]], price_limit=limit)["id"])
+
+
+def wait_for_order(shop: ShopProcess, order: str, status: str = "accepted") -> None:
+    wait_until(lambda: shop.rpc("order.show", order=order)["status"] == status, f"the order to be {status}")
+
+
+def test_member_who_has_left_finishes_open_orders(make_shop: ShopMaker) -> None:
+    anna, _bert, cora = shops = start_hub_coop(make_shop)
+    anna.rpc("stock.add", sku="1", listing={"title": "Bread", "price_minor": 250, "currency": "EUR"})
+    wait_for_sync(shops)
+    canceled_by_seller, canceled_by_buyer = orders = [buy(cora, "anna", "1") for _ in range(2)]
+    for order in orders:
+        wait_for_order(cora, order)
+    cora.cli("coop", "leave", "--yes")
+    wait_until(lambda: cora.get_status()["membership_status"] == "left", "cora to leave")
+    assert "has left the co-op" in cora.get_status()["publication"]["reason"]
+    anna.rpc("order.submit_action", order=canceled_by_seller, action="cancel")
+    cora.rpc("order.submit_action", order=canceled_by_buyer, action="cancel")
+    wait_for_order(cora, canceled_by_seller, "canceled")
+    wait_for_order(anna, canceled_by_buyer, "canceled")
+
+
 def test_moved_member_tells_those_it_can_dial(make_shop: ShopMaker) -> None:
     anna, bert = shops = [make_shop("anna"), make_shop("bert")]
     start_all(shops)

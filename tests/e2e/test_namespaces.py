@@ -13,6 +13,7 @@ import pytest
 from tests.e2e.namespaces import VirtualBridge, VirtualHost, get_skip_reason
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
 from tests.e2e.test_addresses import (
+    buy,
     create_sheet,
     get_connectivity,
     list_skus,
@@ -20,6 +21,7 @@ from tests.e2e.test_addresses import (
     restore,
     wait_for_backup,
     wait_for_full_mesh,
+    wait_for_order,
 )
 from tests.e2e.test_network_faults import (
     add_listing,
@@ -175,15 +177,6 @@ def test_hosts_behind_nat_participate_fully(start_on_hosts: StartOnHosts) -> Non
     wait_until(lambda: all(len(get_connected_peers(shop)) == 2 for shop in shops), "a circuit between the two")
 
 
-def buy(buyer: ShopProcess, seller: str, sku: str) -> str:
-    limit = {"max_total_minor": 1_000, "currency": "EUR"}
-    return str(buyer.rpc("order.buy", member=seller, items=[[sku, 1]], price_limit=limit)["id"])
-
-
-def wait_for_acceptance(buyer: ShopProcess, order: str) -> None:
-    wait_until(lambda: buyer.rpc("order.show", order=order)["status"] == "accepted", "the seller to accept the order")
-
-
 @pytest.mark.parametrize("bridge", ["192.168.1"], indirect=True)
 def test_member_behind_a_firewall_on_the_same_network_takes_a_relay(start_on_hosts: StartOnHosts) -> None:
     """It advertises its local address and connects to the other member, who cannot connect to it."""
@@ -196,7 +189,7 @@ def test_member_behind_a_firewall_on_the_same_network_takes_a_relay(start_on_hos
     assert "Check the firewall" in birch.try_cli("doctor").stdout
     assert get_connectivity(ash)["peer_access"]["state"] == "local"
     wait_for_sync(shops)
-    wait_for_acceptance(ash, buy(ash, "birch", "1"))
+    wait_for_order(ash, buy(ash, "birch", "1"))
     wait_for_backup(ash, 1)
 
 
@@ -253,8 +246,8 @@ def test_coop_behind_routers_survives_its_only_reachable_members_accidents(
         wait_for_sync(shops)
 
         # Orders and backups find it there, and pass through it.
-        wait_for_acceptance(cedar, waiting)
-        wait_for_acceptance(cedar, buy(cedar, "birch", "2"))
+        wait_for_order(cedar, waiting)
+        wait_for_order(cedar, buy(cedar, "birch", "2"))
         for shop in shops:
             wait_for_backup(shop, 2)
     finally:

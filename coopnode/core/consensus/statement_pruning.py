@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from coopnode.core import last_contacts
 from coopnode.core.consensus import missed_counts
 from coopnode.core.ingest.consensus_message_limits import CONSENSUS_TOPIC
 from coopnode.core.ingest.pipeline import get_object_id
@@ -107,6 +108,8 @@ def prune_statements(
         old_entry = before.members.get(entry.member_id)
         if old_entry is None or (old_entry.is_current, old_entry.epoch) == (entry.is_current, entry.epoch):
             continue
+        if not entry.is_current:
+            last_contacts.keep_contact(ctx.tx, entry.member_id)
         _prune_invalid(items.list_by_kind(ItemKind.STATEMENT, entry.member_id), ctx)
         if not entry.is_current and entry.member_id != own_id:
             for item in items.list_by_kind(ItemKind.HEAD, entry.member_id):

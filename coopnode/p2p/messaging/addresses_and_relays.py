@@ -11,6 +11,7 @@ import hashlib
 from functools import lru_cache, partial
 from typing import Any
 
+from coopnode.core import last_contacts
 from coopnode.core.context import NodeContext
 from coopnode.core.publisher import RECOVER_SINCE_KEY
 from coopnode.p2p.address_policy import (
@@ -25,7 +26,6 @@ from coopnode.p2p.messaging import keys
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.protocol.limits import MAX_RELAYS
-from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 from coopnode.storage.tables.peers import PeerAddressRow
 
@@ -34,8 +34,8 @@ MAX_MDNS_ATTEMPTS = 3
 
 
 def get_contact(tx: Transaction, member_id: bytes) -> SignedStatement | None:
-    """Return a member's latest signed contact details, or None."""
-    data = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statements.compute_slot(statements.CONTACT, member_id))
+    """Return a current or former member's latest signed contact details, or None."""
+    data = last_contacts.load_contact(tx, member_id)
     return None if data is None else _decode_contact(data)
 
 
