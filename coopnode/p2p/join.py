@@ -333,7 +333,8 @@ async def _try_endpoints(
                 errors.append(f"{peer.address.url}: {error}")
     details = "; ".join(errors) or "the invitation contains no address"
     raise NodeError(
-        "Could not reach any member's node to join ({details}). Ask for a new invitation or try again later.",
+        "Could not reach any member's node to join ({details}). Try again later, or ask for a new invitation. If the "
+        "only reachable node is lost, another member must first make theirs reachable.",
         details=details,
     )
 

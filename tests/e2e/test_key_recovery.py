@@ -1,4 +1,4 @@
-"""A member who has lost both disk and recovery sheet recovers through a vote, using the real CLI."""
+"""A member who has lost the recovery sheet, and perhaps the disk, recovers through a vote, using the real CLI."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state,
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 
 
-def test_lost_member_is_recovered_by_rekey_vote(start_shop: Callable[[str], ShopProcess], tmp_path: Path) -> None:
+@pytest.mark.parametrize("has_disk", [False, True])
+def test_lost_member_is_recovered_by_rekey_vote(
+    start_shop: Callable[[str], ShopProcess], tmp_path: Path, *, has_disk: bool
+) -> None:
     shops = [start_shop(name) for name in ("anna", "bert", "cora", "dora")]
     create_coop(shops)
     lost, *others = shops
@@ -24,7 +27,10 @@ def test_lost_member_is_recovered_by_rekey_vote(start_shop: Callable[[str], Shop
         "order.buy", member=member, items=[["1", 1]], customer={"name": "Bert"}, price_limit=price_limit
     )
     wait_until(lambda: others[0].rpc("order.show", order=order["id"])["status"] == "accepted", "the order's acceptance")
-    lost.kill()
+    if has_disk:
+        assert "Keep it running" in lost.try_cli("recover", "--lost-sheet").stderr
+    else:
+        lost.kill()
 
     new = ShopProcess.create(tmp_path, "new")
     try:
@@ -34,6 +40,7 @@ def test_lost_member_is_recovered_by_rekey_vote(start_shop: Callable[[str], Shop
         new.start()
         result = new.try_cli("recover", "--from", invitation, "--member", "Anna", "--lost-sheet")
         assert "Stop it first" in result.stderr
+        sale = lost.cli_json("order", "create", "1=1", "--paid", "--handed-over") if has_disk else None
         poll = others[0].cli_json(
             "vote", "propose", "New key for Anna", "--rekey", recovery["claim"]["text"], "--closes", "5s"
         )["id"]
@@ -49,5 +56,9 @@ def test_lost_member_is_recovered_by_rekey_vote(start_shop: Callable[[str], Shop
         assert (verification["is_valid"], verification["recounted"], verification["unverified"]) == (True, 1, []), (
             "ballots must be fetched from peers"
         )
+        if sale is not None:
+            lost.stop()
+            new.cli("recover", "--yes", "--from", str(lost.home))
+            assert new.rpc("order.show", order=sale["id"], side="seller")["number"] == sale["number"]
     finally:
         new.kill()

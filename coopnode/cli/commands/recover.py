@@ -29,7 +29,7 @@ from coopnode.common.i18n import Message
 from coopnode.governance.members.rpc_schemas import GetKey, JoinCoop, RecoverKeys, RewindChain
 from coopnode.node.control_client import SocketRpcClient
 from coopnode.node.recovery.rpc_schemas import AccidentCode, DiagnoseNode, NodeAccident, NodeDiagnosis
-from coopnode.node.rpc_schemas import DismissOtherCopy, MergeOtherCopy, SnapshotDatabase, TakeOverPublishing
+from coopnode.node.rpc_schemas import DismissOtherCopy, GetStatus, MergeOtherCopy, SnapshotDatabase, TakeOverPublishing
 
 CONTINUOUS_BACKUP = "backup"
 _WORKING_SHOP_CODES = ("outdated_copy", "conflicting_orders", "cut_off", "wrong_clock")
@@ -195,6 +195,13 @@ def _recover_membership(state: CliContext, options: RecoveryOptions) -> None:
     """Create new keys for a member without a backup. Without the recovery key, the members must approve them."""
     from coopnode.node.setup.new_node import create_node
 
+    if options.has_lost_sheet and state.data_dir.exists() and _is_working_member(state):
+        raise NodeError(
+            "This node works, and only its sheet is lost. Keep it running, and run this command with a new directory "
+            "as --home. Once the members have approved the new key, stop this node and add its orders to the new one "
+            "with `coopnode recover --from {path}`.",
+            path=state.data_dir.path,
+        )
     _require_stopped(state)
     check_sheet_path(options.sheet)
     invitation = options.source or _ask("An invitation from another member", "--from")
@@ -216,6 +223,10 @@ def _recover_membership(state: CliContext, options: RecoveryOptions) -> None:
         return
     key_commands.print_rekey_instructions(result.claim)
     output.print_line("Next: `coopnode run`. Once the vote passes, the node recovers your catalog from its peers.")
+
+
+def _is_working_member(state: CliContext) -> bool:
+    return state.execute(GetStatus()).publication.state == "ready"
 
 
 def _repair_data(state: CliContext, options: RecoveryOptions) -> Sequence[str]:
