@@ -190,6 +190,8 @@ class PendingMessageView(schemas.PendingMessageSchema, frozen=True, kw_only=True
     error_message: str
     is_cut_off: bool
     """Whether this node has no connection to any member, so that the recipient may well be online."""
+    has_left: bool
+    """Whether the recipient has left the co-op, so that their node may never return."""
 
 
 class OrderView(Struct, kw_only=True):

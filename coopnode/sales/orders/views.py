@@ -211,6 +211,7 @@ def build_pending_message(delivery: OutboxEntry, catalog: CatalogReader) -> sche
         relay_count=delivery.relay_count,
         error_message=delivery.last_error,
         is_cut_off=is_cut_off,
+        has_left=catalog.has_left(delivery.member_id),
     )
 
 

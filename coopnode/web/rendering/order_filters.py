@@ -55,6 +55,8 @@ def format_unavailable_reason(reason: str, available: Quantity) -> str:
 
 def explain_status(order: CheckoutOrderView) -> str:
     """Tell the buyer what their order's status means for them."""
+    if any(message.has_left and message.attempts for message in order.pending_messages):
+        return _("{name} has left the co-op and may never get this. Contact them directly.", name=order.member_name)
     undelivered = order.pending_messages if order.status in ("requested", "ordered") else ()
     if any(message.is_cut_off for message in undelivered):
         return _(

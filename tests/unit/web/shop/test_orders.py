@@ -7,10 +7,12 @@ from collections.abc import AsyncIterator, Iterator
 from http.cookies import SimpleCookie
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import aiohttp
 import pytest
 
+from coopnode.catalog.queries import CatalogReader
 from coopnode.inventory.rpc_schemas import SetStock
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.orders.models import OrderState
@@ -111,6 +113,10 @@ async def test_offline_shop_is_shown_as_waiting(shop: RunningNode) -> None:
     text = (await guest.page(order_path)).text
     assert "The seller is currently offline" in text
     assert "Not yet delivered to Corner Shop (since" in text
+    with patch.object(CatalogReader, "has_left", return_value=True):
+        text = (await guest.page(order_path)).text
+    assert "Corner Shop has left the co-op and may never get this" in text
+    assert "when they are back" not in text
 
     shop.node.cut_off_monitor.grace_period_ms = 0
     await shop.node.cut_off_monitor.save()
