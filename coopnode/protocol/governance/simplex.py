@@ -317,7 +317,7 @@ class SimplexConsensus:
         if (
             required
             or slot_state.skip_voters.bit_count() > self._faulty
-            or self._has_timed_out(slot_state, now_ms, is_pending)
+            or self._has_timed_out(slot_state, now_ms, is_pending, can_accept)
         ):
             return self._make_vote(VoteKind.SKIP, self._slot, None)
         return None
@@ -423,14 +423,21 @@ class SimplexConsensus:
         is_leader = self._own_id is not None and self.get_leader(self._slot) == self._own_id
         return is_leader and not slot_state.proposals and not slot_state.skip_voters & self._own_bit
 
-    def _awaits_absent_tellers(self, slot_state: _SlotState) -> bool:
+    def _awaits_absent_tellers(self, slot_state: _SlotState, can_accept: Callable[[bytes], bool] | None) -> bool:
         """Return whether skipping now would only spoil the round for tellers who are needed to end it anyway.
 
         This lets tellers decide although they are never online together, such as one by day and one by night.
         """
         if slot_state.accept_voters & self._own_bit:
             # The others will accept too when they are back, unless somebody has voted differently.
-            return len(slot_state.accepts) == 1 and not slot_state.skip_voters
+            if len(slot_state.accepts) > 1 or slot_state.skip_voters:
+                return False
+            # Nor will they if the block has become too old. Restored tellers could then not even skip without us.
+            return can_accept is None or all(
+                can_accept(proposal.block_id)
+                for proposal in slot_state.proposals
+                if proposal.block_id in slot_state.accepts
+            )
         # Two such tellers could otherwise skip each other's rounds for ever. Whoever skipped first keeps their timer.
         previous = self._slots.get(self._slot - 1)
         return (
@@ -442,7 +449,9 @@ class SimplexConsensus:
             and self.get_leader(self._slot) != self._own_id
         )
 
-    def _has_timed_out(self, slot_state: _SlotState, now_ms: int, is_pending: bool) -> bool:
+    def _has_timed_out(
+        self, slot_state: _SlotState, now_ms: int, is_pending: bool, can_accept: Callable[[bytes], bool] | None
+    ) -> bool:
         """Return whether the current consensus round has timed out. Its timer runs only while there is work to do."""
         # A notarized but unfinalized block counts as work: its final votes may never arrive, and the next block
         # finalizes it. Votes count only from more than f tellers, or one Byzantine teller could keep the rest busy
@@ -450,7 +459,7 @@ class SimplexConsensus:
         has_unfinalized = self.get_parent_id() != self._finalized_id
         voter_count = (slot_state.accept_voters | slot_state.skip_voters).bit_count()
         has_work = is_pending or slot_state.proposals or has_unfinalized or voter_count > self._faulty
-        if not has_work or self._awaits_absent_tellers(slot_state):
+        if not has_work or self._awaits_absent_tellers(slot_state, can_accept):
             self._timer_start_ms = None
             return False
         if self._timer_start_ms is None:

@@ -10,6 +10,7 @@ from coopnode.core.publisher import CatalogPublisher
 from coopnode.governance.rpc_schemas import CreateProposal
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import block_validation
+from coopnode.protocol.governance.simplex import SimplexConsensus
 from coopnode.protocol.governance.statements import ACCEPT, BALLOT, BLOCK, FINAL, RETURN, SKIP
 from coopnode.protocol.limits import SLOT_TIMEOUT_MS
 from coopnode.protocol.p2p.items import ItemKind
@@ -187,6 +188,28 @@ def test_all_tellers_restored_at_once_recover(net: InMemoryCoop) -> None:
     advance_time(net, 30)
     assert len(get_coop_state(net).polls) == 1
     assert_quiescent(net)
+
+
+def test_witnesses_give_up_a_block_that_restored_tellers_find_too_old(net: InMemoryCoop) -> None:
+    """Restored tellers only repeat the others' votes, so those must not wait for them to skip."""
+    net.create_coop(*NAMES[:5])
+    state = get_coop_state(net)
+    rounds = SimplexConsensus(state.tellers, state.slot, state.block_id, None)
+    leaders = [get_member_name(net, rounds.get_leader(state.slot + step)) for step in range(1, 6)]
+    witnesses, restored = leaders[:2], leaders[2:]
+    for name in restored:
+        net.publish_listings(name, {"rye": "Rye bread"})
+        net.stop(name)
+    net.run_operation(witnesses[0], rpc(CreateProposal), title="Open on Mondays?", window_ms=HOUR_MS)
+    advance_time(net, 1)
+    net.clock.tick(3 * 24 * 60)
+    for name in restored:
+        (net.path / name / "high-water.json").unlink()
+        net.start(name)
+    sync_all(net)
+    advance_time(net, 30)
+    assert len(get_coop_state(net).polls) == 1
+    assert_chain_consistent(net)
 
 
 def report_false_rollback(net: InMemoryCoop, names: Iterable[str], when: str) -> None:

@@ -139,6 +139,17 @@ def test_early_block_is_not_accepted_yet() -> None:
     assert drain_votes(engine) == ["accept 1 p"]
 
 
+def test_teller_waits_for_the_others_only_while_it_would_still_accept_the_block() -> None:
+    engine = make_engine("B")
+    engine.add_proposal(make_proposal("p", 1))
+    assert drain_votes(engine) == ["accept 1 p"]
+    for now_ms in (0, 10**9):
+        assert engine.next_vote(now_ms, is_pending=False, can_accept=lambda _: True) is None
+    assert engine.next_vote(10**9, is_pending=False, can_accept=lambda _: False) is None
+    vote = engine.next_vote(2 * 10**9, is_pending=False, can_accept=lambda _: False)
+    assert vote == ConsensusVote(b"B", VoteKind.SKIP, 1, None)
+
+
 def test_teller_that_voted_final_accepts_the_block_however_late() -> None:
     """After a restore it may lack its accept vote, and it cannot skip the slot."""
     engine = make_engine("B")
