@@ -139,7 +139,7 @@ def describe_missing_period(since_ms: int, until_ms: int) -> BackupFinding:
         until=until_ms + -until_ms % MINUTE_MS,  # Rounded up, because seconds are not shown.
     )
     if not since_ms:
-        text = Message("This shop was recovered without a backup on {day:date}.", day=until_ms)
+        text = Message("This shop was recovered without a backup on {time:datetime}.", time=until_ms)
     advice = Message(
         "Check your email and bank statement for orders on your own site. Orders with other members come back, but "
         "may be missing from buyers' accounts and budgets. Orders and invoices continue in a new number series."
