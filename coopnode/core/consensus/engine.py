@@ -670,8 +670,13 @@ class ConsensusEngine:
         tx.blocks.append(after.roster.slot, after.roster.block_id, data)
         for member_id, statement in after.roster.new_identity_statements:
             self._ingest.store_identity(tx, member_id, statement)
+        changed_ids = {member_id for member_id, _ in after.roster.new_identity_statements}
+        for member_id in changed_ids:  # A key that a vote has approved may have successors which are already stored.
+            after = after.with_identities(
+                {**after.identities, **local_coop_state.load_identities(tx, after, member_id)}
+            )
         self._ingest.membership, self._ingest.reconvened_state = after, None
-        for member_id in {member_id for member_id, _ in after.roster.new_identity_statements}:
+        for member_id in changed_ids:
             if after.get_identity(member_id) != before.get_identity(member_id):
                 self._ingest.reverify_member(tx, member_id)
         try:

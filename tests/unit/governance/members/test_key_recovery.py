@@ -9,6 +9,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core import fork_report, keystore
+from coopnode.core.consensus import state_proofs
 from coopnode.core.publisher import RECOVER_SINCE_KEY, PublisherPhase
 from coopnode.governance.members import keys
 from coopnode.governance.members.rpc_schemas import CreateCoop, GetKey, RecoverKeys, RotateKey
@@ -38,14 +39,25 @@ def five_members(net: InMemoryCoop) -> InMemoryCoop:
 
 
 def start_recovery(
-    net: InMemoryCoop, name: str, lost: bytes, via: str = "bert", recovery_key: str | None = None
+    net: InMemoryCoop,
+    name: str,
+    lost: bytes,
+    via: str = "bert",
+    recovery_key: str | None = None,
+    *,
+    has_blocks: bool = True,
 ) -> dict[str, Any]:
     """Run key recovery in a fresh data directory and return its result. The new node waits for a vote."""
     context = net.create_member(name).context
     bundle = net[via].context.database.read(lambda tx: tx.blocks.get_genesis())
     assert bundle is not None
     context.write(context.import_genesis, bundle, net[via].context.require_membership().coop_id)
-    net.fetch_blocks(name, via)
+    if has_blocks:
+        net.fetch_blocks(name, via)
+    else:  # as over the network, where an outsider gets only the roster
+        source = net[via].context
+        proof = source.database.read(state_proofs.build_roster_proof, source.require_membership())
+        context.write(context.import_roster_proof, proof)
     request = RecoverKeys(invitation="", member="Anna", recovery_key=recovery_key)
     result: dict[str, Any] = msgspec.to_builtins(context.write(keys.recover_keys, context, request, {lost: "anna"}))
     net.stop(name)
@@ -116,6 +128,22 @@ def test_member_recovered_by_vote_asks_for_all_their_orders(five_members: InMemo
     approve_poll(five_members, propose_rekey(five_members, claim["text"]), "bert", "cora", "dora", "emil")
     since_ms = five_members["new"].context.database.read(lambda tx: tx.meta.get_int(RECOVER_SINCE_KEY))
     assert 0 < since_ms < founded_ms
+
+
+def test_new_sheet_from_a_recovery_by_vote_recovers_the_membership(five_members: InMemoryCoop) -> None:
+    net = five_members
+    net.publish_listings("anna", {"1": "Bread"})
+    lost = net["anna"].member_id
+    net.stop("anna")
+    result = start_recovery(net, "new", lost)
+    approve_poll(net, propose_rekey(net, result["claim"]["text"]), "bert", "cora", "dora", "emil")
+    net.stop("new")
+    start_recovery(net, "newer", lost, recovery_key=result["recovery_key"], has_blocks=False)
+    net.fetch_blocks("newer", "bert")
+    net.offline.clear()
+    sync_all(net)
+    advance_time(net, 8)
+    assert (net["newer"].phase, net["newer"].get_titles()) == (PublisherPhase.READY, {"1": "Bread"})
 
 
 def test_owner_is_warned_of_takeover_and_voids_it_by_rotating(five_members: InMemoryCoop) -> None:
