@@ -9,6 +9,7 @@ from collections import Counter
 from functools import cache
 
 from coopnode.core.context import NodeContext
+from coopnode.core.publisher import RESTORED_AT_KEY
 from coopnode.p2p.messaging.send_receive import MessageBox
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders.transitions import OrderSide
@@ -17,6 +18,7 @@ from coopnode.sales.guests import emails
 from coopnode.sales.guests import hooks as guest_hooks
 from coopnode.sales.guests.hooks import Erasure
 from coopnode.storage import Transaction
+from coopnode.storage.tables.messages import MAX_INT64
 from coopnode.storage.tables.orders import GUEST_SIDE
 
 INACTIVE_DAYS = 180
@@ -25,6 +27,8 @@ ACCOUNT_INACTIVE_DAYS = 730
 """A buyer account is deleted after this long without a sign-in. Until then it keeps its orders."""
 SESSION_MAX_AGE_MS = 30 * DAY_MS
 """How long a buyer stays signed in."""
+_RELINK_PERIOD_MS = 30 * DAY_MS
+"""How long after a restore an order without a link is kept. Its link may be in another copy, rather than revoked."""
 _SIGN_IN_REQUEST_RETENTION_MS = DAY_MS // 24
 """Requests for sign-in links count toward an hourly quota."""
 
@@ -44,7 +48,9 @@ def purge_expired_guests(mailbox: MessageBox) -> None:
     retained = cache(lambda: guest_hooks.list_retained_records.run_with_disabled(mailbox.tx))
     if account_ids and (account_ids := account_ids.difference(*(kept.account_ids for kept in retained()))):
         erase_records(mailbox, Erasure(account_ids=sorted(account_ids)))
-    order_ids = set(mailbox.tx.orders.list_expired_guest_orders(*get_cutoffs_ms(mailbox.context)))
+    is_recovering = 0 <= now_ms - mailbox.tx.meta.get_int(RESTORED_AT_KEY) < _RELINK_PERIOD_MS
+    cutoffs_ms = *get_cutoffs_ms(mailbox.context), 0 if is_recovering else MAX_INT64
+    order_ids = set(mailbox.tx.orders.list_expired_guest_orders(*cutoffs_ms))
     if order_ids and (order_ids := order_ids.difference(*(kept.order_ids for kept in retained()))):
         erase_records(mailbox, Erasure(order_ids=sorted(order_ids)))
 

@@ -419,11 +419,13 @@ class OrderTable(Table):
         """Invalidate a guest's link to an order by detaching the order from the cart that the link points to."""
         self._execute("UPDATE orders SET cart_id = NULL WHERE thread = ? AND side = 'guest'", (thread_id,))
 
-    def list_expired_guest_orders(self, ended_before_ms: int, inactive_before_ms: int) -> list[bytes]:
+    def list_expired_guest_orders(
+        self, ended_before_ms: int, inactive_before_ms: int, unlinked_before_ms: int
+    ) -> list[bytes]:
         """Return the IDs of the guest orders that can be deleted.
 
         These are orders last updated before *inactive_before_ms*, and closed orders last updated before
-        *ended_before_ms*. A closed order also qualifies once the guest's link is revoked and all its messages are
+        *ended_before_ms*. One without a link qualifies before *unlinked_before_ms*, once all its messages are
         delivered. Orders in a buyer's account never do. An unanswered request is open, since its seller may be away.
         """
         return self._list(
@@ -432,9 +434,9 @@ class OrderTable(Table):
             " AND NOT EXISTS (SELECT 1 FROM buyer_checkouts WHERE buyer_checkouts.cart_id = orders.cart_id)"
             " AND (updated_at_ms < ?"
             " OR status NOT IN ('ordered', 'accepted', 'shipped') AND (status <> 'requested' AND updated_at_ms < ?"
-            "  OR cart_id IS NULL AND NOT EXISTS ("
+            "  OR cart_id IS NULL AND updated_at_ms < ? AND NOT EXISTS ("
             "   SELECT 1 FROM messages JOIN outbox USING (message_id) WHERE messages.thread = orders.thread)))",
-            (inactive_before_ms, ended_before_ms),
+            (inactive_before_ms, ended_before_ms, unlinked_before_ms),
         )
 
     def delete_guest_order(self, thread_id: bytes) -> None:

@@ -28,7 +28,7 @@ from coopnode.node.scheduled_backups import snapshot_database
 from coopnode.protocol.catalog.head import StreamVersion
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.sales.cart import checkout
-from coopnode.sales.orders import catalog_versions
+from coopnode.sales.orders import buyer_automation, catalog_versions
 from coopnode.sales.orders.buyer_automation import PriceLimit
 from coopnode.sales.orders.rpc_schemas import CreateOrder, SubmitOrderAction
 from coopnode.sales.shipping.rpc_schemas import SetShippingMethod
@@ -273,9 +273,9 @@ def test_orders_invoices_and_links_are_added_once(market: OrderEnvironment, has_
 
 
 @pytest.mark.parametrize("has_met_peers", [False, True])
-@pytest.mark.parametrize("is_quoted", [False, True])
+@pytest.mark.parametrize("progress", ["queued", "quoted", "accepted"])
 def test_guest_keeps_the_link_to_an_order_with_another_seller(
-    market: OrderEnvironment, *, has_met_peers: bool, is_quoted: bool
+    market: OrderEnvironment, monkeypatch: pytest.MonkeyPatch, *, has_met_peers: bool, progress: str
 ) -> None:
     """The seller returns the order by itself, but only the other copy knows the link and the price limit."""
     net = market.net
@@ -283,10 +283,15 @@ def test_guest_keeps_the_link_to_an_order_with_another_seller(
     net.run_operation("bert", rpc(SetShippingMethod), name="parcel", fee_minor=0, currency="EUR")
     draft = checkout.SellerOrderDraft(net["bert"].member_id, (("rye", 3),), PriceLimit(100_000, "EUR", "parcel"))
     net.run_operation("anna", checkout.check_out, "the guest's token", [draft], CUSTOMER | {"phone": "030 123456"}, {})
-    if is_quoted:
-        market.post.deliver_all()
+    if progress != "queued":
+        with monkeypatch.context() as patch:
+            if progress == "quoted":  # The copy is lost before it places the order.
+                patch.setattr(buyer_automation, "advance_buyer_order", lambda *_: None)
+            market.post.deliver_all()
     boot_image(market)
     if has_met_peers:
+        meet_peers(market)
+        market.net.clock.tick(60)
         meet_peers(market)
     assert len(merge(market, "lost").orders) == 1
     assert merge(market, "lost").orders == []
