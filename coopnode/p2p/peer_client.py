@@ -42,7 +42,7 @@ from coopnode.p2p.secure_socket import ChannelError, SecureSocket, WrongCoopErro
 from coopnode.p2p.tunnel_transport import TunnelTransport
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.p2p.channel import ChannelService
-from coopnode.protocol.p2p.tunnel import decode_listener_proof, sign_dialer_proof, verify_listener_proof
+from coopnode.protocol.p2p.tunnel import ListenerProof, decode_listener_proof, sign_dialer_proof, verify_listener_proof
 from coopnode.storage.tables.peers import PeerAddressRow
 
 log = logging.getLogger(__name__)
@@ -209,8 +209,8 @@ class PeerClient:
         finally:
             _open_tunnel.reset(token)
 
-    async def identify(self, address: PeerAddressRow) -> bytes:
-        """Return the current member who answers at *address*. Raises ForeignListenerError or PeerRequestError."""
+    async def identify(self, address: PeerAddressRow) -> ListenerProof:
+        """Return the proof of the member who answers at *address*. Raises ForeignListenerError or PeerRequestError."""
         target = TunnelTarget(address, self._context.require_membership().coop_id, AnyListener.ON_ROSTER)
         with _translate_errors():
             async with AsyncExitStack() as resources, asyncio.timeout(CONNECT_TIMEOUT_S):
@@ -218,9 +218,9 @@ class PeerClient:
                     socket = await self._dial(target, resources)
                 except WrongCoopError as error:
                     raise ForeignListenerError(str(error)) from error
-                member_id = await self._check_listener(target, socket)
-        assert member_id is not None
-        return member_id
+                proof = await self._check_listener(target, socket)
+        assert proof is not None
+        return proof
 
     def _get_session(self) -> aiohttp.ClientSession:
         if self._session is None:  # aiohttp needs a running event loop
@@ -266,8 +266,8 @@ class PeerClient:
         resources.push_async_callback(socket.close)
         return socket
 
-    async def _check_listener(self, target: TunnelTarget, socket: SecureSocket) -> bytes | None:
-        """Return the member whom the listener proves to be, if that matters. Raises PeerRequestError if unexpected."""
+    async def _check_listener(self, target: TunnelTarget, socket: SecureSocket) -> ListenerProof | None:
+        """Return the listener's verified proof of identity, if that matters. Raises PeerRequestError if unexpected."""
         data = await socket.receive()
         if data is None:
             raise ChannelError("the node closed the connection before it identified itself")
@@ -289,7 +289,7 @@ class PeerClient:
                 raise ForeignListenerError("the node at this address is not a member of the co-op")
         elif proof.member_id != target.listener:
             raise PeerRequestError("another node answered at this address")
-        return proof.member_id
+        return proof
 
 
 @contextmanager

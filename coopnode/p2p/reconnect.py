@@ -63,19 +63,21 @@ async def _check(
     """Return the address with the member who answers there, or why it is of no use."""
     try:
         try:
-            member_id = await client.identify(address)
+            proof = await client.identify(address)
         except ForeignListenerError:
             # They may have joined, or recovered their key, while we were cut off. Blocks verify themselves.
             with suppress(PeerRequestError, ProtocolError):
                 await join.fetch_blocks(context, client, address, host)
-            member_id = await client.identify(address)
+            proof = await client.identify(address)
     except ForeignListenerError:
         return Message("The node at {url} is not a member of this co-op.", url=address.url)
     except PeerRequestError:
         return Message("No node answers at {url}.", url=address.url)
-    if member_id == context.member_id:
+    if proof.member_id == context.member_id:
         return Message("{url} is your own address.", url=address.url)
-    return replace(address, member_id=member_id, last_seen_ms=context.env.now_ms())
+    if host is not None:  # New keys end the connection to their old machine, which would keep us from dialing this one.
+        await host.import_blocks([], [statement.signed.to_bytes() for statement in proof.log])
+    return replace(address, member_id=proof.member_id, last_seen_ms=context.env.now_ms())
 
 
 def _save_addresses(tx: Transaction, addresses: list[PeerAddressRow]) -> None:

@@ -141,6 +141,23 @@ def test_members_reconnect_after_only_reachable_member_moves(make_shop: ShopMake
     wait_for_sync(shops)
 
 
+def test_link_to_a_restored_node_shuts_out_its_old_machine(make_shop: ShopMaker, tmp_path: Path) -> None:
+    anna, bert = make_shop("anna"), make_shop("bert", **BEHIND_ROUTER)
+    sheet = create_sheet(anna)
+    start_all([anna, bert])
+    create_coop([anna, bert])
+    wait_for_backup(anna, 1)
+    bert.cli("backup", str(tmp_path / "anna.backup"), "--member", "anna")
+    new = make_shop("new")
+    shutil.rmtree(new.home)
+    restore(new, sheet, str(tmp_path / "anna.backup"))
+    new.write_settings(port=str(find_free_port()))
+    new.start()
+    bert.cli("coop", "join", new.url)
+    wait_for_full_mesh([new, bert])
+    wait_until(lambda: not get_connectivity(anna)["members"]["connected"], "the old machine to be refused")
+
+
 def buy(buyer: ShopProcess, seller: str, sku: str) -> str:
     limit = {"max_total_minor": 1_000, "currency": "EUR"}
     return str(buyer.rpc("order.buy", member=seller, items=[[sku, 1]], price_limit=limit)["id"])

@@ -220,7 +220,7 @@ class SheetSearch:
                 identities = _find_identities(context, self._seeds[0])
                 # Before we prove who we are, so that a stranger learns nothing.
                 async with PeerClient(context) as client:
-                    holder_id = await client.identify(offer.address)
+                    holder_id = (await client.identify(offer.address)).member_id
             except InvalidInputError as error:
                 self._mismatch = error
                 self._rendezvous.report_progress(Message("A node has connected that does not know this recovery key."))
