@@ -61,6 +61,13 @@ class TellerCatchUp:
         self._awaited_tellers = frozenset(self._get_reachable(tx, tellers) - self._synced_peers)
         return not self._awaited_tellers
 
+    def await_any(self, members: Collection[bytes]) -> bool:
+        """Ask for a sync with the other *members*, and return whether one has had it or there is none."""
+        others = frozenset(members) - {self._member_id}
+        is_done = not others or not others.isdisjoint(self._synced_peers)
+        self._awaited_tellers = frozenset() if is_done else others
+        return is_done
+
     def list_awaited(self, roster: CoopState) -> frozenset[bytes]:
         """Return the members with whom a sync would bring this node closer to voting."""
         awaited = self._awaited_tellers if self.is_complete else roster.members.teller_candidates

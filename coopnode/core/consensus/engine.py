@@ -624,6 +624,10 @@ class ConsensusEngine:
             return not self._has_called_since_restore(tx, rounds.calls)
         if not self.catch_up.await_tellers(tx, rounds.base_state.tellers):
             return True
+        # A sole teller's lost blocks are final, and only the other members have them. Its member may give up on those.
+        is_alone = len(rounds.base_state.tellers) == 1 and self._awaits_lost_statements(tx)
+        if is_alone and not self.catch_up.await_any(rounds.base_state.current):
+            return True
         tx.meta.set(RECOVERY_NONCE_KEY, None)  # The other tellers have returned all of our votes.
         return False
 

@@ -26,6 +26,16 @@ def plan_following(signers: list[NamedMember], time_ms: int) -> Continuation:
     return Continuation("follow", text)
 
 
+def plan_resuming(others: list[NamedMember]) -> Continuation:
+    """Return the plan for a sole teller that was restored, and has met none of the *others* since."""
+    text = Message(
+        "Decisions wait for {names}, who may have minutes that this restored node lacks: ask them to start their "
+        "node. Go on without them only if it is gone for good.",
+        names=join_names(others),
+    )
+    return Continuation("call", text)
+
+
 def plan_reconvening(missing: list[NamedMember], progress: ReconveneProgress, remaining_count: int) -> Continuation:
     """Return the plan for a co-op in which a majority may remain. `missing` is empty if this node cannot tell."""
     names = join_names(missing) if missing else Message("the members who are offline")

@@ -10,10 +10,12 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from msgspec import structs
+
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.rpc_schemas import NamedMember
 from coopnode.core.consensus import block_dates, mempool
-from coopnode.core.consensus.engine import RECOVERY_REVISION_KEY
+from coopnode.core.consensus.engine import RECOVERY_NONCE_KEY, RECOVERY_REVISION_KEY
 from coopnode.core.consensus.heartbeats import find_silent_members
 from coopnode.core.consensus.statement_pruning import iter_included_statements
 from coopnode.core.consensus.tally import list_polls_to_count
@@ -113,7 +115,16 @@ def build_report(tx: Transaction, context: NodeContext, connected: Collection[by
     )
     is_waiting = stall is not None or tellers.spare < 0 or bool(reconvene.callers) or not sees_quorum
     plan = _plan_continuation(ctx, context, reconvene, missing, is_waiting=is_waiting, is_connected=bool(connected))
+    if connected is not None and not connected and _is_restored_sole_teller(ctx, context.member_id):
+        plan = continuation.plan_resuming(_name_members(tx, context, set(state.current) - {context.member_id}))
+        summary = [structs.replace(item, text=plan.text) if item.code == "stalled" else item for item in summary]
     return models.LivenessReport(summary, tellers, reconvene, stall, plan)
+
+
+def _is_restored_sole_teller(ctx: ValidationContext, own_id: bytes) -> bool:
+    """Return whether this node records no decision until it has met another member."""
+    is_restored = ctx.tx.meta.get(RECOVERY_NONCE_KEY) is not None
+    return ctx.roster.tellers == (own_id,) and len(ctx.roster.current) > 1 and is_restored
 
 
 def _plan_continuation(

@@ -6,8 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from coopnode.governance.members.rpc_schemas import RotateKey
+from coopnode.governance.members.rpc_schemas import CallToReconvene, RotateKey
 from coopnode.governance.rpc_schemas import CreateProposal
+from coopnode.node.liveness import report as liveness_report
 from coopnode.protocol.governance.statements import HEARTBEAT, RECONVENE
 from tests.support.members import InMemoryCoop, set_initial_policy
 from tests.support.rpc import rpc
@@ -183,6 +184,47 @@ def test_large_coop_waits_for_one_honest_member_and_no_more(net: InMemoryCoop, m
 
     assert get_tellers(net, rest[0]) == set(rest)
     assert_decides(net, rest[0])
+
+
+def restore_sole_teller(net: InMemoryCoop) -> None:
+    """Restore anna from a backup that lacks a decision which bert has, and let her propose before they meet."""
+    net.create_coop("anna", "bert")
+    set_teller(net, "bert", is_willing=False)
+    assert get_tellers(net) == {"anna"}
+    net.publish_listings("anna", {"rye": "Rye bread"})
+    net.back_up("anna", "backup")
+    (net.path / "backup" / "high-water.json").unlink()
+    net.start("anna")
+    sync_all(net)
+    assert_decides(net)
+    net.stop("anna")
+    net.restore("anna", "backup")
+    net.offline = {"bert"}
+    net.start("anna")
+    open_poll(net, title="After the restore", window_ms=3_600_000)
+    advance_time(net, 40)
+    assert not get_coop_state(net).polls
+
+
+def test_restored_sole_teller_first_gets_its_lost_decisions_back(net: InMemoryCoop) -> None:
+    restore_sole_teller(net)
+    net.offline = set()
+    sync_all(net)
+    advance_time(net, 5)
+    assert (len(get_coop_state(net, "bert").outcomes), len(get_coop_state(net, "bert").polls)) == (1, 1)
+    assert_chain_consistent(net)
+
+
+def test_restored_sole_teller_can_go_on_without_the_others(net: InMemoryCoop) -> None:
+    restore_sole_teller(net)
+    context = net["anna"].context
+    report = context.database.read(liveness_report.build_report, context, [])
+    assert report.continuation is not None
+    assert report.continuation.step == "call"
+    assert str(report.findings[0].text).startswith("Decisions wait for bert, who may have minutes")
+    net.run_operation("anna", rpc(CallToReconvene))
+    advance_time(net, 5)
+    assert len(get_coop_state(net).polls) == 1
 
 
 def test_operator_declines_a_seat_and_keeps_the_vote(net: InMemoryCoop) -> None:
