@@ -109,6 +109,8 @@ class PeerConnection:
         """The peer's latest block, from its latest status message."""
         self.clock_base_ms: int | None = None
         """Added to our monotonic time, gives the time on the peer's clock."""
+        self.sent_clock_base_ms: int | None = None
+        """The same for our own clock, as our latest status message showed it to the peer."""
         self.replica = ReplicaMode.FULL
         """How much of the catalogs the peer replicates, from its latest status message."""
         self.opened_ms = 0

@@ -154,8 +154,19 @@ class GossipService:
                 connection.admitted.clear()
                 self._spawn(close_unless_admitted(connection), "revoke admission")
         for connection in admitted:
-            assert connection.peer is not None
-            connection.send(await self._host.read(build_status, self._context, connection.peer))
+            await self._send_status(connection)
+
+    async def correct_sent_clocks(self, base_ms: int, min_error_ms: int) -> None:
+        """Send our status again where it showed another clock, even if the connection was being set up at the jump."""
+        for connection in self._list_admitted():
+            sent_ms = connection.sent_clock_base_ms
+            if sent_ms is not None and abs(base_ms - sent_ms) >= min_error_ms:
+                await self._send_status(connection)
+
+    async def _send_status(self, connection: PeerConnection) -> None:
+        assert connection.peer is not None
+        connection.sent_clock_base_ms = self._context.env.now_ms() - self._context.env.monotonic_ms()
+        connection.send(await self._host.read(build_status, self._context, connection.peer))
 
     async def stop(self) -> None:
         """Close all connections and cancel their tasks."""
@@ -234,7 +245,7 @@ class GossipService:
             reason = "another node of this member answered a connection from this one"
             await self._host.halt_publishing(reason, connection.instance, connection.identity.current.key)
             return
-        connection.send(await self._host.read(build_status, self._context, peer))
+        await self._send_status(connection)
         await close_unless_admitted(connection)
 
     async def _on_message(self, connection: PeerConnection, message: messages.WireMessage) -> None:

@@ -61,8 +61,7 @@ class ClockMonitor:
             context.peer_clock_base_ms = max(median_ms, min(context.peer_clock_base_ms or median_ms, own_ms))
         elif not count_other_members(context):
             context.peer_clock_base_ms = None
-        if abs(own_ms - previous_ms) >= MIN_JUMP_MS:
-            await self._gossip.broadcast_status()
+        await self._gossip.correct_sent_clocks(own_ms, MIN_JUMP_MS)
         if own_ms <= previous_ms - MIN_JUMP_MS:  # or their next attempts would lie far in the future
             await self._host.write(lambda tx: tx.jobs.end_backoff(status=JobStatus.PENDING))
         leads = {

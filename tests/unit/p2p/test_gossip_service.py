@@ -44,6 +44,7 @@ from coopnode.protocol.p2p.messages import (
     PushMessage,
     ReconcileRequest,
     ReconcileResponse,
+    StatusMessage,
     TrieRequest,
     TrieResponse,
     WireMessage,
@@ -320,6 +321,19 @@ async def test_requests_before_status_are_limited(node_and_peer: tuple[LiveNode,
         else:
             assert peer.close_reason == ""
     await assert_still_syncs(anna, context)
+
+
+async def test_peer_that_is_still_connecting_learns_that_the_clock_was_set(
+    node_and_peer: tuple[LiveNode, NodeContext], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna, context = node_and_peer
+    async with connect_peer(context, anna, honest_responder(context), send_status=False) as peer:
+        await wait_until(lambda: peer.get_received(StatusMessage), "for the first status")
+        real_time_ns = time.time_ns
+        monkeypatch.setattr(time, "time_ns", lambda: real_time_ns() + 120 * 10**9)
+        await anna.node.clock_monitor.check()
+        await peer.send(peer.build_status())
+        await wait_until(lambda: len(peer.get_received(StatusMessage)) > 1, "for the new time")
 
 
 async def test_deltas_with_wrong_root_fall_back_to_trie_sync(
