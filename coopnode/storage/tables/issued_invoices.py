@@ -35,7 +35,8 @@ class IssuedInvoiceTable(Table):
 
     def list_by_number(self, number: str) -> list[IssuedInvoiceRow]:
         """Return the documents with a number. There are several only if two copies of the shop have used it."""
-        return self._list(IssuedInvoiceRow, "SELECT * FROM issued_invoices WHERE lower(number) = ?", (number.lower(),))
+        sql = "SELECT * FROM issued_invoices WHERE lower(number) = ? ORDER BY issued_ms, number, kind"
+        return self._list(IssuedInvoiceRow, sql, (number.lower(),))
 
     def list_after(self, issued_ms: int, number: str, kind: str, limit: int) -> list[IssuedInvoiceRow]:
         """Return the documents that follow a position in the order of issue time, number and kind."""
