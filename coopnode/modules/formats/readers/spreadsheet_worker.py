@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Any
 from xml.etree import ElementTree
 
 if TYPE_CHECKING:
-    from python_calamine import CalamineSheet
+    from python_calamine import CalamineSheet, CalamineWorkbook
 
 MAX_CPU_SECONDS = 60
 """The worker's CPU time limit: several times what the largest supported file needs."""
@@ -85,7 +85,7 @@ def extract_sheets(path: Path, directory: Path, remaining_bytes: int) -> WorkerE
         summary["comments"] = [text[:300] for text in appearance.comments[:MAX_COMMENTS]]
         try:
             with partial_file.open("wb") as file:
-                for line in () if is_hidden else _encode_rows(workbook.get_sheet_by_index(number), appearance, summary):
+                for line in () if is_hidden else _encode_rows(workbook, number, appearance, summary):
                     remaining_bytes -= len(line)
                     if remaining_bytes < 0 or len(line) > MAX_ROW_BYTES:
                         return WorkerExitCode.TOO_LARGE
@@ -97,11 +97,24 @@ def extract_sheets(path: Path, directory: Path, remaining_bytes: int) -> WorkerE
     return WorkerExitCode.OK
 
 
-def _encode_rows(sheet: CalamineSheet, appearance: _Appearance, summary: dict[str, Any]) -> Iterator[bytes]:
-    """Yield the rows without their hidden columns, and record in `summary` what is hidden."""
+def _load_sheet(workbook: CalamineWorkbook, number: int) -> tuple[CalamineSheet, dict[tuple[int, int], int]]:
+    """Return a sheet, and the last row of each merged range by its first cell. calamine reads none from ODS files."""
+    from python_calamine import MergedCellsNotSupported
+
+    try:
+        sheet = workbook.get_sheet_by_index(number, load_merged_cells=True)
+    except MergedCellsNotSupported:
+        return workbook.get_sheet_by_index(number, load_merged_cells=False), {}
+    return sheet, {start: end[0] for start, end in sheet.merged_cell_ranges or ()}
+
+
+def _encode_rows(
+    workbook: CalamineWorkbook, number: int, appearance: _Appearance, summary: dict[str, Any]
+) -> Iterator[bytes]:
+    """Yield a sheet's rows without their hidden columns, and record in `summary` what is hidden."""
+    sheet, merged_ends = _load_sheet(workbook, number)
     if sheet.start is None:
         return
-    merged_ends = {start: end[0] for start, end in sheet.merged_cell_ranges or ()}
     merged: dict[int, tuple[int, str]] = {}  # column -> (last row, text) of a cell that spans rows
     for row, values in enumerate(sheet.iter_rows()):  # it starts at the first row, but at the first used column
         if values.count("") == len(values):
