@@ -51,7 +51,7 @@ def link_checkouts(tx: Transaction, source: Transaction) -> list[bytes]:
     linked = []
     for thread_id, side in unlinked.fetchall():
         original = source.orders.get(thread_id, side)
-        if original is None or original.cart_id is None:
+        if original is None or original.cart_id is None or tx.orders.is_guest_access_revoked(thread_id):
             continue
         sql = "UPDATE orders SET cart_id = ? WHERE thread = ? AND side = ?"
         tx.connection.execute(sql, (original.cart_id, thread_id, side))

@@ -30,6 +30,7 @@ from coopnode.protocol.catalog.head import SignedHead, decode_head
 from coopnode.protocol.durations import MINUTE_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.p2p.messages import TrieResponse
+from coopnode.sales.cart import guest_retention
 from coopnode.sales.orders import merging
 from coopnode.storage import Transaction, instance_ids, open_database
 from coopnode.storage.engines import open_read_only
@@ -116,6 +117,7 @@ def merge_unpacked(tx: Transaction, context: NodeContext, request: MergeOtherCop
                 orders.update(merging.add_missing_orders(tx, context, source))
             except ProtocolError as error:
                 raise NodeError("That copy is damaged: {detail}. Nothing was changed.", detail=error.detail) from error
+            guest_retention.repeat_erasures(tx, source)
             _update_report(tx, context, source)
     if not request.path:
         tx.meta.set_int(status.BRANCHES_MERGED_KEY, context.env.now_ms())

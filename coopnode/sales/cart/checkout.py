@@ -328,12 +328,7 @@ def erase_checkout(mailbox: MessageBox, orders: Sequence[OrderRow]) -> None:
             order_operations.send_order_event(
                 mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.COMMENT, {"text": erasure_request}
             )
-        tx.orders.delete_price_limit(row.thread_id)
-        tx.buyer_accounts.delete_checkout(row.cart_id)
-        tx.orders.revoke_guest_access(row.thread_id)
-        tx.notifications.delete_for_order(row.thread_id, GUEST_SIDE)
-        if not guest_retention.is_own_sale(tx, row.thread_id):
-            tx.messages.erase_private_parts(row.thread_id)
+        guest_retention.forget_guest(tx, row)
     tx.notifications.delete_orphaned_tokens()
 
 

@@ -19,7 +19,7 @@ from coopnode.sales.guests import hooks as guest_hooks
 from coopnode.sales.guests.hooks import Erasure
 from coopnode.storage import Transaction
 from coopnode.storage.tables.messages import MAX_INT64
-from coopnode.storage.tables.orders import GUEST_SIDE
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
 
 INACTIVE_DAYS = 180
 """An order with no activity for this long counts as ended, since few buyers confirm receipt."""
@@ -71,6 +71,25 @@ def erase_records(mailbox: MessageBox, erasure: Erasure) -> Counter[str]:
     if erasure.order_ids:
         mailbox.tx.notifications.delete_orphaned_tokens()
     return sum(map(Counter, results), Counter[str]())
+
+
+def forget_guest(tx: Transaction, row: OrderRow) -> None:
+    """Revoke the link to a guest's order and erase their details, unless this member is the seller and needs them."""
+    tx.orders.delete_price_limit(row.thread_id)
+    tx.buyer_accounts.delete_checkout(row.cart_id)
+    tx.orders.revoke_guest_access(row.thread_id)
+    tx.notifications.delete_for_order(row.thread_id, GUEST_SIDE)
+    if not is_own_sale(tx, row.thread_id):
+        tx.messages.erase_private_parts(row.thread_id)
+
+
+def repeat_erasures(tx: Transaction, source: Transaction) -> None:
+    """Forget the guests who have erased their data in *source*, which is another copy of this shop."""
+    for cart_id in tx.orders.list_guest_checkout_ids():
+        for row in tx.orders.list_by_cart(cart_id):
+            if source.orders.is_guest_access_revoked(row.thread_id):
+                forget_guest(tx, row)
+    tx.notifications.delete_orphaned_tokens()
 
 
 def is_own_sale(tx: Transaction, thread_id: bytes) -> bool:

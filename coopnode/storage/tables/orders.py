@@ -80,6 +80,8 @@ class OrderRow(Struct, frozen=True):
 
 _ORDER_FIELDS = OrderRow.__struct_fields__[:-1]
 _MAX_SEARCH_WORDS = 20
+_REVOKED_PREFIX = "revoked_link/"
+"""Keys in `meta`, followed by the hex ID of a guest's order."""
 _TERMS_SEPARATOR = "\x1f"
 _FOR_GUEST = _ORDER_FIELDS.index("for_guest")
 _ASSIGNMENTS = ", ".join(f"{column} = excluded.{column}" for column in (*_ORDER_FIELDS[2:], "search_text"))
@@ -418,6 +420,11 @@ class OrderTable(Table):
     def revoke_guest_access(self, thread_id: bytes) -> None:
         """Invalidate a guest's link to an order by detaching the order from the cart that the link points to."""
         self._execute("UPDATE orders SET cart_id = NULL WHERE thread = ? AND side = 'guest'", (thread_id,))
+        self._execute("INSERT OR IGNORE INTO meta VALUES (?, ?)", (_REVOKED_PREFIX + thread_id.hex(), b"1"))
+
+    def is_guest_access_revoked(self, thread_id: bytes) -> bool:
+        """Return whether an order's link was revoked. An order that came back from its seller merely lacks one."""
+        return self._get_int("SELECT count(*) FROM meta WHERE name = ?", (_REVOKED_PREFIX + thread_id.hex(),)) > 0
 
     def list_expired_guest_orders(
         self, ended_before_ms: int, inactive_before_ms: int, unlinked_before_ms: int
@@ -442,6 +449,7 @@ class OrderTable(Table):
     def delete_guest_order(self, thread_id: bytes) -> None:
         """Delete the guest's copy of an order. If this node is also the seller, the seller's copy is kept."""
         self._execute("DELETE FROM orders WHERE thread = ? AND side = 'guest'", (thread_id,))
+        self._execute("DELETE FROM meta WHERE name = ?", (_REVOKED_PREFIX + thread_id.hex(),))
 
 
 def _parse_row(*row: Any) -> OrderRow:
