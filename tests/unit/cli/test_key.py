@@ -24,6 +24,8 @@ def test_recovery_rejects_existing_member_and_bad_invitation(member: NodeCli, tm
     invitation = member.run_json("coop", "invite", COOPNODE_PORT="9")["invitation"]  # Nothing listens on this port.
     recover = ("recover", "--member", "Mill", "--lost-sheet", "--from")
     assert "only its sheet is lost. Keep it running" in member.run_failing(*recover, invitation)
+    with_sheet = ("recover", "--member", "Mill", "--from", invitation)
+    assert "already belongs to the co-op 'Valley'" in member.run_failing(*with_sheet, stdin="AAAA\n")
     fresh = NodeCli(tmp_path / "fresh").init_node(coop=False)
     assert "invalid or incomplete" in fresh.run_failing(*recover, invitation[:-9])
     assert "Could not reach any member's node" in fresh.run_failing(*recover, invitation)
