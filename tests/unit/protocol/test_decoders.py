@@ -213,6 +213,7 @@ def test_trailing_bytes_are_rejected(example: DecoderCase) -> None:
 
 
 @pytest.mark.parametrize("example", SIGNED, ids=format_case_id)
+@pytest.mark.batch
 def test_signed_or_hashed_bytes_reject_any_single_byte_change(example: DecoderCase) -> None:
     for mutated in mutate_each_byte(example.valid):
         with pytest.raises(ProtocolError):

@@ -247,6 +247,7 @@ NAMES = sorted({name for _, _, value in VALID_RECORDS for name in value} | {"zzz
     st.booleans(),
     st.data(),
 )
+@pytest.mark.batch
 def test_fast_path_matches_decode_then_validate(
     record: tuple[str, bytes, dict[str, Any]], changes: dict[str, Any], in_order: bool, data: st.DataObject
 ) -> None:

@@ -275,6 +275,7 @@ def test_decoder_matches_reference(data: bytes) -> None:
     byte=st.integers(0, 255),
     truncate=st.booleans(),
 )
+@pytest.mark.batch
 def test_decoder_matches_reference_on_corrupted_bytes(
     intact: bytes, position: float, byte: int, truncate: bool
 ) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -135,6 +136,7 @@ CHANGES = (
 
 @FAST_SETTINGS
 @given(st.lists(st.tuples(st.integers(0, 2), st.integers(0, 3), st.integers(0, 3), st.booleans()), max_size=14))
+@pytest.mark.batch
 def test_exclusions_are_independent_of_delivery_order(steps: list[tuple[int, int, int, bool]]) -> None:
     """A member and a thief share a key; a third node receives entries from both."""
     nodes = [make_full_room() for _ in range(3)]

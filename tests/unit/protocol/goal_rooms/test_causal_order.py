@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from itertools import pairwise
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -33,6 +34,7 @@ def build_entries(parent_lists: list[list[int]]) -> list[RoomEntry]:
 
 @FAST_SETTINGS
 @given(st.lists(st.lists(st.integers(0, 30), max_size=3), max_size=12), st.integers(0, 1000))
+@pytest.mark.batch
 def test_order_depends_only_on_the_set_of_entries(parent_lists: list[list[int]], seed: int) -> None:
     entries = build_entries(parent_lists)
     ordering = build_causal_order(entries)

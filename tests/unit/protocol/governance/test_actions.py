@@ -179,6 +179,7 @@ ACTION_FACTORIES: list[ActionFactory] = [
         max_size=40,
     ),
 )
+@pytest.mark.batch
 def test_invariants_hold_after_any_action_sequence(founders: int, steps: list[tuple[int, int, int, int]]) -> None:
     """Actions only raise ProtocolError, a voter always remains, nothing is overdue, and the snapshot round-trips."""
     harness = make_coop(founders, attesters=1, criterion_local="")

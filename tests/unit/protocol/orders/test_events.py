@@ -267,6 +267,7 @@ def mutations(value: Any) -> Iterator[Any]:
 
 
 @pytest.mark.parametrize("event", OrderEventKind)
+@pytest.mark.batch
 def test_validation_matches_reference_for_every_field_mutation(event: OrderEventKind) -> None:
     all_fields = {**REQUIRED_FIELDS[event], **OPTIONAL_FIELDS.get(event, {})}
     assert set(all_fields) == {*EVENT_SCHEMAS[event][0], *EVENT_SCHEMAS[event][1]}

@@ -493,6 +493,7 @@ def test_forged_response_is_not_blamed_on_author() -> None:
     assert sync.collections is not None
 
 
+@pytest.mark.batch
 def test_random_forgeries_never_corrupt_the_replica() -> None:
     rng = random.Random(1)
     replica = mutate_catalog(make_author_catalog(), rng, 200)

@@ -135,6 +135,7 @@ def test_equally_fast_peers_share_the_work() -> None:
     assert max(simulation.max_in_flight.values()) <= MAX_REQUESTS_IN_FLIGHT
 
 
+@pytest.mark.batch
 def test_three_peers_are_faster_than_one() -> None:
     durations = []
     for number in (1, 3):
@@ -146,6 +147,7 @@ def test_three_peers_are_faster_than_one() -> None:
     assert durations[1] < 0.6 * durations[0]
 
 
+@pytest.mark.batch
 def test_slow_peer_delays_only_its_own_requests() -> None:
     baseline = SyncSimulation()
     baseline.add_peer("quick", 20)

@@ -791,6 +791,7 @@ def make_network(size: int, seed: int, *, announces: bool = True) -> SimulatedGo
 
 
 @pytest.mark.parametrize("seed", range(4))
+@pytest.mark.batch
 def test_network_converges_to_spanning_tree(seed: int) -> None:
     net = make_network(40, seed)
     for _ in range(15):

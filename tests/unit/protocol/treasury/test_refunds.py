@@ -189,6 +189,7 @@ def make_orders(members: Sequence[bytes], *, is_invented: bool) -> st.SearchStra
     0,
     {ANNA: 1},
 )
+@pytest.mark.batch
 def test_no_sequence_of_self_dealing_orders_raises_the_net_result(
     real: list[Order],
     invented: list[Order],
@@ -235,6 +236,7 @@ EVENTS: list[tuple[OrderSide, str, dict[str, Any]]] = [
 @settings(FAST_SETTINGS, max_examples=max(300, FAST_SETTINGS.max_examples))
 @given(events=st.lists(st.sampled_from(EVENTS), max_size=8), is_billed=st.booleans(), days=st.sampled_from([0, 90]))
 @example(events=[EVENTS[0]], is_billed=True, days=0)
+@pytest.mark.batch
 def test_colluding_keeper_and_buyer_earn_only_on_what_an_honest_seller_keeps(
     *, events: list[tuple[OrderSide, str, dict[str, Any]]], is_billed: bool, days: int
 ) -> None:
