@@ -17,6 +17,7 @@ from coopnode.common.environment import Environment
 from coopnode.protocol.catalog.head import SignedHead, StreamVersion
 from coopnode.protocol.catalog.records import STOCK
 from coopnode.storage import Transaction, instance_ids
+from coopnode.storage.tables.gossip_items import MAX_SEQ
 from coopnode.storage.tables.pending_edits import PendingEditRow
 
 MAX_HEADS = 10_000
@@ -27,6 +28,8 @@ _FLOOR_PREFIX = "own_head_floor/"
 """Keys in `meta`, by stream: the version up to which every head counts as known, though it is not in the log."""
 _MIN_EPOCH_KEY = "min_branch_epoch"
 _DERIVED_KEY = "derived_edits"
+_CONTACT_KEY = "last_connected_instance"
+"""Key in `meta`: the latest instance that has caught up with a peer, followed by the ID of its last head before."""
 
 
 class StockMovement(Struct, frozen=True, array_like=True):
@@ -130,15 +133,40 @@ def forget_stream(tx: Transaction, number: int) -> None:
     tx.meta.set(f"{_FLOOR_PREFIX}{number}", msgspec.msgpack.encode(StreamVersion(0, 0)))
 
 
-def load_changes_since_fork(tx: Transaction, head: SignedHead) -> CatalogChanges:
-    """Return the published changes that another branch's *head* does not include."""
+def record_contact(tx: Transaction, instance: bytes) -> None:
+    """Note that a peer has caught up with all heads so far, and will get those that *instance* signs."""
+    if not (tx.meta.get(_CONTACT_KEY) or b"").startswith(instance):
+        tx.meta.set(_CONTACT_KEY, instance + (tx.own_heads.get_last_id() or b""))
+
+
+def load_changes_since_fork(tx: Transaction, head: SignedHead) -> tuple[CatalogChanges, CatalogChanges]:
+    """Return the published changes that another branch's *head* does not include, and those that it may not include.
+
+    The second are earlier than *head* but reached no peer. They precede the fork if the branch is our own lost future,
+    and follow it if the branch is a copy that ran alongside.
+    """
+    heads = tx.own_heads
     position = (
-        tx.own_heads.find_before(*head.version, head.instance)  # we are a snapshot of that very instance
-        or tx.own_heads.find_by_prefix(head.instance[-PARENT_BYTES:])
-        or tx.own_heads.find_before(*head.version)  # exact if ours began with a new epoch, or after the other ended
+        heads.find_before(*head.version, head.instance)  # we are a snapshot of that very instance
+        or heads.find_by_prefix(head.instance[-PARENT_BYTES:])
     )
+    if position:
+        return _load_changes(tx, position), CatalogChanges()
+    position = heads.find_before(*head.version)
+    return _load_changes(tx, position), _load_changes(tx, _find_last_shared(tx) or position, until=position)
+
+
+def _find_last_shared(tx: Transaction) -> int:
+    """Return the position of the last head that was probably passed to a peer, or 0 if that is unknown."""
+    contact = tx.meta.get(_CONTACT_KEY) or b""
+    instance, head_id = contact[: instance_ids.ID_BYTES], contact[instance_ids.ID_BYTES :]
+    position = tx.own_heads.find_before(MAX_SEQ, MAX_SEQ, instance)
+    return position if position or not head_id else tx.own_heads.find_by_prefix(head_id)
+
+
+def _load_changes(tx: Transaction, after: int, until: int = MAX_SEQ) -> CatalogChanges:
     changes = CatalogChanges()
-    for encoded in tx.own_heads.list_changes_after(position):
+    for encoded in tx.own_heads.list_changes(after, until):
         changes.add(msgspec.msgpack.decode(encoded, type=CatalogChanges))
     return changes
 

@@ -37,6 +37,7 @@ _OFFER_COLLECTIONS = (
     records.SECTION,
 )
 """What a thief would change. Stock, accounts and closings record what has happened, and orders depend on them."""
+_MAX_REPORTED_RECORDS = 100
 _DISTRUSTED_UNTIL_KEY = "offers_distrusted_until_ms"
 
 
@@ -92,7 +93,7 @@ def merge_branch(tx: Transaction, head: SignedHead, branch: BranchRecords, now_m
 
     *key_epoch* is the first epoch of our signing key. The holder of an earlier key can give a head any date.
     """
-    local = catalog_history.load_changes_since_fork(tx, head)
+    local, doubtful = catalog_history.load_changes_since_fork(tx, head)
     derived = catalog_history.load_derived_edits(tx)
     for collection, edits in tx.pending_edits.iter_batches():
         local.add(derived.classify(collection, edits))
@@ -113,12 +114,29 @@ def merge_branch(tx: Transaction, head: SignedHead, branch: BranchRecords, now_m
         if not (is_distrusted and _is_offer(collection, key))
         and not _is_edited(tx, head.stream, local, collection, key)
     }
+    _report_doubtful(tx, merged, doubtful)
     for key, movements in _group_by_key(local.movements).items():
         if (value := merged.get((STOCK, key))) is not None:
             merged[STOCK, key] = _apply_movements(tx, key, value, movements, now_ms)
     _keep_stock_limits(tx, head.stream, merged, now_ms)
     catalog_history.queue_derived_edits(tx, [(collection, key, value) for (collection, key), value in merged.items()])
     catalog_history.accept_until(tx, head.stream.number, head.version)
+
+
+def _report_doubtful(tx: Transaction, merged: BranchRecords, doubtful: CatalogChanges) -> None:
+    """Report the changes that the branch may have undone without knowing them. It deletes none of them."""
+    changed = {(collection, key) for collection, keys in doubtful.edited.items() for key in keys}
+    changed |= {(STOCK, movement.key) for movement in doubtful.movements}
+    changed |= {(collection, key) for collection, key in merged if collection in doubtful.imported}
+    names = set()
+    for collection, key in changed & merged.keys():
+        if collection == STOCK or collection in _OFFER_COLLECTIONS:
+            names.add(records.split_stock_key(key)[0] if collection == STOCK else key.decode(errors="replace"))
+        if collection != STOCK and merged[collection, key] is None:
+            del merged[collection, key]
+    if names:
+        with fork_report.edit_report(tx) as report:
+            report.doubtful_records = sorted({*report.doubtful_records, *names})[:_MAX_REPORTED_RECORDS]
 
 
 def _is_offer(collection: str, key: bytes) -> bool:

@@ -30,10 +30,11 @@ from coopnode.core import (
     suspect_threads,
 )
 from coopnode.core.catalog_merge import BranchRecords
-from coopnode.core.consensus import block_dates
+from coopnode.core.consensus import block_dates, heartbeats
 from coopnode.core.consensus.engine import ConsensusEngine
 from coopnode.core.genesis import sign_sole_genesis
 from coopnode.core.ingest.pipeline import DEFERRED_KEY, IngestPipeline, IngestResult, IngestStatus, get_head_slot
+from coopnode.core.ingest.statement_rules import ValidationContext
 from coopnode.core.isolation import ItemOutcome, isolate
 from coopnode.core.local_coop_state import CoopMembership
 from coopnode.core.publisher import OWN_STREAMS, CatalogPublisher, PublisherPhase
@@ -153,6 +154,8 @@ class NodeContext:
         self.import_draft.clear()
         self.resolve_scope(tx)
         self._was_member = self.is_member
+        if self.is_member:
+            heartbeats.record_start(ValidationContext(tx, self.require_membership(), self.env.now_ms()), self.member_id)
         self._update_publisher(tx)
 
     @property
@@ -401,7 +404,7 @@ class NodeContext:
     def record_peer_synced(self, tx: Transaction, member_id: bytes) -> None:
         """Record that a peer has sent all its gossip, which may allow this node to sign as a teller."""
         catch_up = self.consensus.catch_up
-        self.publisher.record_contact()
+        self.publisher.record_contact(tx)
         catch_up.record_peer(member_id)
         catch_up.update(tx, self.require_roster())
         if catch_up.is_complete and not self.publisher.awaited_branches:

@@ -40,6 +40,8 @@ class ForkReport(Struct, omit_defaults=True):
     """The orders that share an order or invoice number, by that number."""
     changed_twice: list[str] = []
     """The orders on which both copies acted."""
+    doubtful_records: list[str] = []
+    """The SKUs and other catalog keys that this copy changed unconnected, and that the other copy may have missed."""
 
     @property
     def has_other_copy(self) -> bool:
@@ -48,8 +50,8 @@ class ForkReport(Struct, omit_defaults=True):
 
     @property
     def has_conflicts(self) -> bool:
-        """Whether some orders need a look."""
-        return bool(self.oversold or self.duplicate_numbers or self.changed_twice)
+        """Whether some orders or products need a look."""
+        return bool(self.oversold or self.duplicate_numbers or self.changed_twice or self.doubtful_records)
 
     def forget_other_copy(self) -> None:
         """Stop reporting another copy's activity. Its newer backups and the conflicts with it stay reported."""

@@ -285,8 +285,9 @@ class CatalogPublisher:
         may_have_published = not is_new_member and self._peer_count > 0
         return bool(self.state.branches) or (may_have_published and not self.state.first_contact_us)
 
-    def record_contact(self) -> None:
+    def record_contact(self, tx: Transaction) -> None:
         """Record that this run has caught up with a peer."""
+        catalog_history.record_contact(tx, self.instance)
         self.state.first_contact_us = self.state.first_contact_us or self._env.now_us()
 
     # Other branches

@@ -13,6 +13,7 @@ from msgspec import Struct
 
 from coopnode.core.consensus.tally import NEVER_MS, PublishStatement
 from coopnode.core.ingest.statement_rules import ValidationContext
+from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import presence, seats, statements, versions
 from coopnode.protocol.governance.actions import Action
@@ -27,6 +28,8 @@ LISTENING_SINCE_KEY = "listening_since_ms"
 """Key in `meta`: when this node last came back from a long absence."""
 RETURNED_KEY = "teller_returned_ms"
 """Key in `meta`: when this member last came back from dormancy, under rules that have no standby."""
+RESTARTED_KEY = "restarted_after_absence_ms"
+"""Key in `meta`: when this node last started after it had been off for more than a day."""
 
 
 class MemberHeartbeat(Struct, frozen=True):
@@ -44,15 +47,19 @@ def find_silent_members(ctx: ValidationContext, member_ids: Iterable[bytes]) -> 
     if ctx.now_ms < ctx.tx.meta.get_int(LISTENING_SINCE_KEY) + presence.get_heartbeat_interval_ms(state):
         return set()
     latest_ms = ctx.now_ms - presence.get_silence_ms(state, is_dormant=False)
-    silent = set()
-    for member_id in member_ids:
-        heard_ms = presence.get_recorded_presence_ms(state.members[member_id])
-        data = ctx.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statements.compute_slot(HEARTBEAT, member_id))
-        if data is not None:
-            heard_ms = max(heard_ms, statements.decode_statement(data).fields["updated_at_ms"])
-        if heard_ms <= latest_ms:
-            silent.add(member_id)
-    return silent
+    return {member_id for member_id in member_ids if _load_heard_ms(ctx, member_id) <= latest_ms}
+
+
+def record_start(ctx: ValidationContext, own_id: bytes) -> None:
+    """Set `RESTARTED_KEY` if this member's heartbeat shows that the node was off. Call before signing another."""
+    if ctx.now_ms > _load_heard_ms(ctx, own_id) + presence.get_heartbeat_interval_ms(ctx.roster) + DAY_MS:
+        ctx.tx.meta.set_int(RESTARTED_KEY, ctx.now_ms)
+
+
+def _load_heard_ms(ctx: ValidationContext, member_id: bytes) -> int:
+    heard_ms = presence.get_recorded_presence_ms(ctx.roster.members[member_id])
+    data = ctx.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statements.compute_slot(HEARTBEAT, member_id))
+    return heard_ms if data is None else max(heard_ms, statements.decode_statement(data).fields["updated_at_ms"])
 
 
 class HeartbeatMonitor:

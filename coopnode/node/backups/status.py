@@ -120,6 +120,11 @@ def describe_conflicts(tx: Transaction) -> Iterator[Message]:
             "Both copies changed the orders {orders}. Check their history and the stock of their products.",
             orders=orders,
         )
+    if report.doubtful_records:
+        yield Message(
+            "The other copy may have undone changes that you made here to {names}. Check their prices and stock.",
+            names=", ".join(report.doubtful_records),
+        )
 
 
 def _name_orders(tx: Transaction, order_ids: Iterable[str]) -> str:

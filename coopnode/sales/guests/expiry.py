@@ -10,6 +10,7 @@ from datetime import UTC, date
 
 from msgspec import Struct
 
+from coopnode.core.consensus.heartbeats import RESTARTED_KEY
 from coopnode.protocol.decimals import encode_decimal
 from coopnode.protocol.durations import DAY_MS
 from coopnode.protocol.orders import group_buys
@@ -24,6 +25,9 @@ from coopnode.sales.payments.status import PREPAID_KINDS, get_payment_kind, is_e
 from coopnode.sales.shipping import delivery_days, schedules
 from coopnode.storage import Transaction
 
+RETURN_GRACE_MS = 3 * DAY_MS
+"""Nothing expires this soon after a node was off: its seller has yet to record the payments and pickups since."""
+
 
 class OrderExpiry(Struct, frozen=True):
     """When an order expires, and the message that tells both sides why."""
@@ -32,11 +36,20 @@ class OrderExpiry(Struct, frozen=True):
     message: str
 
 
-def get_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
+def get_expiry(tx: Transaction, order: OrderState, now_ms: int) -> OrderExpiry | None:
     """Return the expiry of one of this member's sales, or None if it has none. Only the seller's clock is used.
 
     An order on which anything was paid, or whose goods have left the shop, is left to the seller.
     """
+    expiry = _get_regular_expiry(tx, order)
+    if expiry is None or expiry.at_ms > now_ms:
+        return expiry
+    restarted_ms = tx.meta.get_int(RESTARTED_KEY)
+    is_back = 0 <= now_ms - restarted_ms < RETURN_GRACE_MS
+    return OrderExpiry(restarted_ms + RETURN_GRACE_MS, expiry.message) if is_back else expiry
+
+
+def _get_regular_expiry(tx: Transaction, order: OrderState) -> OrderExpiry | None:
     if order.quote is None or order.placement is None or order.paid_minor > order.refunded_minor:
         return None
     is_guest, uncollected = order.buyer[-1] != 0, limits.list_uncollected(order)

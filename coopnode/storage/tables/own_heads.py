@@ -54,9 +54,9 @@ class OwnHeadTable(Table):
             return self._get_int(sql, (epoch, rev))
         return self._get_int(f"{sql} AND instance = ?", (epoch, rev, instance))
 
-    def list_changes_after(self, position: int) -> list[bytes]:
-        """Return the encoded changes of the heads after a position, oldest first."""
-        return self._list(bytes, "SELECT changes FROM own_heads WHERE id > ? ORDER BY id", (position,))
+    def list_changes(self, after: int, until: int) -> list[bytes]:
+        """Return the encoded changes of the heads after one position and up to another, oldest first."""
+        return self._list(bytes, "SELECT changes FROM own_heads WHERE id > ? AND id <= ? ORDER BY id", (after, until))
 
     def delete_until(self, position: int) -> list[tuple[int, int, int]]:
         """Delete the heads up to a position, and return the stream, epoch and revision of each."""

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from coopnode.common.errors import InvalidInputError
+from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.core import fork_report
 from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
@@ -300,6 +300,22 @@ def test_guest_keeps_the_link_to_an_order_with_another_seller(
     assert row.status == "accepted"
 
 
+@pytest.mark.parametrize("is_erased_here", [False, True])
+def test_link_that_either_copy_has_revoked_stays_revoked(market: OrderEnvironment, *, is_erased_here: bool) -> None:
+    net, token = market.net, "the guest's token"
+    draft = checkout.SellerOrderDraft(net["anna"].member_id, (("flour", 3),), PriceLimit(100_000, "EUR", "parcel"))
+    net.run_operation("anna", checkout.check_out, token, [draft], {**CUSTOMER, "email": "guest@example.org"}, {})
+    shutil.rmtree(net.path / "image")
+    net.back_up("anna", "image")
+    start(market, "anna")
+    net.run_operation("anna", checkout.erase_guest_data, token)
+    if not is_erased_here:
+        boot_image(market)
+    merge(market, "image" if is_erased_here else "lost")
+    with pytest.raises(NotFoundError):
+        net["anna"].context.database.read(checkout.list_checkout_orders, token)
+
+
 def test_returned_order_keeps_its_date(market: OrderEnvironment) -> None:
     order = market.buy(("flour", 3))
     (before,) = market.list_orders("anna")["orders"]
@@ -379,6 +395,25 @@ def test_edits_on_a_new_machine_survive_an_old_one_that_restarts(market: OrderEn
     net.offline = {"anna"}
     net.connect("image", "bert")
     assert (net["image"].get_titles().get("oats"), get_stock(market, "image")["flour"]) == ("Oats", 44)
+
+
+def test_edits_that_a_clone_passed_to_nobody_are_kept_or_named(market: OrderEnvironment) -> None:
+    """The clone cannot tell whether the restarted original knew of them."""
+    net = market.net
+    start(market, "image")
+    net.run_operation("image", rpc(AddListing), sku="oats", listing=FLOUR | {"title": "Oats"}, quantity_milli=9_000)
+    sell(market, 4, "image")
+    for _ in range(2):
+        net.stop("anna")
+        start(market, "anna")
+        sell(market, 1)
+    meet_peers(market)
+    net.offline = {"anna"}
+    net.connect("image", "bert")
+    assert (net["image"].get_titles().get("oats"), get_stock(market, "image")["oats"]) == ("Oats", 0)
+    assert [*map(str, net["image"].context.database.read(lambda tx: [*status.describe_conflicts(tx)]))] == [
+        "The other copy may have undone changes that you made here to flour, oats. Check their prices and stock."
+    ]
 
 
 def test_survivor_of_two_running_copies_gets_the_others_orders(market: OrderEnvironment) -> None:

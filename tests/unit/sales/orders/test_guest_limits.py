@@ -146,6 +146,18 @@ def test_uncollected_order_expires_and_owes_no_fee(env: OrderEnvironment) -> Non
     assert env.net["anna"].context.database.read(lambda tx: tx.treasury_sales.list_unpublished_accounts()) == []
 
 
+@pytest.mark.on_file
+def test_seller_whose_node_was_off_has_three_days_to_catch_up(env: OrderEnvironment) -> None:
+    order = order_as_guest(env, 2)
+    env.net.stop("anna")
+    env.net.clock.tick(30 * 24 * 60)
+    env.net.start("anna")
+    pass_days(env, 2)
+    assert view(env, order)["status"] == "accepted"
+    pass_days(env, 1)
+    assert view(env, order)["status"] == "canceled"
+
+
 def test_late_payment_for_an_expired_order_is_due_as_a_refund(env: OrderEnvironment) -> None:
     method = {"kind": "link", "url": "https://pay.example.org", "due_days": 3}
     env.post.execute("anna", rpc(AddPaymentMethod), method=method)
